@@ -2,6 +2,10 @@
 
 use std::process::ExitCode;
 
+/// Faster than the allocator of the system: see `specs/performance.md`.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     katakv_conformance::cli::main()
 }

@@ -10,7 +10,7 @@ use katakv_conformance::replay::traces::Suite;
 use katakv_conformance::validate::{EventError, validate};
 use katakv_core::{
     EntryId, Index, Input, Log, MemStore, Membership, Message, Partition, RequestBody, RequestId,
-    SnapshotData, Store, StoreData,
+    SnapshotData, Store,
 };
 use std::sync::OnceLock;
 
@@ -121,7 +121,7 @@ fn a_snapshot_arrives_as_one_message() {
         } = event
             && let Message::Snapshot { snapshot, .. } = message
         {
-            snapshot.state = SnapshotData::Inline(StoreData::default());
+            snapshot.state = SnapshotData::Inline(Box::default());
         }
     };
     let is_too_large = |error: &EventError| matches!(error, EventError::Limit(_));

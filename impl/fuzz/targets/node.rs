@@ -122,7 +122,7 @@ impl FuzzedNode {
                 self.driver.quarantine(partition, from);
             }
             ClientRequest::SnapshotPage { partition, after, .. } => {
-                let snapshot = self.driver.stores().snapshot(partition).expect("the store works");
+                let snapshot = self.driver.stores().snapshot(partition);
                 snapshot.page(after.as_ref(), 1 << 10).expect("the store works");
             }
             ClientRequest::TransferLeadership { partition, .. } => {

@@ -4,14 +4,14 @@
 //! `production.rs` is the operating system. `simulated` decides everything from one seed. The package
 //! `katakv-simulated` builds this crate with it, for `katakv-conformance simulate`.
 
-#[cfg(all(not(simulated), feature = "server"))]
-mod journal;
 #[cfg(not(simulated))]
 mod keepalive;
 #[cfg(not(simulated))]
 mod production;
 #[cfg(simulated)]
 pub mod simulated;
+#[cfg(all(not(simulated), feature = "server"))]
+pub(crate) mod tree;
 
 #[cfg(not(simulated))]
 pub(crate) use production::*;

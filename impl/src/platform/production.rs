@@ -24,10 +24,6 @@ mod server {
     use std::time::{Duration, SystemTime, UNIX_EPOCH};
     use tokio::sync::Notify;
 
-    use ::fjall::AbstractTree;
-
-    pub(crate) use crate::platform::journal::{cut_torn_journal, rewrite_journal};
-    pub(crate) use ::fjall;
     pub(crate) use std::fs;
     pub(crate) use tokio::net::TcpListener;
 
@@ -43,8 +39,8 @@ mod server {
     /// How long a page and its acknowledgement may take.
     pub(crate) const TRANSFER_PAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-    /// How many rows of an unused snapshot are removed at once.
-    pub(crate) const REMOVED_ROWS_MAX: usize = 1024;
+    /// How many rows of an unused snapshot are removed with one table of tombstones.
+    pub(crate) const REMOVED_ROWS_MAX: usize = 1 << 20;
 
     /// How many bytes of a received snapshot gather before they go to the disk, as a table of the engine.
     pub(crate) const STAGED_TABLE_BYTES: usize = 8 << 20;
@@ -52,11 +48,6 @@ mod server {
     /// The time since the Unix epoch by the system's clock; zero before it.
     pub(crate) fn unix_time() -> Duration {
         SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
-    }
-
-    /// How many of the engine's tables may have the same keys, because they are not compacted yet.
-    pub(crate) fn overlapping_tables(keyspace: &fjall::Keyspace) -> usize {
-        keyspace.tree.l0_run_count()
     }
 
     /// Tells systemd, if it started this process, that it is ready.
@@ -67,8 +58,10 @@ mod server {
 
     /// How many bytes are free on the file system of `path`, or of its nearest parent that exists.
     pub(crate) fn free_bytes(path: &Path) -> io::Result<u64> {
-        let existing = path.ancestors().find(|path| path.exists()).unwrap_or(path);
-        Ok(available_bytes(&rustix::fs::statvfs(existing)?))
+        match (rustix::fs::statvfs(path), path.parent()) {
+            (Err(rustix::io::Errno::NOENT), Some(parent)) => free_bytes(parent),
+            (stat, _) => Ok(available_bytes(&stat?)),
+        }
     }
 
     /// Without what is reserved for root.

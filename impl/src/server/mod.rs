@@ -13,7 +13,7 @@
 //! # Threads
 //! With one worker, one thread does everything that decides: it reads the connections, runs the worker and
 //! writes the replies, in turn. So a request never waits for another thread. With more workers, there are as
-//! many such threads. What blocks is done elsewhere: a thread syncs the WAL, three serve the storage engine, and
+//! many such threads. What blocks is done elsewhere: a thread syncs the WAL, two serve the storage engine, and
 //! pages of scans and snapshots are read wherever there is a free one.
 //!
 //! # What clients and peers cannot do

@@ -1,8 +1,8 @@
 //! The errors of the store, and what to do about each.
 
-use crate::platform::fjall;
 use crate::wal::Identity;
 use katakv_core::Partition;
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// An error of the store. In a running node only `Engine`, `Damaged` and `Panicked` are possible, and each
@@ -20,7 +20,7 @@ pub enum StoreError {
     Engine {
         action: &'static str,
         dir: PathBuf,
-        source: fjall::Error,
+        source: io::Error,
     },
 
     /// The store belongs to another node or cluster. Configure this node's own directory.
@@ -55,15 +55,6 @@ pub enum StoreError {
     #[error("{}: a row of {partition} is damaged. Rebuild this replica from its peers", dir.display())]
     Damaged { dir: PathBuf, partition: Partition },
 
-    /// The store has later changes, and lacks earlier ones: a journal of the engine is damaged. Rebuild the replica
-    /// from its peers.
-    #[error(
-        "{}: changes are missing before later ones, so a file of the store is damaged. Rebuild this replica from its \
-         peers",
-        dir.display()
-    )]
-    BatchMissing { dir: PathBuf },
-
     /// A peer sent an item of a snapshot that no store can hold. It is not a KataKV node: close its
     /// connection.
     #[error("an item of {bytes} bytes that no store can hold")]
@@ -75,17 +66,20 @@ pub enum StoreError {
 
     /// The operating system has no thread left. Free some.
     #[error("cannot start the thread of the store: {0}")]
-    Thread(#[source] std::io::Error),
+    Thread(#[source] io::Error),
 }
 
 impl StoreError {
     /// Whether data is lost, so that the node has to be rebuilt.
     pub fn needs_rebuild(&self) -> bool {
-        matches!(self, StoreError::Damaged { .. } | StoreError::BatchMissing { .. })
+        match self {
+            StoreError::Engine { source, .. } => source.kind() == io::ErrorKind::InvalidData,
+            other => matches!(other, StoreError::Damaged { .. }),
+        }
     }
 
     /// For `map_err`: the engine in `dir` could not do `action`, a verb.
-    pub(super) fn engine(action: &'static str, dir: &Path) -> impl FnOnce(fjall::Error) -> StoreError {
+    pub(super) fn engine(action: &'static str, dir: &Path) -> impl FnOnce(io::Error) -> StoreError {
         move |source| StoreError::Engine {
             action,
             dir: dir.to_owned(),

@@ -1,8 +1,9 @@
-//! The garbage collector: a background task that removes generations that are not needed any more, which may be
-//! large, and deleted keys, when the disk is nearly full.
+//! The garbage collector: a background task that compacts the engine's tables. It also removes generations that are
+//! not needed any more, and deleted keys when the disk is nearly full.
 
 use super::Shared;
 use super::error::StoreError;
+use super::flusher::ReportPanic;
 use katakv_core::Partition;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -20,25 +21,38 @@ pub(super) enum Garbage {
 
 /// The task. It ends when the engine fails. The next start of the node finds what it has not removed.
 pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garbage>) {
-    while let Some(garbage) = garbage.recv().await {
-        if let Garbage::DeletedKeys { .. } = garbage {
-            // Keys that are deleted from now on need another call.
-            shared.deleted_keys_wait.swap(false, Ordering::AcqRel);
-        }
-        // First the engine's disk gets the position that names the next generation, and all changes of this
-        // one.
-        shared.memtable.request_sync();
-        if shared.flush().is_err() {
-            return;
-        }
-        if let Err(error) = remove(&shared, garbage).await {
+    let _report = ReportPanic(&shared.memtable);
+    while shared.memtable.failure().is_none() {
+        let collected = tokio::select! {
+            biased;
+            Some(garbage) = garbage.recv() => remove(&shared, garbage).await,
+            () = shared.engine.compaction_due.notified() => compact(&shared),
+        };
+        if let Err(error) = collected {
             shared.memtable.fail(error);
-            return;
         }
+        // The node may stop here.
+        tokio::task::yield_now().await;
     }
 }
 
+fn compact(shared: &Shared) -> Result<(), StoreError> {
+    if shared.engine.compact()? {
+        shared.engine.compaction_due.notify_one();
+    }
+    Ok(())
+}
+
 async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), StoreError> {
+    if let Garbage::DeletedKeys { .. } = garbage {
+        // Keys that are deleted from now on need another call.
+        shared.deleted_keys_wait.swap(false, Ordering::AcqRel);
+    }
+    // First the disk gets the position that names the next generation, and all changes of this one.
+    if shared.flush().is_err() {
+        // The failure is reported already.
+        return Ok(());
+    }
     match garbage {
         Garbage::Generation(partition, generation) => {
             let mut next = shared.engine.remove(partition, generation, None)?;
@@ -49,6 +63,6 @@ async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), StoreError> {
             }
             Ok(())
         }
-        Garbage::DeletedKeys { bytes_max } => shared.engine.remove_deleted_keys(bytes_max).await,
+        Garbage::DeletedKeys { bytes_max } => shared.engine.remove_deleted_keys(bytes_max),
     }
 }

@@ -1,4 +1,4 @@
-//! The format of keys and values in the engine's one keyspace.
+//! The format of keys and values in the engine.
 //!
 //! ```text
 //!   [partition, 0]                        position: the last applied entry, and the generation of the data
@@ -7,7 +7,6 @@
 //!   [partition, 1] generation [2] key     the deadline of a key with a TTL, 8 bytes, in Unix ms
 //!   [partition, 1] generation [3]         the latest time that an applied entry has named, in the same form
 //!   [partition, 2] id                     quarantine: the payload of a rolled-back entry, under its id
-//!   [254] number mod 2^14                  a mark of each of the last batches: its number, 8 bytes
 //!   [255]                                 the format of all this, 1 byte, and the identity of the node
 //! ```
 //! Numbers are big-endian, so that keys sort as numbers do. A generation is 8 bytes. The position names the
@@ -15,6 +14,7 @@
 
 use crate::codec;
 use katakv_core::{Bytes, ClientRecord, EntryId, Epoch, Index, Partition, Versioned};
+use std::ops::Range;
 
 /// The longest key. The engine panics at a longer one.
 pub const KEY_BYTES_MAX: usize = u16::MAX as usize - ROW_PREFIX_BYTES;
@@ -38,17 +38,10 @@ pub(super) const VALUE: u8 = 0;
 pub(super) const CLIENT: u8 = 1;
 pub(super) const DEADLINE: u8 = 2;
 pub(super) const CLOCK: u8 = 3;
+pub(super) const KINDS: Range<u8> = VALUE..CLOCK + 1;
 
 /// No partition has this number.
 pub(super) const IDENTITY: [u8; 1] = [255];
-
-/// How many batches leave a mark.
-pub(super) const BATCH_MARKS: u16 = 1 << 14;
-
-/// No partition has this number either.
-pub(super) fn batch_mark(place: u16) -> Vec<u8> {
-    [&[254][..], &place.to_be_bytes()].concat()
-}
 
 pub(super) fn position_key(partition: Partition) -> Vec<u8> {
     vec![partition.0, POSITION]
@@ -66,7 +59,13 @@ pub(super) fn generations_end(partition: Partition) -> Vec<u8> {
 
 /// The key of a row of kind `kind` in a generation.
 pub(super) fn row_key(partition: Partition, generation: u64, kind: u8, key: &[u8]) -> Vec<u8> {
-    [&generation_key(partition, generation)[..], &[kind], key].concat()
+    [
+        &[partition.0, GENERATIONS][..],
+        &generation.to_be_bytes(),
+        &[kind],
+        key,
+    ]
+    .concat()
 }
 
 pub(super) fn quarantine_key(partition: Partition, id: EntryId) -> Vec<u8> {
@@ -83,8 +82,8 @@ pub(super) fn partition_end(partition: Partition) -> Vec<u8> {
     vec![partition.0 + 1]
 }
 
-pub(super) fn encode_id(id: EntryId) -> Vec<u8> {
-    [id.epoch.0.to_be_bytes(), id.index.0.to_be_bytes()].concat()
+pub(super) fn encode_id(id: EntryId) -> [u8; 16] {
+    ((u128::from(id.epoch.0) << 64) + u128::from(id.index.0)).to_be_bytes()
 }
 
 pub(super) fn decode_id(bytes: &[u8]) -> Option<EntryId> {
@@ -128,7 +127,7 @@ pub(super) fn check_item(key: &[u8], row: &[u8]) -> Option<Option<EntryId>> {
         return None;
     }
     match *kind {
-        VALUE => decode_value(row).map(|found| Some(found.version)),
+        VALUE => decode_version(row).map(Some),
         // The id of a client is that of the entry which registered it.
         CLIENT if codec::decode::<ClientRecord>(row).is_ok() => decode_id(key).map(Some),
         DEADLINE => decode_number(row).map(|_| None),

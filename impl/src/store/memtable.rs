@@ -1,23 +1,17 @@
 //! The memtable: applied changes that are not in the engine yet, of all partitions of the node.
 
-use super::changes::{CHANGE_OVERHEAD_BYTES, Changes, MetadataChanges, NewValue, PartitionChanges};
+use super::changes::{Changes, PartitionChanges};
 use super::engine::Position;
 use super::error::StoreError;
-use katakv_core::{Bytes, Change, ClientTable, ClientUpdate, Entry, EntryId, Partition, Payload, Versioned};
+use katakv_core::{Entry, EntryId, Partition, Payload, Versioned};
 use std::collections::BTreeMap;
 use std::mem;
-use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-/// How long the flusher lets changes gather, unless a sync is requested. A key that changes again in this
-/// time is written once, and so is a client's record, which changes with each of its writes. A small batch
-/// costs about as much as a large one.
-pub(super) const FLUSH_DELAY: Duration = Duration::from_millis(500);
-
-/// The part of the memtable that may fill up in this time. With more changes, the flusher does not wait any longer.
+/// When this part of the memtable is full, the flusher does not wait any longer.
 const WAITING_DIVISOR: usize = 4;
 
 /// Shared by the partitions' stores, which add changes, and the flusher, which takes them.
@@ -50,22 +44,15 @@ struct SyncProgress {
     quarantine: u64,
 }
 
-/// What one flush does: move these changes, and then sync the engine if there is a ticket.
+/// What one flush does: it moves these changes. That is also the sync which was requested, if there is a ticket.
 type FlushWork = (Vec<(Partition, Arc<Changes>)>, Option<SyncTicket>);
 
 impl Memtable {
     /// For partitions at these positions.
     pub(super) fn new(bytes_max: usize, positions: &[Position]) -> Memtable {
-        let at = |position: &Position| PartitionChanges {
-            waiting: Changes {
-                position: *position,
-                ..Changes::default()
-            },
-            flushing: Arc::default(),
-        };
         Memtable {
             state: Mutex::new(State {
-                partitions: positions.iter().map(at).collect(),
+                partitions: positions.iter().copied().map(PartitionChanges::at).collect(),
                 bytes: 0,
                 syncs: SyncProgress::default(),
                 failure: None,
@@ -75,58 +62,29 @@ impl Memtable {
         }
     }
 
-    /// Adds the changes of the entry `applied`. `client` is what it has changed in the client table, and the table.
-    pub(super) fn add(
-        &self,
-        partition: Partition,
-        applied: EntryId,
-        changes: &[Change],
-        client: Option<(ClientUpdate, &ClientTable)>,
-        metadata: MetadataChanges,
-    ) {
-        self.put(partition, applied, |waiting| {
-            // Counts a key again when it changes again. The sum is simple, and too large rather than too
-            // small.
-            let mut bytes = metadata.bytes();
-            for Change { key, value, .. } in changes {
-                bytes += key.len() + value.as_ref().map_or(0, |value| value.len());
-                let value = value.clone().map(|value| Versioned {
-                    value,
-                    version: applied,
-                });
-                waiting.keys.insert(key.clone(), value);
-            }
-            waiting.metadata.extend(metadata);
-            if let Some((update, table)) = client {
-                bytes += waiting.metadata.update_clients(applied, &update, table);
-            }
-            bytes
-        });
-    }
-
     /// Adds rolled-back entries; `applied` has not changed. A sync that was requested before is done only
     /// when these entries are synced, too: the log records that hold them are about to be purged.
     pub(super) fn quarantine(&self, partition: Partition, applied: EntryId, entries: Vec<Entry>) {
-        self.put(partition, applied, |waiting| {
-            let bytes = entries.iter().map(Entry::bytes).sum();
+        self.add(partition, applied, |waiting| {
+            waiting.bytes += entries.iter().map(Entry::bytes).sum::<usize>();
             let entries = entries.into_iter().map(|entry| (entry.id, entry.payload));
             waiting.quarantined.extend(entries);
-            bytes
         });
         let SyncTicket(requested) = self.request_sync();
         self.lock().syncs.quarantine = requested;
     }
 
-    /// `add` adds changes and returns how many bytes they have.
-    fn put(&self, partition: Partition, applied: EntryId, add: impl FnOnce(&mut Changes) -> usize) {
+    /// The partition has applied the entry `applied`, and `add` adds its changes.
+    pub(super) fn add(&self, partition: Partition, applied: EntryId, add: impl FnOnce(&mut Changes)) {
         let mut state = self.lock();
         let before = state.bytes;
-        let waiting = &mut state.partitions[usize::from(partition.0)].waiting;
+        let waiting = Arc::make_mut(&mut state.partitions[usize::from(partition.0)].waiting);
+        let of_others = before - waiting.bytes;
+        add(waiting);
         // An entry without changes still moves the position.
-        let bytes = CHANGE_OVERHEAD_BYTES + add(waiting);
-        waiting.bytes += bytes;
+        waiting.bytes += 1;
         waiting.position.applied = applied;
-        state.bytes += bytes;
+        state.bytes = of_others + waiting.bytes;
         if before == 0 || (!self.is_filling_up(before) && self.is_filling_up(state.bytes)) {
             self.work_ready.notify_one();
         }
@@ -140,42 +98,25 @@ impl Memtable {
     /// The partition continues with the data of another generation. Waiting changes belong to the old one,
     /// except those of the quarantine.
     pub(super) fn install(&self, partition: Partition, position: Position) {
-        let mut state = self.lock();
-        let waiting = &mut state.partitions[usize::from(partition.0)].waiting;
-        let dropped = waiting.bytes;
-        *waiting = Changes {
-            position,
-            quarantined: mem::take(&mut waiting.quarantined),
-            bytes: CHANGE_OVERHEAD_BYTES,
-            ..Changes::default()
-        };
-        state.bytes = state.bytes - dropped + CHANGE_OVERHEAD_BYTES;
-        self.work_ready.notify_one();
+        self.add(partition, position.applied, |waiting| {
+            let replaced = mem::replace(waiting, Changes::at(position));
+            waiting.quarantined = replaced.quarantined;
+        });
     }
 
     /// The newest change of `key`. If there is none, the engine has the key as it is.
-    pub(super) fn get(&self, partition: Partition, key: &Bytes) -> Option<NewValue> {
-        let state = self.lock();
-        let mut layers = state.partitions[usize::from(partition.0)].layers();
-        layers.find_map(|changes| changes.keys.get(key)).cloned()
+    pub(super) fn get(&self, partition: Partition, key: &[u8]) -> Option<Option<Versioned>> {
+        self.read(partition, |changes| {
+            let newest = changes.waiting.values.get(key);
+            newest.or_else(|| changes.older()?.values.get(key)).cloned()
+        })
     }
 
-    /// The newest changes of the keys from `from` on that begin with `prefix`.
-    pub(super) fn changes(
-        &self,
-        partition: Partition,
-        prefix: &Bytes,
-        from: Bound<Bytes>,
-    ) -> BTreeMap<Bytes, NewValue> {
-        let state = self.lock();
-        let mut newest = BTreeMap::new();
-        for changes in state.partitions[usize::from(partition.0)].layers() {
-            let keys = changes.keys.range((from.clone(), Bound::Unbounded));
-            for (key, change) in keys.take_while(|(key, _)| key.starts_with(prefix)) {
-                newest.entry(key.clone()).or_insert_with(|| change.clone());
-            }
-        }
-        newest
+    /// Reads the changes of a partition. No flush begins or ends during `read`.
+    pub(super) fn read<T>(&self, partition: Partition, read: impl FnOnce(&PartitionChanges) -> T) -> T {
+        let changes = &mut self.lock().partitions[usize::from(partition.0)];
+        changes.sort();
+        read(changes)
     }
 
     /// The entries in quarantine from `from` on that are not in the engine.
@@ -212,12 +153,12 @@ impl Memtable {
         syncs.done >= ticket.0.max(syncs.quarantine)
     }
 
-    /// Waits until there is work, and then a little longer, unless it is urgent.
-    pub(super) async fn gather(&self) {
+    /// Waits until there is work, and then for `delay`, unless it is urgent.
+    pub(super) async fn gather(&self, delay: Duration) {
         self.wait_until(|state| state.bytes > 0 || state.is_urgent())
             .await;
         let is_urgent = |state: &State| state.is_urgent() || self.is_filling_up(state.bytes);
-        let _ = timeout(FLUSH_DELAY, self.wait_until(is_urgent)).await;
+        let _ = timeout(delay, self.wait_until(is_urgent)).await;
     }
 
     async fn wait_until(&self, is_reached: impl Fn(&State) -> bool) {

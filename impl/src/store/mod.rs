@@ -4,14 +4,14 @@
 //! [`PartitionStore`] applies an entry in memory, and reads see it at once. The *flusher*, a background
 //! task, moves applied changes from the memtable into the embedded engine, because a commit of the engine
 //! can stall for longer than an election takes. For each partition the engine holds the data of all entries
-//! up to some index, and that index: both move in one atomic batch, for all partitions together.
+//! up to some index, and that index: both move in one atomic, durable write, for all partitions together.
 //!
 //! ```text
-//!    apply --> [ waiting ] --> [ flushing ] --> engine (fjall)
+//!    apply --> [ waiting ] --> [ flushing ] --> engine (LSM tree)
 //!                  1               2             3        a read looks in this order
 //! ```
 //!
-//! The store does not sync on its own account. A crash may take the engine back to an earlier applied entry;
+//! The store has no journal. A crash loses the memtable, and so takes the store back to an earlier applied entry;
 //! then the replica applies the later ones again from its log. So before entries leave the log, the node has
 //! the engine synced ([`Stores::request_sync`]). If the whole store is lost after that, the replica is
 //! rebuilt from its peers, as when the log is lost.
@@ -27,12 +27,11 @@
 //!
 //! # Where things are
 //! `partition.rs` is the store of one partition. `changes.rs` and `memtable.rs` hold what is not in the
-//! engine yet, `flusher.rs` moves it there. `engine.rs` wraps the engine, `layout.rs` has the format of its
-//! rows, and `batch_marks.rs` finds out whether it has lost any. `snapshot.rs` reads the data of one moment,
-//! `scan.rs` a page of it. `staging.rs` takes in a snapshot of another node, and `garbage_collector.rs` removes
-//! the data that it replaces.
+//! engine yet, `flusher.rs` moves it there. `engine.rs` wraps the tree, and `layout.rs` has the format of its
+//! rows. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it; `merge.rs` joins memtable and engine for
+//! them. `staging.rs` takes in a snapshot of another node. `garbage_collector.rs` removes the data that it replaces,
+//! and compacts the tables.
 
-mod batch_marks;
 mod changes;
 mod engine;
 mod error;
@@ -40,6 +39,7 @@ mod flusher;
 mod garbage_collector;
 mod layout;
 mod memtable;
+mod merge;
 mod partition;
 mod scan;
 mod snapshot;
@@ -116,7 +116,7 @@ impl Stores {
         let engine = Engine::open(dir, identity)?;
         let (mut positions, mut last_generation) = (Vec::new(), 0);
         for partition in Partition::all() {
-            let position = engine.position(&engine.database.snapshot(), partition)?;
+            let position = engine.position(partition)?;
             let generations = engine.generations(partition)?.into_iter();
             last_generation = generations.fold(last_generation.max(position.generation), u64::max);
             positions.push(position);
@@ -165,13 +165,9 @@ impl Stores {
         self.shared.pending.take_view(partition)
     }
 
-    /// A snapshot of what the engine has of a partition now. It may lack the changes applied last: see
-    /// [`Stores::flush`].
-    ///
-    /// # Errors
-    /// The engine's failure.
-    pub fn snapshot(&self, partition: Partition) -> Result<StoreSnapshot, Arc<StoreError>> {
-        StoreSnapshot::newest(&self.shared, partition).map_err(Arc::new)
+    /// A snapshot of all that a partition has applied.
+    pub fn snapshot(&self, partition: Partition) -> StoreSnapshot {
+        StoreSnapshot::newest(&self.shared, partition)
     }
 
     /// The names of all snapshots of a partition that are on the disk, whole or in part. The replica uses one of them.
@@ -225,7 +221,7 @@ impl Stores {
         self.shared.memtable.synced(ticket)
     }
 
-    /// Moves all applied entries into the engine.
+    /// Moves all applied entries into the engine, where they are durable.
     ///
     /// # Errors
     /// The engine's failure.
@@ -239,8 +235,7 @@ impl Stores {
     /// # Errors
     /// The engine's failure.
     pub fn dump(&self, partition: Partition) -> Result<StoreData, Arc<StoreError>> {
-        self.flush()?;
-        self.snapshot(partition)?.dump().map_err(Arc::new)
+        self.snapshot(partition).dump().map_err(Arc::new)
     }
 
     /// As [`Stores::dump`], for a snapshot that [`Staging`] has taken in.

@@ -1,6 +1,5 @@
 //! The store of one partition, as the protocol sees it.
 
-use super::changes::MetadataChanges;
 use super::engine::Position;
 use super::error::StoreError;
 use super::layout::{decode_value, decode_version};
@@ -95,28 +94,28 @@ impl Store for PartitionStore {
             self.position.applied.index.next(),
             "entries are applied in order, each once"
         );
-        let mut metadata = MetadataChanges::default();
-        if let Some(update) = &client {
-            self.clients.apply(id, update);
-        }
-        for Change { key, deadline_ms, .. } in changes {
-            // Most keys have no deadline, neither before nor after.
-            if self.deadlines.set(key, *deadline_ms).is_some() || deadline_ms.is_some() {
-                metadata.deadlines.insert(key.clone(), *deadline_ms);
-            }
-        }
-        if clock_ms != self.clock_ms {
-            self.clock_ms = clock_ms;
-            metadata.clock_ms = Some(clock_ms);
-        }
         if self.shared.memtable.is_full() {
             tracing::warn!("applying waits for the storage engine");
             // If it has failed, the node is about to end, and must not hang.
             let _ = self.shared.flush();
         }
-        let client = client.map(|update| (update, &self.clients));
-        let memtable = &self.shared.memtable;
-        memtable.add(self.partition, id, changes, client, metadata);
+        self.shared.memtable.add(self.partition, id, |waiting| {
+            for change @ Change { key, deadline_ms, .. } in changes {
+                waiting.set_value(id, change);
+                // Most keys have no deadline, neither before nor after.
+                if self.deadlines.set(key, *deadline_ms).is_some() || deadline_ms.is_some() {
+                    waiting.set_deadline(key, *deadline_ms);
+                }
+            }
+            if let Some(update) = client {
+                waiting.update_clients(id, update, &self.clients);
+                self.clients.apply(id, &update);
+            }
+            if clock_ms != self.clock_ms {
+                self.clock_ms = clock_ms;
+                waiting.set_clock(clock_ms);
+            }
+        });
         self.position.applied = id;
     }
 
@@ -132,7 +131,7 @@ impl Store for PartitionStore {
     /// Returns an empty page. It leaves a view for the driver, and the page is read from that later: see
     /// `scan.rs`.
     fn scan(&self, scan: &Scan) -> ScanPage {
-        let view = ScanView::new(&self.shared, self.partition, self.position, scan.clone());
+        let view = ScanView::new(&self.shared, self.partition, scan.clone());
         self.shared.pending.put_view(self.partition, view);
         ScanPage::default()
     }
@@ -149,29 +148,11 @@ impl Store for PartitionStore {
         &self.deadlines
     }
 
-    /// Returns the name of a snapshot of what the engine has, which is a little older than what is applied.
-    /// The driver fetches the snapshot by this name.
+    /// Returns the name by which the driver fetches the snapshot.
     fn snapshot(&self) -> (EntryId, SnapshotData) {
-        let newest = || StoreSnapshot::newest(&self.shared, self.partition);
-        let is_current = |snapshot: &StoreSnapshot| snapshot.generation() == self.position.generation;
-        let mut snapshot = newest();
-        // The log begins after the snapshot that was installed last, and the engine may not have that yet.
-        if snapshot.as_ref().is_ok_and(|found| !is_current(found)) && self.shared.flush().is_ok() {
-            snapshot = newest();
-        }
-        match snapshot {
-            // The engine has failed, so nothing leaves the node.
-            Ok(snapshot) if !is_current(&snapshot) => (self.position.applied, SnapshotData::Stored(0)),
-            Ok(snapshot) => {
-                let applied = snapshot.applied();
-                let name = self.shared.pending.put_snapshot(snapshot);
-                (applied, SnapshotData::Stored(name))
-            }
-            Err(error) => {
-                self.shared.memtable.fail(error);
-                (self.position.applied, SnapshotData::Stored(0))
-            }
-        }
+        let snapshot = StoreSnapshot::newest(&self.shared, self.partition);
+        let name = self.shared.pending.put_snapshot(snapshot);
+        (self.position.applied, SnapshotData::Stored(name))
     }
 
     /// The snapshot was staged as this generation, and is synced.

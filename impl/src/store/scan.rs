@@ -5,12 +5,13 @@
 //! a view of what it has applied, which is cheap, and the page is read from the view elsewhere
 //! ([`ScanView::read`]).
 
-use super::changes::NewValue;
-use super::engine::Position;
+use super::changes::{Changes, PartitionChanges};
 use super::error::StoreError;
+use super::merge::merge;
 use super::{Shared, StoreSnapshot};
+use crate::platform::tree::Slice;
 use katakv_core::{Bytes, Partition, Scan, ScanPage, Versioned};
-use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -18,27 +19,14 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct ScanView {
     scan: Scan,
-    /// Its position is that of the replica. The engine may lack some changes; those are in `changes`.
+    /// Of the memtable it has only what the page can show.
     snapshot: StoreSnapshot,
-    changes: BTreeMap<Bytes, NewValue>,
 }
 
 impl ScanView {
-    /// Of a partition that has applied all up to `position`.
-    pub(super) fn new(
-        shared: &Arc<Shared>,
-        partition: Partition,
-        position: Position,
-        scan: Scan,
-    ) -> ScanView {
-        // First the memtable, then the engine: a change may move from one to the other in between, and is in
-        // both then.
-        let changes = shared.memtable.changes(partition, &scan.prefix, first_key(&scan));
-        ScanView {
-            scan,
-            changes,
-            snapshot: StoreSnapshot::at(shared, partition, position),
-        }
+    pub(super) fn new(shared: &Arc<Shared>, partition: Partition, scan: Scan) -> ScanView {
+        let snapshot = StoreSnapshot::with(shared, partition, |changes| for_page(changes, &scan));
+        ScanView { scan, snapshot }
     }
 
     /// Reads the page. This may take a while.
@@ -52,7 +40,6 @@ impl ScanView {
             Err(_) => true,
         };
         let found = self.snapshot.values(first_key(&self.scan)).take_while(is_in_scan);
-        let found = merge(&self.changes, found);
         let found = found.map_while(|found| found.map_err(|error| failure = Some(error)).ok());
         let page = ScanPage::of(&self.scan, found);
         let Some(error) = failure else { return Ok(page) };
@@ -61,34 +48,37 @@ impl ScanView {
 }
 
 /// The first key that the scan can return.
-fn first_key(scan: &Scan) -> Bound<Bytes> {
+fn first_key(scan: &Scan) -> Bound<&[u8]> {
     match &scan.after {
-        Some(after) => Bound::Excluded(after.clone()),
-        None => Bound::Included(scan.prefix.clone()),
+        Some(after) => Bound::Excluded(after),
+        None => Bound::Included(&scan.prefix),
     }
 }
 
-/// Merges newer `changes` into the keys of the engine. Both are in order, and so is the result.
-fn merge(
-    changes: &BTreeMap<Bytes, NewValue>,
-    found: impl Iterator<Item = Result<(Bytes, Versioned), StoreError>>,
-) -> impl Iterator<Item = Result<(Bytes, Versioned), StoreError>> {
-    let (mut changes, mut found) = (changes.iter().peekable(), found.peekable());
-    std::iter::from_fn(move || {
-        loop {
-            let Some((changed, _)) = changes.peek() else {
-                return found.next();
-            };
-            match found.peek() {
-                Some(Err(_)) => return found.next(),
-                Some(Ok((key, _))) if key < *changed => return found.next(),
-                // The change replaces it.
-                Some(Ok((key, _))) if key == *changed => drop(found.next()),
-                Some(Ok(_)) | None => {}
-            }
-            if let Some((key, Some(changed))) = changes.next() {
-                return Some(Ok((key.clone(), changed.clone())));
-            }
+/// Copies the changes that can be on the page. If the view shared all of them, the next write would copy all.
+fn for_page(changes: &PartitionChanges, scan: &Scan) -> PartitionChanges {
+    let older = changes.older().into_iter().flat_map(|older| in_scan(older, scan));
+    let (mut copy, mut keys) = (Changes::at(changes.waiting.position), 0);
+    for Ok((key, value)) in merge(in_scan(&changes.waiting, scan), older.map(Ok::<_, Infallible>)) {
+        copy.values.insert(key.clone(), value.clone());
+        keys += u32::from(value.is_some());
+        // A page has at least one key. The key after its last one shows that there are more.
+        if keys > scan.keys_max.max(1) {
+            break;
         }
-    })
+    }
+    PartitionChanges {
+        waiting: Arc::new(copy),
+        flushing: Arc::default(),
+    }
+}
+
+fn in_scan<'a>(
+    changes: &'a Changes,
+    scan: &Scan,
+) -> impl Iterator<Item = (&'a Slice, &'a Option<Versioned>)> {
+    let values = changes
+        .values
+        .range::<[u8], _>((first_key(scan), Bound::Unbounded));
+    values.take_while(|(key, _)| key.starts_with(&scan.prefix))
 }

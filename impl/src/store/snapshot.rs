@@ -1,21 +1,23 @@
 //! Snapshots: the data of a partition as of one moment. A snapshot is read page by page, because it need not
 //! fit into memory, let alone into a message.
 
+use super::changes::PartitionChanges;
 use super::engine::Position;
 use super::error::StoreError;
 use super::layout::{
-    CLIENT, CLOCK, DEADLINE, GENERATION_PREFIX_BYTES, KEY_BYTES_MAX, ROW_PREFIX_BYTES, VALUE, check_item,
-    decode_id, decode_number, decode_value, generation_key, row_key,
+    CLIENT, CLOCK, DEADLINE, GENERATION_PREFIX_BYTES, KEY_BYTES_MAX, KINDS, ROW_PREFIX_BYTES, VALUE,
+    check_item, decode_id, decode_number, decode_value, row_key,
 };
+use super::merge::merge;
 use super::{ScanView, Shared};
 use crate::codec;
 use crate::mutex::Mutex;
-use crate::platform::fjall::{self, Readable, Snapshot};
+use crate::platform::tree::{Slice, Version};
 use katakv_core::{Bytes, ClientTable, Deadlines, EntryId, Partition, StoreData, Versioned};
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
+use std::{fmt, mem};
 
 /// A row of a snapshot as key and value. Only stores know their format (`layout.rs`); everybody else passes
 /// them on.
@@ -41,42 +43,50 @@ pub struct SnapshotCheck {
     pub foreign: u64,
 }
 
-/// The data of a partition as of one moment, whatever is applied later. The engine keeps old versions of
-/// changed keys for as long as this exists.
+/// The data of a partition as of one moment, whatever is applied later. The tables of that moment stay
+/// on the disk for as long as this exists.
 #[derive(Clone)]
 pub struct StoreSnapshot {
     pub(super) shared: Arc<Shared>,
-    snapshot: Snapshot,
     partition: Partition,
-    position: Position,
+    tables: Version,
+    /// What the tables may lack.
+    changes: PartitionChanges,
 }
 
 impl StoreSnapshot {
-    /// The newest data that the engine has.
-    pub(super) fn newest(shared: &Arc<Shared>, partition: Partition) -> Result<StoreSnapshot, StoreError> {
-        let mut snapshot = StoreSnapshot::at(shared, partition, Position::default());
-        snapshot.position = shared.engine.position(&snapshot.snapshot, partition)?;
-        Ok(snapshot)
+    /// All that the partition has applied.
+    pub(super) fn newest(shared: &Arc<Shared>, partition: Partition) -> StoreSnapshot {
+        StoreSnapshot::with(shared, partition, PartitionChanges::clone)
     }
 
     /// What the engine has of the generation that `position` names.
     pub(super) fn at(shared: &Arc<Shared>, partition: Partition, position: Position) -> StoreSnapshot {
-        StoreSnapshot {
-            shared: Arc::clone(shared),
-            snapshot: shared.engine.database.snapshot(),
-            partition,
-            position,
-        }
+        StoreSnapshot::with(shared, partition, |_| PartitionChanges::at(position))
     }
 
-    /// Which of the partition's generations it is of.
-    pub(super) fn generation(&self) -> u64 {
-        self.position.generation
+    /// What the engine has, and what `select` takes of the memtable.
+    pub(super) fn with(
+        shared: &Arc<Shared>,
+        partition: Partition,
+        select: impl FnOnce(&PartitionChanges) -> PartitionChanges,
+    ) -> StoreSnapshot {
+        // Both at the same moment: the tables have nothing newer than the memtable, and all that has left it.
+        shared.memtable.read(partition, |changes| StoreSnapshot {
+            shared: Arc::clone(shared),
+            partition,
+            tables: shared.engine.tree.version(),
+            changes: select(changes),
+        })
+    }
+
+    fn position(&self) -> Position {
+        self.changes.waiting.position
     }
 
     /// The last entry whose changes it has.
     pub fn applied(&self) -> EntryId {
-        self.position.applied
+        self.position().applied
     }
 
     /// All of it. It needs as much memory as the data: it is for comparing a node with the checker's.
@@ -95,7 +105,7 @@ impl StoreSnapshot {
     /// The keys from `from` on with their values, in order. Each is read when the iterator gets there.
     pub(super) fn values(
         &self,
-        from: Bound<Bytes>,
+        from: Bound<&[u8]>,
     ) -> impl Iterator<Item = Result<(Bytes, Versioned), StoreError>> {
         self.rows(VALUE, from, |key, row| Some((key.into(), decode_value(row)?)))
     }
@@ -120,43 +130,51 @@ impl StoreSnapshot {
     fn rows<T>(
         &self,
         kind: u8,
-        from: Bound<Bytes>,
+        from: Bound<&[u8]>,
         decode: impl Fn(&[u8], &[u8]) -> Option<T>,
     ) -> impl Iterator<Item = Result<T, StoreError>> {
-        let key = |kind, key: &[u8]| row_key(self.partition, self.position.generation, kind, key);
-        let from = match from {
-            Bound::Unbounded => Bound::Included(key(kind, &[])),
-            from => from.map(|from| key(kind, &from)),
-        };
-        self.range(from, key(kind + 1, &[])).map(move |row| {
+        self.encoded(kind, from).map(move |row| {
             let (key, row) = row?;
             let decoded = decode(&key[ROW_PREFIX_BYTES..], &row);
             decoded.ok_or_else(|| self.shared.engine.damaged(self.partition))
         })
     }
 
-    fn range(
+    /// The same, as the engine has them.
+    fn encoded(
         &self,
-        from: Bound<Vec<u8>>,
-        end: Vec<u8>,
-    ) -> impl Iterator<Item = Result<(fjall::Slice, fjall::Slice), StoreError>> {
-        let engine = &self.shared.engine;
-        let rows = self
-            .snapshot
-            .range(&engine.keyspace, (from, Bound::Excluded(end)));
-        rows.map(|guard| guard.into_inner().map_err(engine.failed("read")))
+        kind: u8,
+        from: Bound<&[u8]>,
+    ) -> impl Iterator<Item = Result<(Slice, Slice), StoreError>> {
+        let key = |kind, key: &[u8]| row_key(self.partition, self.position().generation, kind, key);
+        let first = match from {
+            Bound::Unbounded => Bound::Included(key(kind, &[])),
+            from => from.map(|from| key(kind, from)),
+        };
+        let flushed = self.tables.range(first, key(kind + 1, &[]));
+        let flushed = flushed.map(|row| row.map(|(key, row)| (key, Some(row))));
+        let flushing = self
+            .changes
+            .older()
+            .map(|older| older.encoded(self.partition, kind, from));
+        let waiting = self.changes.waiting.encoded(self.partition, kind, from);
+        merge(waiting, merge(flushing.into_iter().flatten(), flushed)).filter_map(|row| match row {
+            Ok((key, row)) => Some(Ok((key, row?))),
+            Err(error) => Some(Err(self.shared.engine.failed("read")(error))),
+        })
     }
 
     /// All items after the key `after`, in order. Each is read when the iterator gets there.
     pub(crate) fn items(&self, after: Option<&Bytes>) -> impl Iterator<Item = Result<Item, StoreError>> {
-        let (partition, generation) = (self.partition, self.position.generation);
-        let prefix = generation_key(partition, generation);
         // A client may send a longer one than any item has, and the engine panics at that. No item is between
         // it and its beginning.
         let after = after.map_or(&[][..], |key| &key[..key.len().min(1 + KEY_BYTES_MAX)]);
-        // The prefix alone is no key.
-        let after = [&prefix[..], after].concat();
-        let rows = self.range(Bound::Excluded(after), generation_key(partition, generation + 1));
+        let (first_kind, mut from) = match after {
+            [kind, key @ ..] => (*kind, Bound::Excluded(key)),
+            [] => (KINDS.start, Bound::Unbounded),
+        };
+        let rows = (first_kind..KINDS.end)
+            .flat_map(move |kind| self.encoded(kind, mem::replace(&mut from, Bound::Unbounded)));
         rows.map(|row| row.map(|(key, row)| (key[GENERATION_PREFIX_BYTES..].into(), row[..].into())))
     }
 
@@ -198,7 +216,7 @@ impl StoreSnapshot {
 
 impl fmt::Debug for StoreSnapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "StoreSnapshot of {} at {:?}", self.partition, self.position)
+        write!(f, "StoreSnapshot of {} at {:?}", self.partition, self.position())
     }
 }
 

@@ -30,7 +30,7 @@ const ITEM_OVERHEAD_BYTES: usize = 64;
 pub struct Staging(pub(super) Arc<Shared>);
 
 /// Items that are not on the disk yet, by the generation to which they belong. They go there as tables of
-/// their own, so the engine's journal and its memtable have no part in it.
+/// their own, so the memtable has no part in it.
 #[derive(Debug, Default)]
 pub(super) struct Gathering(Mutex<BTreeMap<(Partition, u64), Gathered>>);
 
@@ -79,8 +79,8 @@ impl Staging {
     pub fn finish(&self, partition: Partition, generation: u64) -> Result<(), StoreError> {
         let rest = self.0.gathering.0.lock().remove(&(partition, generation));
         match rest {
-            Some(table) if !table.items.is_empty() => self.0.engine.stage(partition, generation, table.items),
-            _ => Ok(()),
+            Some(table) => self.0.engine.stage(partition, generation, table.items),
+            None => Ok(()),
         }
     }
 

@@ -166,7 +166,7 @@ fn seeds() -> Vec<(&'static str, &'static str, Vec<u8>)> {
         "it leads, and commits with its peer"
     );
     led.driver.stores().flush().unwrap();
-    let snapshot = led.driver.stores().snapshot(crate::k()).unwrap();
+    let snapshot = led.driver.stores().snapshot(crate::k());
     let epoch_history = replica.log().epoch_history(snapshot.applied().index);
     let items = snapshot.page(None, usize::MAX).unwrap().items;
     let follower = of_a_follower([

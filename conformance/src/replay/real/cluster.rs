@@ -187,7 +187,7 @@ impl RealCluster {
                 }) => {
                     let frames = snapshots::encode(partition, epoch, &epoch_history, &snapshot)?;
                     let data = snapshot.dump().map_err(Arc::new).map_err(NodeError::from)?;
-                    let state = SnapshotData::Inline(data);
+                    let state = SnapshotData::Inline(data.into());
                     let snapshot = Snapshot { epoch_history, state };
                     let message = Message::Snapshot { epoch, snapshot };
                     self.network.send([id, to], partition, message.clone(), frames)?;

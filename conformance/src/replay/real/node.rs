@@ -8,8 +8,8 @@ use katakv::store::{Item, StoreError, Stores};
 use katakv::wal::{Lsn, Wal, WalConfig, WalError};
 use katakv::wire::ClusterId;
 use katakv_core::{
-    Entry, EntryId, Epoch, Input, Limits, Log, MemLog, MemStore, Message, Node, NodeId, PARTITIONS,
-    Partition, Promise, SnapshotData, Store, StoreData, Timer,
+    Entry, EntryId, Epoch, Input, Limits, MemLog, MemStore, Message, Node, NodeId, PARTITIONS, Partition,
+    Promise, SnapshotData, Store, StoreData, Timer,
 };
 use katakv_model::StoreAfterCrash;
 use std::collections::BTreeMap;
@@ -115,10 +115,6 @@ impl RealNode {
             _ => {}
         }
         let (driver, wal) = self.open.as_mut().expect(OPEN);
-        if driver.node(partition).log().compacted() > EntryId::ZERO {
-            // A snapshot may be sent. It must have all that the model's store has.
-            driver.stores().flush()?;
-        }
         let mut outputs = Vec::new();
         driver.handle(partition, input, &mut outputs)?;
         for output in &outputs {
@@ -145,7 +141,7 @@ impl RealNode {
     fn flush(&mut self, partition: Partition) -> Result<(), NodeError> {
         let driver = self.driver();
         driver.stores().flush()?;
-        let snapshot = driver.stores().snapshot(partition)?;
+        let snapshot = driver.stores().snapshot(partition);
         let flushed = Flushed {
             applied: snapshot.applied(),
             items: snapshot.page(None, usize::MAX).map_err(Arc::new)?.items,
@@ -171,7 +167,9 @@ impl RealNode {
     /// A received snapshot with its data, as the model has it.
     pub fn inline(&self, partition: Partition, snapshot: &SnapshotData) -> SnapshotData {
         match snapshot {
-            SnapshotData::Stored(name) => SnapshotData::Inline(self.staged[&(partition, *name)].1.clone()),
+            SnapshotData::Stored(name) => {
+                SnapshotData::Inline(self.staged[&(partition, *name)].1.clone().into())
+            }
             SnapshotData::Inline(_) => snapshot.clone(),
         }
     }

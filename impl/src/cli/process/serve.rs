@@ -193,11 +193,18 @@ mod tests {
             dir: dir(),
             partition: Partition(3),
         };
-        let batch_missing = StoreError::BatchMissing { dir: dir() };
+        let engine = |kind: std::io::ErrorKind| {
+            OpenError::Store(StoreError::Engine {
+                action: "read",
+                dir: dir(),
+                source: kind.into(),
+            })
+        };
         for (error, is_advised) in [
             (ServeError::Open(OpenError::NoSuchDirectory { dir: dir() }), false),
             (ServeError::Open(OpenError::Copy { dir: dir() }), true),
-            (ServeError::Open(OpenError::Store(batch_missing)), true),
+            (ServeError::Open(engine(std::io::ErrorKind::InvalidData)), true),
+            (ServeError::Open(engine(std::io::ErrorKind::StorageFull)), false),
             (
                 ServeError::Open(OpenError::StoreFailed(Arc::new(damaged()))),
                 true,

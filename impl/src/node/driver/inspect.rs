@@ -113,7 +113,7 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
             last: log.last(),
             applied,
             unused_snapshots: unused.count(),
-            store: stores.snapshot(partition)?.check(is_in_history),
+            store: stores.snapshot(partition).check(is_in_history),
             log_matches_store,
         });
     }

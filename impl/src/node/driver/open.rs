@@ -84,10 +84,7 @@ impl Driver {
             },
             error => error.into(),
         })?;
-        let store = dir.join("store");
-        // The engine would create it for all users, and `dir` may be older than this node.
-        directory::create(&store).map_err(OpenError::directory(dir))?;
-        let (stores, partitions) = Stores::open(&store, config.identity())?;
+        let (stores, partitions) = Stores::open(&dir.join("store"), config.identity())?;
         let mut replicas: Vec<_> = Partition::all().zip(log.finish()).zip(partitions).collect();
         replicas.retain(|((partition, _), _)| config.placement.holds(config.id, *partition));
         let contradiction = |partition| {

@@ -127,7 +127,7 @@ mod tests {
     /// The name of a new snapshot, or `None` if the node is busy.
     async fn open(snapshots: &mut ClientSnapshots, stores: &Stores) -> Option<u64> {
         let request = PageRequest::First {
-            snapshot: stores.snapshot(P).unwrap(),
+            snapshot: stores.snapshot(P),
             epoch_history: EpochHistory::default(),
         };
         match ask(snapshots, request).await {

@@ -271,7 +271,7 @@ mod tests {
                 partition,
                 epoch: Epoch(*epoch),
                 epoch_history: EpochHistory::default(),
-                snapshot: stores.snapshot(partition).unwrap(),
+                snapshot: stores.snapshot(partition),
             };
             sender.start(outgoing).await;
         }
@@ -326,7 +326,7 @@ mod tests {
             partition,
             epoch: Epoch(5),
             epoch_history: EpochHistory::default(),
-            snapshot: stores.snapshot(partition).unwrap(),
+            snapshot: stores.snapshot(partition),
         };
         sender.start(outgoing).await;
         let id = sender.transfers[0].id;

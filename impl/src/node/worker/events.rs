@@ -191,24 +191,14 @@ impl Worker {
     ) {
         let page = match snapshot {
             Some(snapshot) => PageRequest::Next { snapshot, after },
-            None => match self.driver.stores().snapshot(partition) {
-                Ok(snapshot) => {
-                    let epoch_history = self
-                        .driver
-                        .node(partition)
-                        .log()
-                        .epoch_history(snapshot.applied().index);
-                    PageRequest::First {
-                        snapshot,
-                        epoch_history,
-                    }
+            None => {
+                let snapshot = self.driver.stores().snapshot(partition);
+                let log = self.driver.node(partition).log();
+                PageRequest::First {
+                    epoch_history: log.epoch_history(snapshot.applied().index),
+                    snapshot,
                 }
-                // The next iteration ends the node.
-                Err(error) => {
-                    tracing::error!(%error, "cannot take a snapshot");
-                    return reply_slot.reply(Refusal::Busy);
-                }
-            },
+            }
         };
         self.snapshots.page(page, reply_slot);
     }

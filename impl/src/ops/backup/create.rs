@@ -138,7 +138,7 @@ async fn copy(
             Err(error) => return Ok(Err(error)),
         };
         snapshot = Some(named);
-        // The engine is a little behind what the replica has applied.
+        // A follower may be behind.
         if let Some(epoch_history) = &epoch_history
             && epoch_history.last().index < applied
         {

@@ -89,7 +89,7 @@ fn compare(manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), 
     driver.stores().flush().map_err(OpenError::from)?;
     for expected in held(manifest, config) {
         let partition = expected.partition;
-        let snapshot = driver.stores().snapshot(partition).map_err(OpenError::from)?;
+        let snapshot = driver.stores().snapshot(partition);
         let mut found = PartitionManifest::new(partition, snapshot.applied());
         for item in snapshot.items(None) {
             found.add(&item?);

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::task::AbortHandle;
 
-pub(crate) use super::engine as fjall;
 pub(crate) use super::port::TcpListener;
+pub(crate) use super::tree;
 pub(crate) use turmoil_net::shim::tokio::net::TcpStream;
 
 /// A killed process still writes what it has recorded.
@@ -27,21 +27,6 @@ pub(crate) const REMOVED_ROWS_MAX: usize = 2;
 
 /// Some snapshots take several tables.
 pub(crate) const STAGED_TABLE_BYTES: usize = 512;
-
-/// The engine has none.
-pub(crate) fn overlapping_tables(_: &fjall::Keyspace) -> usize {
-    0
-}
-
-/// The engine has no journal.
-pub(crate) fn rewrite_journal(_: &Path) -> io::Result<()> {
-    Ok(())
-}
-
-/// The engine has no journal.
-pub(crate) fn cut_torn_journal(_: &Path, _: &fjall::Error) -> bool {
-    false
-}
 
 const PREALLOCATED_BYTES_MAX: u64 = 16 << 10;
 

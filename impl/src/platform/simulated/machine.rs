@@ -1,8 +1,8 @@
 //! A machine: a disk, a clock and randomness, and one process at a time.
 
-use super::engine::{self, Tables};
 use super::files::{PageCache, SECTOR_BYTES, read, write};
 use super::port;
+use super::tree::{self, Version};
 use crate::mutex::Mutex;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -38,7 +38,7 @@ pub(super) struct State {
     pub(super) processes: u16,
     files: Fs,
     pub(super) page_cache: PageCache,
-    tables: BTreeMap<PathBuf, engine::Shared>,
+    tables: BTreeMap<PathBuf, tree::Shared>,
     disk_latency_max: Duration,
     /// How likely it is that the disk refuses a write.
     failures: f64,
@@ -57,7 +57,7 @@ pub(super) fn current<T>(ask: impl FnOnce(&mut State) -> T) -> T {
 }
 
 /// The tables of the storage engine in `dir`. New ones are empty.
-pub(super) fn tables(dir: &Path) -> engine::Shared {
+pub(super) fn tables(dir: &Path) -> tree::Shared {
     current(|machine| Arc::clone(machine.tables.entry(dir.to_owned()).or_default()))
 }
 
@@ -87,7 +87,7 @@ pub(super) fn check_disk() -> io::Result<()> {
 pub struct Disk {
     /// By path; directories have no content.
     files: BTreeMap<PathBuf, Option<Vec<u8>>>,
-    tables: BTreeMap<PathBuf, Tables>,
+    tables: BTreeMap<PathBuf, Version>,
 }
 
 impl Machine {
@@ -158,9 +158,6 @@ impl Machine {
         state.files.crash();
         let _files = state.files.enter();
         state.page_cache.lose_power(&mut state.rng);
-        for tables in state.tables.values() {
-            tables.lock().lose_power();
-        }
     }
 
     /// Whether a power failure may have left half a write, and nobody has repaired that.

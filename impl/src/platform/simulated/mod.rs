@@ -4,18 +4,18 @@
 //! - `files.rs`: files, and what of them is not on the disk
 //! - `network.rs`: carries packets between machines, or not
 //! - `port.rs`: lets a process listen where a killed one did
-//! - `engine.rs`: the storage engine, in memory
+//! - `tree.rs`: the LSM tree of the store, in memory
 //! - `leaves.rs`: what the rest of this crate finds here instead of the operating system
 //!
 //! Everything runs on one thread. Each process has its own runtime, whose time stands still while it works. So
 //! the same seed always leads to the same bytes.
 
-pub mod engine;
 mod files;
 pub(crate) mod leaves;
 mod machine;
 mod network;
 mod port;
+pub(crate) mod tree;
 
 pub use machine::{Disk, Machine, Process};
 pub use network::{Fate, Network};

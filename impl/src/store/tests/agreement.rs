@@ -1,4 +1,6 @@
+use super::snapshots::pages;
 use super::{IDENTITY, P, id, open};
+use crate::store::changes::Changes;
 use crate::store::{PartitionStore, ScanView, Stores};
 use katakv_core::{
     Bytes, Change, ClientTable, ClientUpdate, EntryId, MemStore, Outcome, Partition, Scan, ScanPage,
@@ -7,6 +9,7 @@ use katakv_core::{
 use rand::prelude::IteratorRandom;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use std::sync::Arc;
 
 fn any_key(random: &mut StdRng) -> Bytes {
     if random.random_ratio(1, 30) {
@@ -63,6 +66,37 @@ fn assert_same(store: &PartitionStore, memory: &MemStore, random: &mut StdRng) {
     assert_eq!(store.clients(), memory.clients());
 }
 
+/// A flush, in steps.
+#[derive(Default)]
+enum Flush {
+    #[default]
+    Ended,
+    Begun(Vec<(Partition, Arc<Changes>)>),
+    Committed,
+}
+
+impl Flush {
+    fn advance(&mut self, Stores { shared, .. }: &Stores) {
+        *self = match self {
+            Flush::Ended => Flush::Begun(shared.memtable.begin_flush().unwrap().unwrap().0),
+            Flush::Begun(changes) => {
+                shared.engine.commit(changes).unwrap();
+                Flush::Committed
+            }
+            Flush::Committed => {
+                shared.memtable.end_flush(None);
+                Flush::Ended
+            }
+        };
+    }
+
+    fn finish(&mut self, stores: &Stores) {
+        while !matches!(self, Flush::Ended) {
+            self.advance(stores);
+        }
+    }
+}
+
 /// Applies random entries here and to the checker's [`MemStore`]. Both must answer alike at any time: while
 /// changes move into the engine, after a restart, in a scan that is read late, and in another store that
 /// installs a snapshot.
@@ -70,7 +104,14 @@ fn assert_same(store: &PartitionStore, memory: &MemStore, random: &mut StdRng) {
 fn the_store_answers_like_the_checkers_store() {
     let (data_dir, other_dir) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (mut memory, mut random) = (MemStore::default(), StdRng::seed_from_u64(3));
+    // Without background tasks, this test decides what is being flushed.
+    let open = |data_dir| {
+        let (mut stores, partitions) = open(data_dir);
+        stores.tasks.clear();
+        (stores, partitions)
+    };
     let (mut stores, mut partitions) = open(&data_dir);
+    let mut flush = Flush::default();
     let mut late: Option<(ScanView, ScanPage)> = None;
     for index in 1..=2000 {
         let changes: Vec<Change> = (0..index % 4).map(|_| any_change(&mut random)).collect();
@@ -83,11 +124,14 @@ fn the_store_answers_like_the_checkers_store() {
             store.apply(id(index), &changes, client, clock_ms);
         }
         memory.apply(id(index), &changes, client, clock_ms);
-        if random.random_ratio(1, 40) {
-            stores.flush().unwrap();
+        if random.random_ratio(1, 15) {
+            flush.advance(&stores);
         }
         if random.random_ratio(1, 100) {
-            stores.remove_deleted_keys(u64::MAX);
+            stores.shared.engine.remove_deleted_keys(u64::MAX).unwrap();
+        }
+        if random.random_ratio(1, 20) {
+            assert_eq!(&stores.dump(P).unwrap(), memory.contents());
         }
         assert_same(&partitions[3], &memory, &mut random);
 
@@ -103,6 +147,7 @@ fn the_store_answers_like_the_checkers_store() {
 
         if random.random_ratio(1, 250) {
             late = None;
+            flush.finish(&stores);
             drop((stores, partitions));
             (stores, partitions) = open(&data_dir);
             assert_same(&partitions[3], &memory, &mut random);
@@ -111,11 +156,13 @@ fn the_store_answers_like_the_checkers_store() {
     assert!(stores.take_view(P).is_none());
     assert_eq!(&stores.dump(P).unwrap(), memory.contents());
     assert_eq!(stores.dump(Partition(5)).unwrap(), StoreData::default());
-    let snapshot = stores.snapshot(P).unwrap();
+    let snapshot = stores.snapshot(P);
 
     let (others, mut partitions) = Stores::open(&other_dir.path().join("store"), IDENTITY).unwrap();
     let name = others.staging().begin();
     let items = snapshot.page(None, usize::MAX).unwrap().items;
+    assert_eq!(pages(&snapshot), items);
+    flush.finish(&stores);
     let checked = snapshot.check(|_| true).unwrap();
     let bytes: usize = items.iter().map(|(key, row)| key.len() + row.len()).sum();
     let contents = memory.contents();

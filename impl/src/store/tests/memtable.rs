@@ -1,12 +1,16 @@
 use super::{P, id, lost_entry, put};
-use crate::store::changes::MetadataChanges;
+use crate::store::changes::Changes;
 use crate::store::engine::Position;
-use crate::store::memtable::{FLUSH_DELAY, Memtable};
-use katakv_core::{
-    Change, ClientRecord, ClientTable, ClientUpdate, EntryId, Index, Outcome, WriteId, WriteResult,
-};
+use crate::store::memtable::Memtable;
+use katakv_core::{ClientTable, ClientUpdate, EntryId};
 use std::time::Duration;
 use tokio::time::Instant;
+
+const FLUSH_DELAY: Duration = Duration::from_secs(1);
+
+fn add(memtable: &Memtable, value: &str) {
+    memtable.add(P, id(1), |waiting| waiting.set_value(id(1), &put("k", value)));
+}
 
 fn memtable(bytes_max: usize) -> Memtable {
     Memtable::new(bytes_max, &[Position::default(); 10])
@@ -15,17 +19,16 @@ fn memtable(bytes_max: usize) -> Memtable {
 #[test]
 fn it_is_full_until_the_engine_has_the_changes() {
     let memtable = memtable(1500);
-    let add = |changes: &[Change]| memtable.add(P, id(1), changes, None, MetadataChanges::default());
-    add(&[put("k", &"v".repeat(800))]);
+    add(&memtable, &"v".repeat(800));
     assert!(!memtable.is_full());
-    add(&[put("k", &"v".repeat(800))]);
+    add(&memtable, &"v".repeat(800));
     assert!(memtable.is_full());
     memtable.begin_flush().unwrap();
     assert!(memtable.is_full(), "the engine may still fail");
     memtable.end_flush(None);
     assert!(!memtable.is_full());
 
-    add(&[put("k", &"v".repeat(1500))]);
+    add(&memtable, &"v".repeat(1500));
     assert!(memtable.is_full());
     memtable.install(P, Position::default());
     assert!(!memtable.is_full(), "a snapshot replaces what waits");
@@ -33,60 +36,39 @@ fn it_is_full_until_the_engine_has_the_changes() {
 
 #[test]
 fn deadlines_and_the_results_of_clients_need_room_too() {
-    let is_full = |metadata| {
+    let is_full = |count, change: fn(&mut Changes)| {
         let memtable = memtable(1500);
-        memtable.add(P, id(1), &[], None, metadata);
+        (0..count).for_each(|_| memtable.add(P, id(1), change));
         memtable.is_full()
     };
-    let with_deadlines = |count: u64, key_bytes| MetadataChanges {
-        deadlines: (0..count)
-            .map(|n| (format!("{n:0key_bytes$}").into(), Some(n)))
-            .collect(),
-        ..MetadataChanges::default()
+    let deadline = |waiting: &mut Changes| waiting.set_deadline(b"k", Some(1));
+    assert!(!is_full(5, deadline) && is_full(20, deadline));
+    assert!(is_full(5, |waiting| waiting.set_deadline(&[0; 200], Some(1))));
+    let client = |waiting: &mut Changes| {
+        waiting.update_clients(
+            id(1),
+            ClientUpdate::Registered { forgets: None },
+            &ClientTable::default(),
+        );
     };
-    assert!(!is_full(with_deadlines(5, 1)) && is_full(with_deadlines(20, 1)));
-    assert!(is_full(with_deadlines(5, 200)));
-    let is_full_with_results = |count| {
-        let result = WriteResult {
-            at: id(1),
-            outcome: Outcome::Done,
-        };
-        let record = ClientRecord {
-            active: Index(1),
-            done: 0,
-            executed: (1..=count).map(|write| (write, result)).collect(),
-        };
-        let table = ClientTable::new([(id(1), record)].into());
-        let update = ClientUpdate::Executed {
-            write_id: WriteId {
-                client: id(1),
-                seq: 1,
-                done: 0,
-            },
-            outcome: Outcome::Done,
-        };
-        let memtable = memtable(1500);
-        memtable.add(P, id(2), &[], Some((update, &table)), MetadataChanges::default());
-        memtable.is_full()
-    };
-    assert!(!is_full_with_results(5) && is_full_with_results(20));
+    assert!(!is_full(5, client) && is_full(30, client));
 }
 
 #[tokio::test(start_paused = true)]
 async fn changes_gather_for_a_while_unless_somebody_waits_for_a_sync() {
     let memtable = memtable(1500);
     let begun = Instant::now();
-    memtable.add(P, id(1), &[], None, MetadataChanges::default());
-    memtable.gather().await;
+    memtable.add(P, id(1), |_| {});
+    memtable.gather(FLUSH_DELAY).await;
     assert_eq!(begun.elapsed(), FLUSH_DELAY);
     memtable.request_sync();
-    memtable.gather().await;
+    memtable.gather(FLUSH_DELAY).await;
     assert_eq!(begun.elapsed(), FLUSH_DELAY);
 
     let (_, sync) = memtable.begin_flush().unwrap().unwrap();
     memtable.end_flush(sync);
     assert!(memtable.begin_flush().unwrap().is_none(), "all is done");
-    let idle = tokio::time::timeout(Duration::from_secs(10), memtable.gather());
+    let idle = tokio::time::timeout(Duration::from_secs(10), memtable.gather(FLUSH_DELAY));
     assert!(idle.await.is_err());
 }
 
@@ -95,13 +77,12 @@ async fn changes_gather_for_a_while_unless_somebody_waits_for_a_sync() {
 async fn changes_do_not_gather_while_the_memtable_fills_up() {
     let memtable = memtable(1500);
     let begun = Instant::now();
-    let add = |value: &str| memtable.add(P, id(1), &[put("k", value)], None, MetadataChanges::default());
-    add("v");
+    add(&memtable, "v");
     let filling = async {
         tokio::time::sleep(FLUSH_DELAY / 2).await;
-        add(&"v".repeat(800));
+        add(&memtable, &"v".repeat(800));
     };
-    tokio::join!(memtable.gather(), filling);
+    tokio::join!(memtable.gather(FLUSH_DELAY), filling);
     assert_eq!(begun.elapsed(), FLUSH_DELAY / 2);
     assert!(!memtable.is_full());
 }
@@ -137,13 +118,13 @@ fn a_snapshot_replaces_the_data_and_not_the_quarantine() {
 #[test]
 fn what_is_on_its_way_into_the_engine_is_not_read_after_a_snapshot() {
     let memtable = memtable(usize::MAX);
-    memtable.add(P, id(1), &[put("k", "old")], None, MetadataChanges::default());
+    add(&memtable, "old");
     memtable.begin_flush().unwrap().unwrap();
-    assert!(memtable.get(P, &"k".into()).is_some());
+    assert!(memtable.get(P, b"k").is_some());
     let position = Position {
         applied: id(2),
         generation: 1,
     };
     memtable.install(P, position);
-    assert_eq!(memtable.get(P, &"k".into()), None);
+    assert_eq!(memtable.get(P, b"k"), None);
 }

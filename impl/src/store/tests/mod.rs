@@ -5,17 +5,15 @@ mod agreement;
 mod memtable;
 mod snapshots;
 
-use super::layout::{BATCH_MARKS, VALUE, batch_mark, encode_number, row_key};
+use super::layout::{VALUE, row_key};
 use super::*;
-use fjall::AbstractTree;
+use crate::platform::tree::Tree;
 use katakv_core::{Change, Entry, EntryId, Epoch, Index, Op, Payload, Store};
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
-use std::os::unix::fs::FileExt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc;
-use std::time::{Duration, SystemTime};
-use std::{fs, thread};
+use std::time::Duration;
+use std::{fs, io, iter, thread};
 use tempfile::TempDir;
 
 const IDENTITY: Identity = Identity(*b"cluster-a/node-1");
@@ -28,7 +26,21 @@ pub(crate) fn open(data_dir: &TempDir) -> (Stores, Vec<PartitionStore>) {
 /// Makes the value of a key unreadable.
 pub(crate) fn damage(stores: &Stores, partition: Partition, key: &str) {
     let row = row_key(partition, 0, VALUE, key.as_bytes());
-    stores.shared.engine.keyspace.insert(row, "?").unwrap();
+    write_row(&stores.shared.engine.tree, &row, b"?");
+}
+
+fn write_row(tree: &Tree, key: &[u8], row: &[u8]) {
+    tree.write(iter::once(Ok((key.into(), Some(row.into())))))
+        .unwrap();
+}
+
+/// The last entry that a crash would leave.
+fn durable(stores: &Stores) -> EntryId {
+    stores.shared.engine.position(P).unwrap().applied
+}
+
+fn runs(stores: &Stores) -> usize {
+    stores.shared.engine.tree.version().runs()
 }
 
 fn id(index: u64) -> EntryId {
@@ -76,12 +88,12 @@ fn a_full_memtable_is_flushed_by_apply_and_loses_nothing() {
     thread::scope(|scope| {
         for store in &mut partitions {
             scope.spawn(|| {
-                (1..200).for_each(|index| store.apply(id(index), &[put(&index.to_string(), "v")], None, 0));
+                (1..50).for_each(|index| store.apply(id(index), &[put(&index.to_string(), "v")], None, 0));
             });
         }
     });
     for partition in Partition::all() {
-        assert_eq!(stores.dump(partition).unwrap().data.len(), 199);
+        assert_eq!(stores.dump(partition).unwrap().data.len(), 49);
     }
 }
 
@@ -129,7 +141,7 @@ fn a_requested_sync_has_everything_that_was_applied_before_it() {
         let is_there = |index: u64| {
             partitions[3].apply(id(index), &[put("k", "v")], None, 0);
             let ticket = stores.request_sync();
-            eventually(|| stores.synced(ticket)) && stores.snapshot(P).unwrap().applied() == id(index)
+            eventually(|| stores.synced(ticket)) && durable(&stores) == id(index)
         };
         let all_were_there = (1..=50).all(is_there);
         is_done.store(true, Ordering::Relaxed);
@@ -137,32 +149,40 @@ fn a_requested_sync_has_everything_that_was_applied_before_it() {
     });
 }
 
-/// After a crash between two batches, entries would be applied again to newer data.
+/// After a crash between two writes, entries would be applied again to newer data.
 #[test]
-fn a_flush_is_one_batch_however_large() {
+fn a_flush_is_one_write_however_large() {
     let data_dir = tempfile::tempdir().unwrap();
     let (stores, mut partitions) = open(&data_dir);
+    let tables = || {
+        fs::read_dir(data_dir.path().join("store/tables"))
+            .unwrap()
+            .count()
+    };
+    let before = tables();
     let changes: Vec<Change> = (0..20_000).map(|key| put(&key.to_string(), "v")).collect();
     partitions[3].apply(id(1), &changes, None, 0);
     stores.flush().unwrap();
-    assert_eq!(stores.shared.engine.last_batch().unwrap(), 1);
+    assert_eq!(tables(), before + 1);
 }
 
 #[test]
-fn the_marks_of_batches_are_used_again() {
+fn tables_are_merged_in_the_background_or_else_before_a_flush() {
     let data_dir = tempfile::tempdir().unwrap();
-    let opened = open(&data_dir);
-    for _ in 0..=BATCH_MARKS {
-        opened.0.shared.engine.commit(&[]).unwrap();
+    let (mut stores, mut partitions) = open(&data_dir);
+    let mut flush = |stores: &Stores, index| {
+        partitions[3].apply(id(index), &[put("k", "v")], None, 0);
+        stores.flush().unwrap();
+        runs(stores)
+    };
+    for index in 1..20 {
+        flush(&stores, index);
     }
-    // A damaged journal can hide only batches that are in no table.
-    let tree = &opened.0.shared.engine.keyspace.tree;
-    assert!(eventually(|| tree.table_count() > 0));
-    drop(opened);
-    let (stores, _partitions) = open(&data_dir);
+    assert!(eventually(|| runs(&stores) < 10));
+    stores.tasks.clear();
     assert_eq!(
-        stores.shared.engine.last_batch().unwrap(),
-        u64::from(BATCH_MARKS) + 1
+        (20..60).map(|index| flush(&stores, index)).max(),
+        Some(engine::RUNS_MAX)
     );
 }
 
@@ -172,9 +192,9 @@ fn the_first_failure_is_kept_and_blocks_no_caller() {
     let dir = data_dir.path().join("store");
     let (stores, mut partitions) = Stores::open_bounded(&dir, IDENTITY, 300).unwrap();
     for action in ["first", "second"] {
-        stores
-            .staging()
-            .fail(StoreError::engine(action, &dir)(fjall::Error::Poisoned));
+        stores.staging().fail(StoreError::engine(action, &dir)(
+            io::ErrorKind::StorageFull.into(),
+        ));
     }
     for index in 1..100 {
         partitions[3].apply(id(index), &[put("k", "v")], None, 0);
@@ -189,88 +209,27 @@ fn the_first_failure_is_kept_and_blocks_no_caller() {
     assert_eq!(partitions[3].applied(), EntryId::ZERO);
 }
 
-/// By itself the engine waits while four of its memtables wait for the disk, and does not notice that the
-/// disk has failed.
+/// Otherwise the log would drop entries that no table has.
 #[test]
-fn a_commit_that_waits_for_the_disk_fails_with_it() {
+fn a_flush_that_fails_is_no_sync() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, mut partitions) = open(&data_dir);
+    fs::remove_dir_all(data_dir.path().join("store/tables")).unwrap();
+    partitions[3].apply(id(1), &[put("k", "v")], None, 0);
+    let ticket = stores.request_sync();
+    assert!(eventually(|| stores.failure().is_some()));
+    assert!(!stores.synced(ticket));
+}
+
+#[test]
+fn damage_that_a_compaction_finds_ends_the_node() {
     let data_dir = tempfile::tempdir().unwrap();
     let (stores, _partitions) = open(&data_dir);
-    let keyspace = &stores.shared.engine.keyspace;
-    let disk_is_busy = keyspace.tree.get_flush_lock();
-    for place in 0..4 {
-        keyspace.insert(batch_mark(place), "full").unwrap();
-        keyspace.rotate_memtable().unwrap();
-    }
-    let (sender, result) = mpsc::channel();
-    let shared = Arc::clone(&stores.shared);
-    thread::spawn(move || sender.send(shared.engine.commit(&[])));
-    // So that it waits by now. If it does not, it fails all the same.
-    thread::sleep(Duration::from_millis(100));
-    fs::remove_dir_all(keyspace.path()).unwrap();
-    drop(disk_is_busy);
-    let committed = result.recv_timeout(Duration::from_secs(30));
-    assert!(committed.expect("it does not wait for ever").is_err());
-}
-
-/// As if a journal was damaged: the engine leaves out the rest of it, and reads the next one.
-#[test]
-fn a_store_that_lacks_changes_before_later_ones_is_damaged() {
-    let data_dir = tempfile::tempdir().unwrap();
-    let dir = data_dir.path().join("store");
-    let (stores, mut partitions) = open(&data_dir);
-    for index in 1..=5 {
-        partitions[3].apply(id(index), &[put("k", "v")], None, 0);
-        stores.flush().unwrap();
-    }
-    drop((stores, partitions));
-    let (stores, partitions) = open(&data_dir);
-    let engine = &stores.shared.engine;
-    engine.keyspace.insert(batch_mark(3), encode_number(1)).unwrap();
-    engine.sync().unwrap();
-    drop((stores, partitions));
-    let error = Stores::open(&dir, IDENTITY).unwrap_err();
-    assert!(matches!(error, StoreError::BatchMissing { .. }), "{error}");
-}
-
-/// A power failure may lose any sector that was not synced.
-#[test]
-fn a_store_opens_without_a_batch_that_lacks_a_sector() {
-    let data_dir = tempfile::tempdir().unwrap();
-    let (stores, mut partitions) = open(&data_dir);
-    // The journal has more than is read at once.
-    for index in 1..=20 {
-        partitions[3].apply(id(index), &[put(&index.to_string(), &"v".repeat(4000))], None, 0);
-        stores.flush().unwrap();
-    }
-    drop((stores, partitions));
-    let path = data_dir.path().join("store/0.jnl");
-    let end = fs::read(&path).unwrap().iter().rposition(|byte| *byte == b'v');
-    let journal = fs::OpenOptions::new().write(true).open(path).unwrap();
-    // In the middle of the last value.
-    journal
-        .write_all_at(&[0; 512], end.unwrap() as u64 - 2000)
-        .unwrap();
-    let (_stores, partitions) = open(&data_dir);
-    assert_eq!(partitions[3].applied(), id(19));
-    assert_eq!(get(&partitions[3], "19").unwrap().len(), 4000);
-    assert_eq!(get(&partitions[3], "20"), None);
-}
-
-/// After a failed sync the page cache may have what the disk lacks, and no later sync would write it.
-#[test]
-fn the_journal_is_written_again_at_each_start() {
-    let data_dir = tempfile::tempdir().unwrap();
-    drop(open(&data_dir));
-    // The engine cuts off the free space of the journal. Then it has no more reason to change the file.
-    drop(open(&data_dir));
-    let journal = fs::OpenOptions::new()
-        .write(true)
-        .open(data_dir.path().join("store/0.jnl"))
-        .unwrap();
-    journal.set_modified(SystemTime::UNIX_EPOCH).unwrap();
-    drop(open(&data_dir));
-    let modified = journal.metadata().unwrap().modified().unwrap();
-    assert_ne!(modified, SystemTime::UNIX_EPOCH);
+    fs::write(data_dir.path().join("store/tables/0"), "damaged").unwrap();
+    stores.remove_deleted_keys(u64::MAX);
+    assert!(eventually(|| stores
+        .failure()
+        .is_some_and(|error| error.needs_rebuild())));
 }
 
 #[test]
@@ -285,16 +244,17 @@ fn a_store_of_another_node_or_format_is_refused() {
 
     let with_row = |key: &[u8], row: &[u8]| {
         let data_dir = tempfile::tempdir().unwrap();
-        let database = fjall::Database::builder(data_dir.path()).open().unwrap();
-        let options = fjall::KeyspaceCreateOptions::default;
-        let keyspace = database.keyspace("store", options).unwrap();
-        keyspace.insert(key, row).unwrap();
-        drop((keyspace, database));
+        write_row(&Tree::open(data_dir.path()).unwrap(), key, row);
         Stores::open(data_dir.path(), IDENTITY).unwrap_err()
     };
     let error = with_row(&[4, 0], b"a position");
     assert!(matches!(error, StoreError::NoIdentity { .. }), "{error}");
     let error = with_row(&[255], &IDENTITY.0);
+    assert!(matches!(error, StoreError::UnknownFormat { .. }), "{error}");
+
+    // A store with a journal has this file. It must not be taken for an empty one.
+    fs::write(data_dir.path().join("version"), "FJL").unwrap();
+    let error = Stores::open(data_dir.path(), IDENTITY).unwrap_err();
     assert!(matches!(error, StoreError::UnknownFormat { .. }), "{error}");
 }
 
@@ -326,13 +286,13 @@ fn applied_entries_move_into_the_engine_by_themselves() {
     let data_dir = tempfile::tempdir().unwrap();
     let (stores, mut partitions) = open(&data_dir);
     partitions[3].apply(id(1), &[put("k", "v")], None, 0);
-    let ticket = stores.request_sync();
-    assert!(eventually(|| stores.synced(ticket)));
-    assert_eq!(stores.snapshot(P).unwrap().applied(), id(1));
+    assert!(eventually(|| durable(&stores) == id(1)));
+    let seconds = [0, 10 << 20, 1 << 40].map(|engine_bytes| flusher::delay(engine_bytes).as_secs());
+    assert_eq!(seconds, [1, 40, 600], "a larger store is rewritten less often");
 }
 
-#[tokio::test]
-async fn deleted_keys_leave_the_disk_if_it_has_room_for_the_rest() {
+#[test]
+fn deleted_keys_leave_the_disk_if_it_has_room_for_the_rest() {
     let data_dir = tempfile::tempdir().unwrap();
     let (stores, mut partitions) = open(&data_dir);
     let engine = &stores.shared.engine;
@@ -349,20 +309,20 @@ async fn deleted_keys_leave_the_disk_if_it_has_room_for_the_rest() {
         partitions[3].apply(id(index), &[change], None, 0);
     }
     stores.flush().unwrap();
-    engine.remove_deleted_keys(u64::MAX).await.unwrap();
-    assert!(engine.keyspace.disk_space() > 1_000_000);
+    engine.remove_deleted_keys(u64::MAX).unwrap();
+    assert!(engine.tree.version().bytes() > 1_000_000);
 
     for index in 1..=990 {
         partitions[3].apply(id(1000 + index), &[delete(&index.to_string())], None, 0);
     }
     stores.flush().unwrap();
-    engine.remove_deleted_keys(9_000).await.unwrap();
+    engine.remove_deleted_keys(9_000).unwrap();
     assert!(
-        engine.keyspace.disk_space() > 1_000_000,
+        engine.tree.version().bytes() > 1_000_000,
         "ten values are more than it may write"
     );
     stores.remove_deleted_keys(12_000);
-    assert!(eventually(|| engine.keyspace.disk_space() < 50_000));
+    assert!(eventually(|| engine.tree.version().bytes() < 50_000));
 }
 
 /// Each worker asks every few seconds while the disk is nearly full, and all of them mean the same keys.

@@ -1,11 +1,10 @@
-use super::{P, delete, get, id, open, put};
-use crate::platform;
+use super::{P, delete, get, id, open, put, runs};
 use crate::store::{Item, KEY_BYTES_MAX, PartitionStore, StoreError, StoreSnapshot};
 use katakv_core::{ClientUpdate, SnapshotData, Store};
 use std::{slice, thread};
 
 /// All items of a snapshot, in pages of one item.
-fn pages(snapshot: &StoreSnapshot) -> Vec<Item> {
+pub(super) fn pages(snapshot: &StoreSnapshot) -> Vec<Item> {
     let (mut items, mut after) = (Vec::new(), None);
     loop {
         let page = snapshot.page(after.as_ref(), 0).unwrap();
@@ -23,8 +22,12 @@ fn a_snapshot_is_of_one_moment() {
     let data_dir = tempfile::tempdir().unwrap();
     let (stores, mut partitions) = open(&data_dir);
     let store = &mut partitions[3];
-    (1..=50).for_each(|index| store.apply(id(index), &[put(&format!("k{index}"), "old")], None, 0));
-    stores.flush().unwrap();
+    for index in 1..=50 {
+        store.apply(id(index), &[put(&format!("k{index}"), "old")], None, 0);
+        if index == 30 {
+            stores.flush().unwrap();
+        }
+    }
     let (applied, SnapshotData::Stored(name)) = store.snapshot() else {
         panic!("this store names its snapshots")
     };
@@ -59,7 +62,7 @@ fn a_staged_snapshot_replaces_the_old_data_atomically() {
         partitions[3].apply(id(index), &changes, register(index == 7), 0);
     }
     stores.flush().unwrap();
-    let snapshot = stores.snapshot(P).unwrap();
+    let snapshot = stores.snapshot(P);
 
     let (stores, mut partitions) = open(&receiver);
     let store = &mut partitions[3];
@@ -101,7 +104,7 @@ fn a_staged_snapshot_replaces_the_old_data_atomically() {
         assert_installed(store);
     }
     assert_eq!(stores.dump(P).unwrap().data.len(), 52);
-    // A crash interrupts a transfer of more rows than are removed at once.
+    // A crash interrupts a transfer of many rows.
     let staging = stores.staging();
     let interrupted = staging.begin();
     let row = |n: u16| ([&[0], &n.to_be_bytes()[..]].concat().into(), vec![0; 16].into());
@@ -132,7 +135,7 @@ fn a_staged_snapshot_replaces_the_old_data_atomically() {
     assert_installed(&partitions[3]);
 }
 
-/// A large snapshot has many tables. It must not wait until they are compacted: no key is in two of them.
+/// A large snapshot has many tables. A flush must not wait until they are compacted: no key is in two of them.
 #[test]
 fn tables_without_common_keys_do_not_overlap() {
     let data_dir = tempfile::tempdir().unwrap();
@@ -144,7 +147,7 @@ fn tables_without_common_keys_do_not_overlap() {
         staging.put(P, generation, &[item]).unwrap();
         staging.finish(P, generation).unwrap();
     }
-    let tables = platform::overlapping_tables(&stores.shared.engine.keyspace);
+    let tables = runs(&stores);
     assert!(tables <= 2, "{tables}");
 }
 
@@ -185,7 +188,7 @@ fn a_page_may_begin_after_a_key_of_any_length() {
     let (stores, mut partitions) = open(&data_dir);
     partitions[3].apply(id(1), &[put("k", "v")], None, 0);
     stores.flush().unwrap();
-    let snapshot = stores.snapshot(P).unwrap();
+    let snapshot = stores.snapshot(P);
     for (byte, items) in [(0, 1), (u8::MAX, 0)] {
         let after = vec![byte; 1 << 17].into();
         let page = snapshot.page(Some(&after), usize::MAX).unwrap();

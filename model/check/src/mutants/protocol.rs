@@ -136,7 +136,7 @@ pub(super) fn messages(effects: &mut [Effect]) -> impl Iterator<Item = &mut Mess
 pub(super) fn snapshots(effects: &mut [Effect]) -> impl Iterator<Item = &mut StoreData> {
     messages(effects).filter_map(|message| match message {
         Message::Snapshot { snapshot, .. } => match &mut snapshot.state {
-            SnapshotData::Inline(data) => Some(data),
+            SnapshotData::Inline(data) => Some(&mut **data),
             SnapshotData::Stored(_) => None,
         },
         _ => None,

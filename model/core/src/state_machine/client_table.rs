@@ -139,14 +139,16 @@ impl ClientTable {
 
 impl ClientRecord {
     /// The entry `id` has executed the client's write `write_id`.
-    pub fn add_result(&mut self, id: EntryId, write_id: &WriteId, outcome: Outcome) {
+    fn add_result(&mut self, id: EntryId, write_id: &WriteId, outcome: Outcome) {
         self.active = id.index;
         self.done = self.done.max(write_id.done);
-        self.executed
-            .insert(write_id.seq, WriteResult { at: id, outcome });
         let done = self.done;
         while let Some(first) = self.executed.first_entry().filter(|first| *first.key() <= done) {
             first.remove();
+        }
+        if write_id.seq > done {
+            self.executed
+                .insert(write_id.seq, WriteResult { at: id, outcome });
         }
     }
 }

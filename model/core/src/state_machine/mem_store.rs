@@ -120,7 +120,7 @@ impl Store for MemStore {
     }
 
     fn snapshot(&self) -> (EntryId, SnapshotData) {
-        (self.applied, SnapshotData::Inline(self.state.clone()))
+        (self.applied, SnapshotData::Inline(self.state.clone().into()))
     }
 
     fn install(&mut self, applied: EntryId, state: &SnapshotData) {
@@ -129,7 +129,7 @@ impl Store for MemStore {
             panic!("a store in memory holds its snapshots inline");
         };
         self.applied = applied;
-        self.state = state.clone();
+        self.state.clone_from(state);
     }
 
     fn quarantine(&mut self, entries: Vec<Entry>) {

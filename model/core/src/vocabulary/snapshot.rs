@@ -26,7 +26,8 @@ pub struct StoreData {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SnapshotData {
     /// The data itself.
-    Inline(StoreData),
+    /// The box keeps every message and effect small, and they are moved often.
+    Inline(Box<StoreData>),
     /// The number by which this store finds it. It means nothing to any other store.
     Stored(u64),
 }

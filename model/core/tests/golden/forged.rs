@@ -78,7 +78,7 @@ impl FromStr for Forged {
                 epoch: epoch(of)?,
                 snapshot: Snapshot {
                     epoch_history: epoch_history(runs)?,
-                    state: SnapshotData::Inline(StoreData::default()),
+                    state: SnapshotData::Inline(Box::default()),
                 },
             },
             ["Confirm", of, "round", round] => Message::Confirm {

@@ -133,7 +133,7 @@ fn there_is_none_while_a_snapshot_waits_for_the_disk() {
     let mut node = recovered([], id(1, 1)).unwrap();
     let snapshot = Snapshot {
         epoch_history: epoch_history(&[(1, 2), (2, 4)]),
-        state: SnapshotData::Inline(StoreData::default()),
+        state: SnapshotData::Inline(Box::default()),
     };
     let message = Message::Snapshot {
         epoch: Epoch(2),

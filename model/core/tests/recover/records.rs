@@ -54,7 +54,7 @@ pub fn installed(runs: &[(u64, u64)]) -> Record {
     };
     let snapshot = Snapshot {
         epoch_history: epoch_history(runs),
-        state: SnapshotData::Inline(state),
+        state: SnapshotData::Inline(state.into()),
     };
     Record {
         base: Some(Base::Installed(snapshot)),

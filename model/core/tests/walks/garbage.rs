@@ -134,7 +134,7 @@ fn any_snapshot(dice: &mut Dice) -> Snapshot {
     }
     Snapshot {
         epoch_history,
-        state: SnapshotData::Inline(StoreData::default()),
+        state: SnapshotData::Inline(Box::default()),
     }
 }
 

@@ -105,11 +105,11 @@ fn snapshot() -> Snapshot {
         executed: [(2, result)].into(),
     };
     let clients = ClientTable::new([(id(1, 1), client)].into());
-    let state = SnapshotData::Inline(StoreData {
+    let state = SnapshotData::Inline(Box::new(StoreData {
         data,
         clients,
         deadlines: [("k".into(), 1_000)].into_iter().collect(),
         clock_ms: 900,
-    });
+    }));
     Snapshot { epoch_history, state }
 }

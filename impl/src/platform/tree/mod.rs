@@ -1,0 +1,157 @@
+//! The LSM tree of the store: sorted tables on the disk, kept by the crate `lsm-tree`.
+//!
+//! It has no journal, because the node's log has every entry that the tables lack. It has no memtable and no
+//! threads either, because the store has its own. Each write adds tables, and is atomic and durable.
+//!
+//! An error of the kind `InvalidData` means that a file is damaged. `Unsupported` means another format.
+//!
+//! `version.rs` reads the tables of one moment. `manifest.rs` checks their list at a start.
+
+mod manifest;
+#[cfg(test)]
+mod tests;
+mod version;
+
+pub(crate) use lsm_tree::Slice;
+pub(crate) use version::Version;
+
+use super::{LockedDirectory, sync_directory};
+use crate::mutex::Mutex;
+use lsm_tree::compaction::Leveled;
+use lsm_tree::config::CompressionPolicy;
+use lsm_tree::{
+    AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, InternalValue, SeqNo,
+    SequenceNumberCounter, ValueType,
+};
+use std::io::ErrorKind::{InvalidData, InvalidInput, ResourceBusy, UnexpectedEof, Unsupported};
+use std::path::Path;
+use std::sync::Arc;
+use std::{io, mem};
+
+/// How much memory keeps the blocks that were read last.
+const CACHE_BYTES: u64 = 32 << 20;
+
+/// How many files stay open for reading.
+const OPEN_FILES_MAX: usize = 128;
+
+/// How many new tables are merged into the first level at once. That level has as many tables.
+const NEW_TABLES: u8 = 8;
+
+/// The size of the tables that a compaction writes.
+const TABLE_BYTES: u64 = 24 << 20;
+
+/// A compaction may drop all that was overwritten: a reader's [`Version`] keeps its own tables.
+const NO_READERS: SeqNo = SeqNo::MAX;
+
+/// An open tree. Any number of threads may read and write, but no two may write the same key at the same time.
+pub(crate) struct Tree {
+    tree: AnyTree,
+    /// Numbers the writes. Of two rows with the same key, the one with the higher number counts.
+    writes: SequenceNumberCounter,
+    /// What readers get. The crate locks its own list of tables while it syncs files, and they must not wait for that.
+    version: Mutex<Version>,
+    /// Locked while `version` is renewed, so that it never goes back.
+    publishing: Mutex<()>,
+    compacting: Mutex<()>,
+    _lock: LockedDirectory,
+}
+
+impl Tree {
+    /// Opens the tree in `dir`, or creates one.
+    pub(crate) fn open(dir: &Path) -> io::Result<Tree> {
+        crate::directory::create(dir)?;
+        let _lock = LockedDirectory::open(dir)?.ok_or(ResourceBusy)?;
+        // A killed process may have left a manifest whose name is not durable. From now on the node relies on it.
+        sync_directory(dir)?;
+        manifest::check(dir)?;
+        let writes = SequenceNumberCounter::default();
+        // The first two levels are soon written again.
+        let compression = [CompressionType::None, CompressionType::None, CompressionType::Lz4];
+        let config = Config::new(dir, writes.clone(), SequenceNumberCounter::default())
+            .use_cache(Arc::new(Cache::with_capacity_bytes(CACHE_BYTES)))
+            .use_descriptor_table(Some(Arc::new(DescriptorTable::new(OPEN_FILES_MAX))))
+            .data_block_compression_policy(CompressionPolicy::new(compression));
+        let tree = config.open().map_err(io_error)?;
+        writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
+        Ok(Tree {
+            version: Mutex::new(Version::newest(&tree)),
+            tree,
+            writes,
+            publishing: Mutex::default(),
+            compacting: Mutex::default(),
+            _lock,
+        })
+    }
+
+    /// The rows as they are now. This never waits for the disk.
+    pub(crate) fn version(&self) -> Version {
+        self.version.lock().clone()
+    }
+
+    /// Writes rows, which come in the order of their keys. `None` removes a key. If one of them is an error, nothing
+    /// changes.
+    pub(crate) fn write(
+        &self,
+        rows: impl Iterator<Item = io::Result<(Slice, Option<Slice>)>>,
+    ) -> io::Result<()> {
+        let (number, mut last) = (self.writes.next(), Slice::empty());
+        let rows = rows.map(|row| {
+            let (key, row) = row?;
+            assert!(mem::replace(&mut last, key.clone()) < key, "rows are in order");
+            Ok(match row {
+                Some(row) => InternalValue::from_components(key, row, number, ValueType::Value),
+                None => InternalValue::new_tombstone(key, number),
+            })
+        });
+        let mut rows = rows.peekable();
+        if rows.peek().is_some()
+            && let Some((tables, _)) = self.tree.flush_to_tables(rows).map_err(io_error)?
+        {
+            let registered = self.tree.register_tables(&tables, None, None, &[], NO_READERS);
+            registered.map_err(io_error)?;
+            self.publish();
+        }
+        Ok(())
+    }
+
+    /// Merges some tables, if a level has too many. Returns whether there may be more to merge.
+    pub(crate) fn compact(&self) -> io::Result<bool> {
+        let _one_at_a_time = self.compacting.lock();
+        let before = self.tree.current_version().id();
+        let strategy = Leveled::default()
+            .with_l0_threshold(NEW_TABLES)
+            .with_table_target_size(TABLE_BYTES);
+        self.tree
+            .compact(Arc::new(strategy), NO_READERS)
+            .map_err(io_error)?;
+        self.publish();
+        Ok(self.tree.current_version().id() != before)
+    }
+
+    /// Merges all tables. Then they have nothing that was removed or overwritten.
+    pub(crate) fn compact_all(&self) -> io::Result<()> {
+        let _one_at_a_time = self.compacting.lock();
+        self.tree
+            .major_compact(TABLE_BYTES, NO_READERS)
+            .map_err(io_error)?;
+        self.publish();
+        Ok(())
+    }
+
+    fn publish(&self) {
+        let _one_at_a_time = self.publishing.lock();
+        let newest = Version::newest(&self.tree);
+        let former = mem::replace(&mut *self.version.lock(), newest);
+        // This may remove files, so readers do not wait for it.
+        drop(former);
+    }
+}
+
+fn io_error(error: lsm_tree::Error) -> io::Error {
+    match error {
+        // A damaged offset points behind the end of its file, or to where no file can reach.
+        lsm_tree::Error::Io(error) if !matches!(error.kind(), UnexpectedEof | InvalidInput) => error,
+        lsm_tree::Error::InvalidVersion(_) => Unsupported.into(),
+        damage => io::Error::new(InvalidData, damage),
+    }
+}

@@ -1,0 +1,124 @@
+use super::*;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use std::collections::BTreeMap;
+use std::fs;
+use std::ops::Bound;
+use std::path::PathBuf;
+
+fn write(tree: &Tree, rows: impl IntoIterator<Item = (u8, Option<u8>)>) {
+    let row = |(key, row): (u8, Option<u8>)| Ok(([key].into(), row.map(|row| [row].into())));
+    tree.write(rows.into_iter().map(row)).unwrap();
+}
+
+/// All rows. Reads of single keys must find the same.
+fn read(version: &Version) -> io::Result<BTreeMap<u8, u8>> {
+    let rows = version.range(Bound::Unbounded, vec![u8::MAX]);
+    let rows = rows.map(|row| row.map(|(key, row)| (key[0], row[0])));
+    let rows: BTreeMap<u8, u8> = rows.collect::<io::Result<_>>()?;
+    for key in 0..40 {
+        assert_eq!(version.get(&[key])?.map(|row| row[0]), rows.get(&key).copied());
+    }
+    Ok(rows)
+}
+
+fn files(dir: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    paths.filter(|path| path.is_file()).collect()
+}
+
+#[test]
+fn it_answers_like_a_map_through_compactions_and_restarts() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut tree, mut map) = (Tree::open(dir.path()).unwrap(), BTreeMap::new());
+    let mut random = StdRng::seed_from_u64(1);
+    for value in 0..200 {
+        let before = (tree.version(), map.clone());
+        // Short ranges, so that some tables overlap and some do not.
+        let first = random.random_range(0..32);
+        let keys = first..first + random.random_range(0..8);
+        let rows: Vec<_> = keys
+            .map(|key| (key, random.random_bool(0.7).then_some(value)))
+            .collect();
+        write(&tree, rows.clone());
+        for (key, row) in rows {
+            map.remove(&key);
+            map.extend(row.map(|row| (key, row)));
+        }
+        match random.random_range(0..40) {
+            0 => tree.compact_all().unwrap(),
+            1..10 => {
+                while tree.compact().unwrap() {}
+                assert!(tree.version().runs() <= NEW_TABLES.into());
+            }
+            _ => {}
+        }
+        assert_eq!(read(&before.0).unwrap(), before.1, "a version never changes");
+        if random.random_ratio(1, 8) {
+            drop((before, tree));
+            tree = Tree::open(dir.path()).unwrap();
+        }
+        assert_eq!(read(&tree.version()).unwrap(), map);
+    }
+}
+
+#[test]
+fn a_write_that_fails_halfway_changes_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = Tree::open(dir.path()).unwrap();
+    write(&tree, [(1, Some(1))]);
+    let rows = [Ok(([1].into(), None)), Err(io::Error::other("halfway"))];
+    assert!(tree.write(rows.into_iter()).is_err());
+    drop(tree);
+    let tree = Tree::open(dir.path()).unwrap();
+    write(&tree, [(2, Some(2))]);
+    assert_eq!(read(&tree.version()).unwrap(), [(1, 1), (2, 2)].into());
+}
+
+#[test]
+fn merged_tables_leave_the_disk_with_their_last_reader() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = Tree::open(dir.path()).unwrap();
+    write(&tree, [(1, Some(1))]);
+    let reader = tree.version();
+    write(&tree, [(1, Some(2))]);
+    tree.compact_all().unwrap();
+    assert_eq!(files(&dir.path().join("tables")).len(), 2);
+    drop(reader);
+    assert_eq!(files(&dir.path().join("tables")).len(), 1);
+}
+
+#[test]
+fn a_read_does_not_wait_while_the_manifest_is_synced() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = Tree::open(dir.path()).unwrap();
+    write(&tree, [(1, Some(1))]);
+    let _syncing = tree.tree.get_version_history_lock();
+    assert_eq!(read(&tree.version()).unwrap().len(), 1);
+}
+
+#[test]
+fn a_missing_file_or_a_flipped_bit_is_found_or_does_no_harm() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = Tree::open(dir.path()).unwrap();
+    write(&tree, [(1, Some(1)), (2, Some(1))]);
+    write(&tree, [(1, None), (2, Some(2))]);
+    drop(tree);
+    let check = |what: String| match Tree::open(dir.path()).and_then(|tree| read(&tree.version())) {
+        Ok(rows) => assert_eq!(rows, [(2, 2)].into(), "{what}"),
+        Err(error) => assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{what}: {error}"),
+    };
+    for file in [files(dir.path()), files(&dir.path().join("tables"))].concat() {
+        let whole = fs::read(&file).unwrap();
+        fs::remove_file(&file).unwrap();
+        check(format!("without {file:?}"));
+        for place in 0..whole.len() {
+            let mut damaged = whole.clone();
+            damaged[place] ^= 1 << (place % 8);
+            fs::write(&file, damaged).unwrap();
+            check(format!("byte {place} of {file:?}"));
+        }
+        fs::write(&file, whole).unwrap();
+    }
+    assert!(Tree::open(dir.path()).is_ok(), "no table was removed");
+}
