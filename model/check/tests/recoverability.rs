@@ -1,14 +1,30 @@
 //! Recoverability: the sound rules have it, and some mutants lose it.
 
 use katakv_core::{Index, Rules, Sound};
+use katakv_model::search::check::{self, SearchOptions};
 use katakv_model::search::mutant_search;
 use katakv_model::search::recoverability::{self, Recoverability};
 use katakv_model::{Scope, System, mutants, scopes};
 use std::ops::ControlFlow;
 
+/// Searches the whole graph. `check` takes a shortcut, and must come to the same result.
 fn analyze(system: &System, mutant: Option<&str>) -> Recoverability {
     let recovery = recoverability::analyze(system, mutant, |_| ControlFlow::Continue(()));
-    recovery.expect("nothing ends the search early")
+    let recovery = recovery.expect("nothing ends the search early");
+    let scope = Scope {
+        recoverability: true,
+        ..system.scope
+    };
+    let report = check::run_system(
+        System::new(scope, system.rules),
+        SearchOptions::with_threads(2),
+        |_| {},
+    );
+    if report.violated.is_empty() {
+        let counts = |found: &Recoverability| (found.states, found.stuck, found.timers);
+        assert_eq!(report.recovery.as_ref().map(counts), Some(counts(&recovery)));
+    }
+    recovery
 }
 
 fn of_mutant(name: &str) -> Recoverability {

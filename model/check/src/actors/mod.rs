@@ -159,6 +159,7 @@ impl Actors {
             },
             digest: 0,
             property_digest: 0,
+            ledger_digest: 0,
         }
     }
 }

@@ -34,7 +34,7 @@ pub(crate) struct Args {
     /// Search the Stateright actors instead of the faster model. Both have the same states and properties.
     #[arg(long)]
     actors: bool,
-    /// Threads to search with.
+    /// Threads to search with. Scopes of the sets quick and standard are searched side by side, and share them.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
     threads: u8,
     /// Seconds for each scope at most, instead of the scope's own limit.

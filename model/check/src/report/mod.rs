@@ -94,7 +94,7 @@ impl Report {
     /// Records how far a search is, ten times a second at most.
     pub fn sample(&mut self, scope: &Scope, stage: &Stage) {
         let Stage::Search(so_far) = stage else { return };
-        let last = self.samples.last().filter(|last| last.scope == scope.name);
+        let last = self.samples.iter().rfind(|last| last.scope == scope.name);
         if last.is_none_or(|last| so_far.seconds - last.seconds >= 0.1) {
             self.samples.push(Sample {
                 scope: scope.name,

@@ -5,13 +5,13 @@ pub use crate::search::progress::{Progress, Stage};
 pub use crate::search::stateright_model::SystemModel;
 
 use crate::actors::Actors;
-use crate::process::memory;
+use crate::process::{interrupt, memory};
 use crate::properties;
 use crate::properties::witnesses;
 use crate::search::coverage;
 use crate::search::progress::POLL;
 use crate::search::random_walks::{self, Walks};
-use crate::search::recoverability::{Analysis, Recoverability};
+use crate::search::recoverability::{self, Drains, Recoverability};
 use crate::search::shortest;
 use crate::trace::Trace;
 use crate::transitions::system::System;
@@ -19,6 +19,8 @@ use crate::world::scope::Scope;
 use crate::world::scope_set::ScopeSet;
 use katakv_core::Sound;
 use stateright::Checker;
+use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Instant;
@@ -122,34 +124,66 @@ impl SearchOptions {
 }
 
 /// Checks a scope under the sound rules. After Ctrl-C, the report has what was found until then.
-pub fn run(mut scope: Scope, options: SearchOptions, mut progress: impl FnMut(Stage) + Send) -> ScopeReport {
+pub fn run(mut scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
     scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
     let system = match options.coverage {
         true => System::with_coverage(scope),
         false => System::new(scope, &Sound),
     };
+    run_system(system, options, progress)
+}
+
+/// The same under any rules.
+pub fn run_system(
+    mut system: System,
+    options: SearchOptions,
+    mut progress: impl FnMut(Stage) + Send,
+) -> ScopeReport {
+    let scope = system.scope;
     if scope.set == ScopeSet::Deep && !options.actors {
         return walk(&system, options, |so_far| progress(Stage::Search(so_far)));
     }
-    let (mut report, recovery) = thread::scope(|threads| {
-        let recovery = (scope.recoverability && !options.actors).then(|| Analysis::begin(threads, scope));
-        let search_progress = |so_far| progress(Stage::Search(so_far));
-        let report = match options.actors {
-            true => exhaust(Actors::new(system), options.threads, search_progress),
-            false => exhaust(system, options.threads, search_progress),
-        };
-        let is_wanted = report.exhausted;
-        let recovery = recovery.and_then(|recovery| recovery.finish(is_wanted, report.unique, progress));
-        (report, recovery)
+    // What happens after the search does not count as covered.
+    let afterwards = System::new(scope, system.coverage.map_or(system.rules, |_| &Sound));
+    let drains = (scope.recoverability && !options.actors).then(Arc::<Drains>::default);
+    system.observed.drains.clone_from(&drains);
+    let search_progress = |so_far| progress(Stage::Search(so_far));
+    let mut report = match options.actors {
+        true => exhaust(Actors::new(system), options.threads, search_progress),
+        false => exhaust(system, options.threads, search_progress),
+    };
+    let recovery = drains.filter(|_| report.exhausted).and_then(|drains| {
+        let recovery = drains.all_recover(&afterwards);
+        recovery.or_else(|| find_stuck_states(&afterwards, report.unique, progress))
     });
     if !report.violated.is_empty() {
-        let shortest = shortest::counterexample(&System::new(scope, &Sound), None, |_| {});
+        let shortest = shortest::counterexample(&afterwards, None, |_| {});
         report.counterexample = shortest.or(report.counterexample);
     } else if let Some(recovery) = recovery {
         report.counterexample.clone_from(&recovery.nearest);
         report.recovery = Some(recovery);
     }
     report
+}
+
+/// Searches all `of` states again, with every step between them. `None` after Ctrl-C.
+fn find_stuck_states(system: &System, of: usize, mut progress: impl FnMut(Stage)) -> Option<Recoverability> {
+    let (began, mut reported) = (Instant::now(), Instant::now());
+    recoverability::analyze(system, None, |unique| {
+        if reported.elapsed() >= POLL {
+            reported = Instant::now();
+            progress(Stage::Recoverability {
+                unique,
+                of,
+                seconds: began.elapsed().as_secs_f64(),
+                memory_mib: memory::resident_mib(),
+            });
+        }
+        match interrupt::requested() {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    })
 }
 
 /// Takes random walks until a limit of the scope is reached or a property is violated.
@@ -175,7 +209,7 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
     let mut memory_mib = memory::resident_mib();
     let checker = model.checker().threads(threads).spawn_dfs();
     while !checker.is_done() {
-        thread::sleep(POLL.min(started.elapsed() / 4));
+        thread::sleep(POLL.min(started.elapsed() / 16));
         let observed = &checker.model().system().observed;
         let expanded = observed.expanded.load(Ordering::Relaxed);
         let unique = checker.unique_state_count();

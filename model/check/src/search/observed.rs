@@ -1,5 +1,7 @@
 //! What a search has seen so far.
 
+use super::recoverability::Drains;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 /// Shared by the threads of one search.
@@ -13,6 +15,8 @@ pub(crate) struct Observed {
     pub(crate) expanded: AtomicUsize,
     /// Set when the search gives up. It expands no state any more.
     pub(crate) stop: AtomicBool,
+    /// If the search checks recoverability.
+    pub(crate) drains: Option<Arc<Drains>>,
 }
 
 impl Observed {

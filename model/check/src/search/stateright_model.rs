@@ -45,6 +45,9 @@ impl Model for System {
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         if self.observed.expands() {
             self.enabled(state, actions);
+            if let Some(drains) = &self.observed.drains {
+                drains.note(self, state, actions);
+            }
         }
     }
 

@@ -150,7 +150,7 @@ impl System {
         if broken != 0 {
             transition.state.ledger_mut().broken |= broken;
         }
-        transition.state.update_digest(self.scope.symmetry);
+        transition.state.update_digest_after(before, self.scope.symmetry);
         transition
     }
 }

@@ -185,6 +185,7 @@ impl System {
             let registers = self.scope.start == Start::Registered && !has_registered;
             next = self
                 .next_drain_step(&state)
+                .map(|(action, _)| action)
                 .or_else(|| registers.then_some(Action::Register { node: NodeId(0) }));
         }
         (steps, state)
@@ -203,6 +204,7 @@ impl System {
             router: self.scope.router.map(|_| Router::default()),
             digest: 0,
             property_digest: 0,
+            ledger_digest: 0,
         };
         state.update_digest(self.scope.symmetry);
         state
@@ -214,17 +216,25 @@ impl System {
         Replica::new(Config::new(id, MEMBERS, self.scope.limits), corruptible)
     }
 
-    /// A sync or a delivery that changes something, if one is possible. On a duplicating network, many
-    /// deliveries lead back to the same state.
-    pub(crate) fn next_drain_step(&self, state: &State) -> Option<Action> {
+    /// A sync or a delivery that changes something, if one is possible, and the state after it. On a duplicating
+    /// network, many deliveries lead back to the same state.
+    pub(crate) fn next_drain_step(&self, state: &State) -> Option<(Action, State)> {
         let mut actions = Vec::new();
         self.enabled(state, &mut actions);
+        let (action, next) = self.drain_step_among(state, &actions)?;
+        Some((action.clone(), next))
+    }
+
+    /// The same among the `actions` that are possible.
+    pub(crate) fn drain_step_among<'a>(
+        &self,
+        state: &State,
+        actions: &'a [Action],
+    ) -> Option<(&'a Action, State)> {
         actions
-            .into_iter()
+            .iter()
             .filter(|action| matches!(action, Action::Sync { .. } | Action::Deliver { .. }))
-            .find(|action| {
-                let transition = self.perform(state, action);
-                transition.is_some_and(|transition| transition.state.digest() != state.digest())
-            })
+            .filter_map(|action| Some((action, self.perform(state, action)?.state)))
+            .find(|(_, next)| next.digest() != state.digest())
     }
 }

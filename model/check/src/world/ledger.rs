@@ -188,28 +188,11 @@ impl Ledger {
         ])
     }
 
-    /// The digest of the rest, with the replicas renamed.
-    pub(crate) fn digest_renamed(&self, name: impl Fn(NodeId) -> NodeId) -> u64 {
-        let renamed = |set: u8| {
-            let members = MEMBERS.into_iter().filter(|member| contains(set, *member));
-            members.fold(0, |bits, member| bits | 1u8 << name(member).0)
-        };
-        let [low, high] = self.broken.to_le_bytes();
+    /// The digest of the lists that name no replica.
+    pub(crate) fn digest_without_names(&self) -> u64 {
         let mut hasher = Digest::default();
-        // One word for all the sets: a search does this for each state that it generates.
-        hasher.write_u64(u64::from_le_bytes([
-            renamed(self.suspecting),
-            renamed(self.lost),
-            renamed(self.rebuilding),
-            self.router_resets,
-            u8::from(self.reset_within_session),
-            low,
-            high,
-            renamed(self.went_back),
-        ]));
         for ack in &self.acks {
-            let node = (name(ack.node), ack.is_disk_lost);
-            (ack.write, ack.level, node, ack.at).hash(&mut hasher);
+            (ack.write, ack.level, ack.is_disk_lost, ack.at).hash(&mut hasher);
         }
         (&self.levels, &self.transactions, &self.outcomes, &self.dropped).hash(&mut hasher);
         if self.idempotent_writes.registrations > 0 {
@@ -218,13 +201,28 @@ impl Ledger {
         if self.ticks > 0 {
             self.accepted_at_ms.hash(&mut hasher);
         }
+        self.history.hash(&mut hasher);
+        hasher.finish()
+    }
+
+    /// The digest of the rest, with the replicas renamed.
+    pub(crate) fn digest_renamed(&self, name: impl Fn(NodeId) -> NodeId) -> u64 {
+        let [low, high] = self.broken.to_le_bytes();
+        let mut hasher = Digest::default();
+        // All the sets are renamed at once: a search does this for each state that it generates.
+        let sets = u32::from_le_bytes([self.suspecting, self.lost, self.rebuilding, self.went_back]);
+        let renamed = MEMBERS.map(|member| (sets >> member.0 & 0x0101_0101) << name(member).0);
+        let rest = u32::from_le_bytes([self.router_resets, self.reset_within_session.into(), low, high]);
+        hasher.write_u64(u64::from(renamed.iter().sum::<u32>()) << 32 | u64::from(rest));
+        for ack in &self.acks {
+            name(ack.node).hash(&mut hasher);
+        }
         if !self.published.is_empty() {
             // A sum, because two results of one epoch have no order.
             let results = self.published.iter();
             let results = results.map(|result| digest(&(result.epoch, name(result.leader))));
             hasher.write_u64(results.fold(0, u64::wrapping_add));
         }
-        self.history.hash(&mut hasher);
         hasher.finish()
     }
 }
@@ -232,6 +230,7 @@ impl Ledger {
 impl Hash for Ledger {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.spent());
+        state.write_u64(self.digest_without_names());
         state.write_u64(self.digest_renamed(|node| node));
     }
 }

@@ -40,11 +40,20 @@ impl Renaming {
         Renaming(old)
     }
 
-    /// Whether the replicas are in the order of their `signatures` then.
-    #[inline]
-    pub(crate) fn sorts(self, signatures: &[u64; REPLICAS]) -> bool {
-        (0..REPLICAS).all(|one| {
-            (0..REPLICAS).all(|other| self.0[one] >= self.0[other] || signatures[one] <= signatures[other])
+    /// The renamings after which the replicas are in the order of their `signatures`.
+    pub(crate) fn sorting(signatures: [u64; REPLICAS]) -> impl Iterator<Item = Renaming> {
+        // Bits and no branches: signatures are random, so the processor cannot predict their order.
+        let sorts = |renaming: Renaming| {
+            let [first, second, third] = renaming.inverse().0.map(|id| signatures[usize::from(id)]);
+            u8::from(first <= second) & u8::from(second <= third)
+        };
+        let mut bits = Renaming::ALL
+            .into_iter()
+            .rfold(0, |bits, renaming| bits << 1 | sorts(renaming));
+        std::iter::from_fn(move || {
+            let next = *Renaming::ALL.get(bits.trailing_zeros() as usize)?;
+            bits &= bits - 1;
+            Some(next)
         })
     }
 }

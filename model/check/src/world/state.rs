@@ -34,6 +34,8 @@ pub struct State {
     pub(crate) digest: u64,
     /// Of what properties read: everything but the network, the router and what is spent of budgets.
     pub(crate) property_digest: u64,
+    /// [`Ledger::digest_without_names`].
+    pub(crate) ledger_digest: u64,
 }
 
 impl State {
@@ -52,6 +54,19 @@ impl State {
     }
 
     pub(crate) fn update_digest(&mut self, symmetry: bool) {
+        self.update_digest_with(self.ledger.digest_without_names(), symmetry);
+    }
+
+    /// The same after a step from `before`. Most steps leave the ledger as it is.
+    pub(crate) fn update_digest_after(&mut self, before: &State, symmetry: bool) {
+        match Arc::ptr_eq(&self.ledger, &before.ledger) {
+            true => self.update_digest_with(before.ledger_digest, symmetry),
+            false => self.update_digest(symmetry),
+        }
+    }
+
+    fn update_digest_with(&mut self, ledger_digest: u64, symmetry: bool) {
+        self.ledger_digest = ledger_digest;
         let digests = self
             .renamings(symmetry)
             .map(|renaming| self.digests_renamed(renaming));
@@ -61,11 +76,8 @@ impl State {
     /// The renamings that are tried. `symmetry` is that of the scope.
     fn renamings(&self, symmetry: bool) -> impl Iterator<Item = Renaming> {
         let signatures = self.replicas.each_ref().map(|replica| replica.signature());
-        let renamings = Renaming::ALL.into_iter();
-        renamings.filter(move |renaming| match symmetry {
-            true => renaming.sorts(&signatures),
-            false => *renaming == Renaming::IDENTITY,
-        })
+        // Different signatures in ascending order leave every name as it is.
+        Renaming::sorting(if symmetry { signatures } else { [0, 1, 2] })
     }
 
     /// The renamings that turn this state and its renamings into the same one. There are several if replicas
@@ -93,6 +105,7 @@ impl State {
         }
         let read_by_properties = mix([
             mix(replicas),
+            self.ledger_digest,
             self.ledger.digest_renamed(name),
             self.client.as_ref().map_or(0, digest),
         ]);
