@@ -4,11 +4,12 @@
 //! operations are in flight, whatever the store, and a slow answer delays only its own client.
 //!
 //! - `workload`: the loop
-//! - `report`: throughput and latencies, as a table or as JSON; `charts` draws them
+//! - `report`: throughput and latencies, as a table or as JSON; `charts` draws them; `ratios` compares stores
 //! - `systems`: a client for each store. Other stores need a build with the feature `against`
 //! - `servers`: starts servers of other stores
 
 pub mod charts;
+pub mod ratios;
 mod report;
 #[cfg(feature = "against")]
 mod servers;
@@ -18,4 +19,4 @@ mod workload;
 pub use report::Report;
 #[cfg(feature = "against")]
 pub use servers::Servers;
-pub use workload::{StoreClient, Workload, measure};
+pub use workload::{StoreClient, Workload, fill, measure};

@@ -79,6 +79,11 @@ impl Report {
         }
     }
 
+    /// The results by kind of operation.
+    pub(super) fn operations(&self) -> [(&'static str, LatencyStats); 2] {
+        [("put", self.puts), ("get", self.gets)]
+    }
+
     /// A table of several reports. Latencies are in milliseconds.
     pub fn table(reports: &[Report]) -> String {
         let width = reports.iter().map(|report| report.system.len()).max();
@@ -100,7 +105,7 @@ impl Report {
             "failed"
         );
         for report in reports {
-            for (what, stats) in [("put", report.puts), ("get", report.gets)] {
+            for (what, stats) in report.operations() {
                 if stats.count == 0 && (what == "get" || report.gets.count > 0) {
                     continue;
                 }

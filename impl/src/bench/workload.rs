@@ -11,6 +11,9 @@ use tokio::task::JoinSet;
 const LATENCY_US_MAX: u64 = 60_000_000;
 const LATENCY_DIGITS: u8 = 3;
 
+/// How many writes are in flight while the keys are filled.
+const FILL_WRITERS: usize = 64;
+
 /// What the clients do, and for how long.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
@@ -71,6 +74,29 @@ impl Measurements {
     }
 }
 
+fn key(number: u64) -> String {
+    format!("bench/{number:012}")
+}
+
+/// Writes every key of `load` once. A read that finds nothing would be faster than a real one.
+///
+/// # Errors
+/// That of a write.
+pub async fn fill<C: StoreClient>(load: Workload, clients: &[C]) -> Result<(), String> {
+    let mut writers = JoinSet::new();
+    for (first, mut client) in (0..FILL_WRITERS as u64).zip(clients.iter().cycle().cloned()) {
+        writers.spawn(async move {
+            let (mut random, mut value) = (StdRng::seed_from_u64(first), vec![0; load.value_bytes]);
+            for number in (first..load.keys).step_by(FILL_WRITERS) {
+                random.fill_bytes(&mut value);
+                client.put(key(number).as_bytes(), &value).await?;
+            }
+            Ok(())
+        });
+    }
+    writers.join_all().await.into_iter().collect()
+}
+
 /// Runs `load`.
 pub async fn measure<C: StoreClient>(load: Workload, clients: Vec<C>) -> Measurements {
     let begin = Instant::now() + load.warm_up;
@@ -98,7 +124,7 @@ async fn run<C: StoreClient>(load: Workload, mut client: C, seed: u64, begin: In
     let end = begin + load.measured;
     let mut measured = Measurements::new();
     loop {
-        let key = format!("bench/{:012}", random.random_range(0..load.keys));
+        let key = key(random.random_range(0..load.keys));
         let reads = random.random_range(0..100) < load.reads_percent;
         let sent = Instant::now();
         if sent >= end {

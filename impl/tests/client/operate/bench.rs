@@ -24,6 +24,19 @@ async fn a_benchmark_measures_each_load_that_it_was_asked_for() {
     }
 }
 
+#[tokio::test]
+async fn a_benchmark_of_reads_writes_every_key_first() {
+    let nodes = Nodes::start().await;
+    let bench = "bench --clients 2 --keys 70 --value-bytes 1 --reads 100 --warm-up 0 --seconds 1";
+    nodes.cli().run(bench, 0).await;
+    for (key, code) in [(0, 0), (63, 0), (69, 0), (70, 3)] {
+        nodes
+            .cli()
+            .run(&format!("get bench/{key:012} --linearizable"), code)
+            .await;
+    }
+}
+
 /// Nodes that are started for the run: on ports of their own, and with data that goes with them.
 #[tokio::test]
 async fn a_benchmark_starts_as_many_nodes_as_it_was_asked_for_and_restarts_them() {
