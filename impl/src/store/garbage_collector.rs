@@ -7,7 +7,12 @@ use super::flusher::ReportPanic;
 use katakv_core::Partition;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::sleep;
+
+/// How often to look whether merged tables are still being read.
+const READERS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// What the task gets.
 #[derive(Debug)]
@@ -23,10 +28,12 @@ pub(super) enum Garbage {
 pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garbage>) {
     let _report = ReportPanic(&shared.memtable);
     while shared.memtable.failure().is_none() {
+        let has_readers = shared.engine.tree.remove_unused_files();
         let collected = tokio::select! {
             biased;
             Some(garbage) = garbage.recv() => remove(&shared, garbage).await,
             () = shared.engine.compaction_due.notified() => compact(&shared),
+            () = sleep(READERS_CHECK_INTERVAL), if has_readers => Ok(()),
         };
         if let Err(error) = collected {
             shared.memtable.fail(error);

@@ -1,5 +1,5 @@
 //! Snapshots that clients read page by page, for backups. Only a few are open, and not for long, because the
-//! engine keeps old versions of changed keys for them.
+//! engine keeps its old tables for them.
 
 use crate::node::bounds;
 use crate::node::reply_slot::ReplySlot;

@@ -55,6 +55,10 @@ impl Tree {
         Ok(false)
     }
 
+    pub(crate) fn remove_unused_files(&self) -> bool {
+        false
+    }
+
     pub(crate) fn compact_all(&self) -> io::Result<()> {
         Ok(())
     }

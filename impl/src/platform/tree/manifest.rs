@@ -12,6 +12,10 @@ use xxhash_rust::xxh3::xxh3_128;
 
 /// Succeeds if the tree in `dir` has a valid manifest, or is new.
 pub(super) fn check(dir: &Path) -> io::Result<()> {
+    // A store with a journal has this file.
+    if fs::exists(dir.join("version"))? {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
     let is_valid = match read(&dir.join("current"))? {
         Some(current) => names_valid_manifest(dir, &current)?,
         None => !fs::read_dir(dir.join("tables")).is_ok_and(|mut tables| tables.next().is_some()),

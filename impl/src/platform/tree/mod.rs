@@ -23,7 +23,7 @@ use lsm_tree::{
     AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, InternalValue, SeqNo,
     SequenceNumberCounter, ValueType,
 };
-use std::io::ErrorKind::{InvalidData, InvalidInput, ResourceBusy, UnexpectedEof, Unsupported};
+use std::io::ErrorKind::{InvalidData, InvalidInput, ResourceBusy, UnexpectedEof};
 use std::path::Path;
 use std::sync::Arc;
 use std::{io, mem};
@@ -50,8 +50,9 @@ pub(crate) struct Tree {
     writes: SequenceNumberCounter,
     /// What readers get. The crate locks its own list of tables while it syncs files, and they must not wait for that.
     version: Mutex<Version>,
-    /// Locked while `version` is renewed, so that it never goes back.
-    publishing: Mutex<()>,
+    /// Former versions that somebody may still read. The last holder of a table removes its file, which takes too long
+    /// for a partition worker. This is locked while `version` is renewed, so that it never goes back.
+    former: Mutex<Vec<Version>>,
     compacting: Mutex<()>,
     _lock: LockedDirectory,
 }
@@ -77,7 +78,7 @@ impl Tree {
             version: Mutex::new(Version::newest(&tree)),
             tree,
             writes,
-            publishing: Mutex::default(),
+            former: Mutex::default(),
             compacting: Mutex::default(),
             _lock,
         })
@@ -138,12 +139,24 @@ impl Tree {
         Ok(())
     }
 
+    /// Removes the files of merged tables that nobody reads any more. Returns whether to call it again later.
+    pub(crate) fn remove_unused_files(&self) -> bool {
+        let unused: Vec<_> = self
+            .former
+            .lock()
+            .extract_if(.., |version| !version.is_shared())
+            .collect();
+        // Writes do not wait for this.
+        drop(unused);
+        !self.former.lock().is_empty()
+    }
+
     fn publish(&self) {
-        let _one_at_a_time = self.publishing.lock();
+        let mut former = self.former.lock();
         let newest = Version::newest(&self.tree);
-        let former = mem::replace(&mut *self.version.lock(), newest);
-        // This may remove files, so readers do not wait for it.
+        former.push(mem::replace(&mut *self.version.lock(), newest));
         drop(former);
+        self.remove_unused_files();
     }
 }
 
@@ -151,7 +164,6 @@ fn io_error(error: lsm_tree::Error) -> io::Error {
     match error {
         // A damaged offset points behind the end of its file, or to where no file can reach.
         lsm_tree::Error::Io(error) if !matches!(error.kind(), UnexpectedEof | InvalidInput) => error,
-        lsm_tree::Error::InvalidVersion(_) => Unsupported.into(),
         damage => io::Error::new(InvalidData, damage),
     }
 }

@@ -76,15 +76,21 @@ fn a_write_that_fails_halfway_changes_nothing() {
 }
 
 #[test]
-fn merged_tables_leave_the_disk_with_their_last_reader() {
+fn merged_tables_leave_the_disk_after_their_last_reader() {
     let dir = tempfile::tempdir().unwrap();
     let tree = Tree::open(dir.path()).unwrap();
     write(&tree, [(1, Some(1))]);
     let reader = tree.version();
     write(&tree, [(1, Some(2))]);
     tree.compact_all().unwrap();
-    assert_eq!(files(&dir.path().join("tables")).len(), 2);
+    assert!(tree.remove_unused_files());
     drop(reader);
+    assert_eq!(
+        files(&dir.path().join("tables")).len(),
+        2,
+        "a reader removes nothing"
+    );
+    assert!(!tree.remove_unused_files());
     assert_eq!(files(&dir.path().join("tables")).len(), 1);
 }
 

@@ -46,6 +46,11 @@ impl Version {
         }))
     }
 
+    /// Whether it has a clone.
+    pub(super) fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+
     pub(crate) fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
         let hash = standard_bloom::Builder::get_hash(key);
         for run in &self.0.runs {

@@ -39,6 +39,12 @@ fn durable(stores: &Stores) -> EntryId {
     stores.shared.engine.position(P).unwrap().applied
 }
 
+fn table_files(data_dir: &TempDir) -> usize {
+    fs::read_dir(data_dir.path().join("store/tables"))
+        .unwrap()
+        .count()
+}
+
 fn runs(stores: &Stores) -> usize {
     stores.shared.engine.tree.version().runs()
 }
@@ -154,16 +160,11 @@ fn a_requested_sync_has_everything_that_was_applied_before_it() {
 fn a_flush_is_one_write_however_large() {
     let data_dir = tempfile::tempdir().unwrap();
     let (stores, mut partitions) = open(&data_dir);
-    let tables = || {
-        fs::read_dir(data_dir.path().join("store/tables"))
-            .unwrap()
-            .count()
-    };
-    let before = tables();
+    let before = table_files(&data_dir);
     let changes: Vec<Change> = (0..20_000).map(|key| put(&key.to_string(), "v")).collect();
     partitions[3].apply(id(1), &changes, None, 0);
     stores.flush().unwrap();
-    assert_eq!(tables(), before + 1);
+    assert_eq!(table_files(&data_dir), before + 1);
 }
 
 #[test]
@@ -321,8 +322,11 @@ fn deleted_keys_leave_the_disk_if_it_has_room_for_the_rest() {
         engine.tree.version().bytes() > 1_000_000,
         "ten values are more than it may write"
     );
+    let reader = stores.snapshot(P);
     stores.remove_deleted_keys(12_000);
     assert!(eventually(|| engine.tree.version().bytes() < 50_000));
+    drop(reader);
+    assert!(eventually(|| table_files(&data_dir) == 1));
 }
 
 /// Each worker asks every few seconds while the disk is nearly full, and all of them mean the same keys.
