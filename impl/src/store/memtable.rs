@@ -11,6 +11,9 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
+/// What an entry counts beside its changes. Even one without any has to be applied again after a crash.
+const ENTRY_BYTES: usize = 32;
+
 /// When this part of the memtable is full, the flusher does not wait any longer.
 const WAITING_DIVISOR: usize = 4;
 
@@ -79,12 +82,11 @@ impl Memtable {
         let mut state = self.lock();
         let before = state.bytes;
         let waiting = Arc::make_mut(&mut state.partitions[usize::from(partition.0)].waiting);
-        let of_others = before - waiting.bytes;
+        let had = waiting.bytes;
         add(waiting);
-        // An entry without changes still moves the position.
-        waiting.bytes += 1;
+        waiting.bytes += ENTRY_BYTES;
         waiting.position.applied = applied;
-        state.bytes = of_others + waiting.bytes;
+        state.bytes = before - had + waiting.bytes;
         if before == 0 || (!self.is_filling_up(before) && self.is_filling_up(state.bytes)) {
             self.work_ready.notify_one();
         }

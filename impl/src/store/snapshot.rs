@@ -19,6 +19,10 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::{fmt, mem};
 
+/// A snapshot's changes are copied on the partition worker, at once or at the next write. If there are more than
+/// these, they are flushed, so that a client cannot have them copied again and again.
+pub(super) const COPIED_CHANGES_MAX: usize = 8192;
+
 /// A row of a snapshot as key and value. Only stores know their format (`layout.rs`); everybody else passes
 /// them on.
 pub type Item = (Bytes, Bytes);
@@ -72,12 +76,16 @@ impl StoreSnapshot {
         select: impl FnOnce(&PartitionChanges) -> PartitionChanges,
     ) -> StoreSnapshot {
         // Both at the same moment: the tables have nothing newer than the memtable, and all that has left it.
-        shared.memtable.read(partition, |changes| StoreSnapshot {
+        let snapshot = shared.memtable.read(partition, |changes| StoreSnapshot {
             shared: Arc::clone(shared),
             partition,
             tables: shared.engine.tree.version(),
             changes: select(changes),
-        })
+        });
+        if snapshot.changes.waiting.values.len() > COPIED_CHANGES_MAX {
+            shared.memtable.request_sync();
+        }
+        snapshot
     }
 
     fn position(&self) -> Position {

@@ -26,6 +26,7 @@ use lsm_tree::{
 use std::io::ErrorKind::{InvalidData, InvalidInput, ResourceBusy, UnexpectedEof};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{io, mem};
 
 /// How much memory keeps the blocks that were read last.
@@ -54,6 +55,7 @@ pub(crate) struct Tree {
     /// for a partition worker. This is locked while `version` is renewed, so that it never goes back.
     former: Mutex<Vec<Version>>,
     compacting: Mutex<()>,
+    has_failed: AtomicBool,
     _lock: LockedDirectory,
 }
 
@@ -80,6 +82,7 @@ impl Tree {
             writes,
             former: Mutex::default(),
             compacting: Mutex::default(),
+            has_failed: AtomicBool::new(false),
             _lock,
         })
     }
@@ -108,9 +111,7 @@ impl Tree {
         if rows.peek().is_some()
             && let Some((tables, _)) = self.tree.flush_to_tables(rows).map_err(io_error)?
         {
-            let registered = self.tree.register_tables(&tables, None, None, &[], NO_READERS);
-            registered.map_err(io_error)?;
-            self.publish();
+            self.change(|| self.tree.register_tables(&tables, None, None, &[], NO_READERS))?;
         }
         Ok(())
     }
@@ -122,21 +123,14 @@ impl Tree {
         let strategy = Leveled::default()
             .with_l0_threshold(NEW_TABLES)
             .with_table_target_size(TABLE_BYTES);
-        self.tree
-            .compact(Arc::new(strategy), NO_READERS)
-            .map_err(io_error)?;
-        self.publish();
+        self.change(|| self.tree.compact(Arc::new(strategy), NO_READERS))?;
         Ok(self.tree.current_version().id() != before)
     }
 
     /// Merges all tables. Then they have nothing that was removed or overwritten.
     pub(crate) fn compact_all(&self) -> io::Result<()> {
         let _one_at_a_time = self.compacting.lock();
-        self.tree
-            .major_compact(TABLE_BYTES, NO_READERS)
-            .map_err(io_error)?;
-        self.publish();
-        Ok(())
+        self.change(|| self.tree.major_compact(TABLE_BYTES, NO_READERS))
     }
 
     /// Removes the files of merged tables that nobody reads any more. Returns whether to call it again later.
@@ -151,12 +145,21 @@ impl Tree {
         !self.former.lock().is_empty()
     }
 
-    fn publish(&self) {
+    /// Changes the list of tables, and shows it to readers. After a failure nobody knows which manifest the disk has,
+    /// and another attempt could overwrite that one.
+    fn change(&self, change: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
+        if self.has_failed.load(Ordering::Acquire) {
+            return Err(io::Error::other("an earlier write has failed"));
+        }
+        change()
+            .map_err(io_error)
+            .inspect_err(|_| self.has_failed.store(true, Ordering::Release))?;
         let mut former = self.former.lock();
         let newest = Version::newest(&self.tree);
         former.push(mem::replace(&mut *self.version.lock(), newest));
         drop(former);
         self.remove_unused_files();
+        Ok(())
     }
 }
 

@@ -76,6 +76,18 @@ fn a_write_that_fails_halfway_changes_nothing() {
 }
 
 #[test]
+fn no_manifest_is_written_after_one_has_failed() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = Tree::open(dir.path()).unwrap();
+    let write = || tree.write([Ok(([1].into(), None))].into_iter());
+    let next_manifest = dir.path().join("v1");
+    fs::create_dir(&next_manifest).unwrap();
+    assert!(write().is_err());
+    fs::remove_dir(&next_manifest).unwrap();
+    assert!(write().is_err() && !next_manifest.exists());
+}
+
+#[test]
 fn merged_tables_leave_the_disk_after_their_last_reader() {
     let dir = tempfile::tempdir().unwrap();
     let tree = Tree::open(dir.path()).unwrap();

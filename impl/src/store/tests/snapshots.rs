@@ -1,6 +1,7 @@
 use super::{P, delete, get, id, open, put, runs};
+use crate::store::snapshot::COPIED_CHANGES_MAX;
 use crate::store::{Item, KEY_BYTES_MAX, PartitionStore, StoreError, StoreSnapshot};
-use katakv_core::{ClientUpdate, SnapshotData, Store};
+use katakv_core::{Change, ClientUpdate, Scan, SnapshotData, Store};
 use std::{slice, thread};
 
 /// All items of a snapshot, in pages of one item.
@@ -133,6 +134,29 @@ fn a_staged_snapshot_replaces_the_old_data_atomically() {
     }
     assert_eq!(generations(), [name]);
     assert_installed(&partitions[3]);
+}
+
+#[test]
+fn a_scan_that_has_to_copy_many_changes_has_them_flushed() {
+    for (change, is_flushed) in [(put("", "v"), false), (delete(""), true)] {
+        let data_dir = tempfile::tempdir().unwrap();
+        let (mut stores, mut partitions) = open(&data_dir);
+        stores.tasks.clear();
+        let of_key = |key: usize| Change {
+            key: key.to_string().into(),
+            ..change.clone()
+        };
+        let changes: Vec<Change> = (0..=COPIED_CHANGES_MAX).map(of_key).collect();
+        partitions[3].apply(id(1), &changes, None, 0);
+        partitions[3].scan(&Scan {
+            prefix: "".into(),
+            after: None,
+            keys_max: 1,
+            bytes_max: 1,
+        });
+        let (_, sync) = stores.shared.memtable.begin_flush().unwrap().unwrap();
+        assert_eq!(sync.is_some(), is_flushed);
+    }
 }
 
 /// A large snapshot has many tables. A flush must not wait until they are compacted: no key is in two of them.
