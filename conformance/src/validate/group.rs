@@ -119,15 +119,8 @@ impl Group {
         with_entry.find_map(|replica| Some(replica.node.store().as_of(at)?.contents().clone()))
     }
 
-    /// Gives the replica of `id` an input that it does not refuse. With it, snapshots as of these entries are
-    /// sent.
-    pub fn input(
-        &mut self,
-        id: NodeId,
-        mutant: Option<&DynRules>,
-        input: Input,
-        sent_snapshots: &[EntryId],
-    ) -> Result<(), EventError> {
+    /// Gives the replica of `id` an input that it does not refuse.
+    pub fn input(&mut self, id: NodeId, mutant: Option<&DynRules>, input: Input) -> Result<(), EventError> {
         let position = self.position(id).ok_or(NOT_RESTARTED)?;
         let installs = self.replica(id)?.installs_snapshot(&input);
         if let Some((last, name)) = installs.map(|snapshot| (snapshot.last(), snapshot.state.clone())) {
@@ -144,7 +137,7 @@ impl Group {
         let status = ReplicaStatus::of(&replica.node);
         let before = Before::of(&replica.node, &input);
         let cause = Cause::of_input(&input);
-        replica.input(mutant, input, sent_snapshots)?;
+        replica.input(mutant, input)?;
         let after = ReplicaStatus::of(&replica.node);
         self.transitions.add(cause, status, &replica.effects, after);
         let Some(ReplayedReplica { node, effects, .. }) = self.replicas.get(position) else {

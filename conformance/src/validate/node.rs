@@ -4,12 +4,11 @@ use super::error::EventError;
 use super::properties::client_replies::Asked;
 use super::recording::network::Envelope;
 use super::recording::reader::{EventReader, Next};
-use super::replica::OTHER_SNAPSHOTS;
 use super::replica::expected::checksum_of;
 use super::replica::restart::Restart;
 use super::{Cluster, Rejection};
 use katakv::node::event_log::{End, Event, EventLogError};
-use katakv_core::{EntryId, Input, Message, NodeId, Partition, RequestId};
+use katakv_core::{Input, Message, NodeId, Partition, RequestId};
 use std::collections::HashMap;
 use std::path::Path;
 use std::rc::Rc;
@@ -132,10 +131,6 @@ impl NodeReplay {
             }
             Event::Input { partition, input } => self.input(partition, input, cluster),
             Event::Refused => Err(EventError::Refused),
-            Event::SnapshotTaken { partition, .. } => {
-                cluster.group(partition)?.replica(id)?;
-                Err(EventError::OutOfPlace("a snapshot that no input asks for"))
-            }
             Event::Appended { partition, record } => cluster.group(partition)?.replica(id)?.appended(record),
             Event::Sent {
                 partition,
@@ -233,18 +228,9 @@ impl NodeReplay {
                 (error, _) => Err(error),
             };
         }
-        let sent_snapshots = self.take_snapshots(partition)?;
-        match group.input(self.id, mutant, input, &sent_snapshots) {
-            // A node whose store fails ends before it can say which snapshots it has taken.
-            Err(EventError::OutOfPlace(OTHER_SNAPSHOTS)) if self.ends_here() => {}
-            stepped => stepped?,
-        }
+        group.input(self.id, mutant, input)?;
         cluster.report.inputs += 1;
         Ok(())
-    }
-
-    fn ends_here(&self) -> bool {
-        matches!(self.reader.peek(), None | Some(Event::Ended(_)))
     }
 
     /// Takes the event that says that the last input was refused, if it comes next.
@@ -255,19 +241,6 @@ impl NodeReplay {
             self.reader.take();
         }
         Ok(is_refused)
-    }
-
-    /// Takes the events that say as of which entries the last input has snapshots sent.
-    fn take_snapshots(&mut self, of: Partition) -> Result<Vec<EntryId>, EventError> {
-        let mut snapshots = Vec::new();
-        loop {
-            self.reader.advance()?;
-            match self.reader.peek() {
-                Some(Event::SnapshotTaken { partition, at }) if *partition == of => snapshots.push(*at),
-                _ => return Ok(snapshots),
-            }
-            self.reader.take();
-        }
     }
 
     pub fn pass_gap(&mut self) {

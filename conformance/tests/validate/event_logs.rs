@@ -184,19 +184,14 @@ impl EventLogs {
         {
             snapshot.state = SnapshotData::Stored(name);
         }
-        let (mut taken, mut snapshots, mut now, mut records, mut sent) =
-            (vec![], vec![], vec![], vec![], vec![]);
+        let (mut snapshots, mut now, mut records, mut sent) = (vec![], vec![], vec![], vec![]);
         for effect in effects.iter().cloned() {
             match effect {
                 Effect::Send {
                     to,
                     message: Message::Snapshot { epoch, snapshot },
                 } => {
-                    let (at, state) = (
-                        snapshot.last(),
-                        Checksum::of_state(epoch, &snapshot.epoch_history, scratch),
-                    );
-                    taken.push(Event::SnapshotTaken { partition, at });
+                    let state = Checksum::of_state(epoch, &snapshot.epoch_history, scratch);
                     snapshots.push(Event::SnapshotSent { partition, to, state });
                 }
                 Effect::Send { to, message } => {
@@ -223,7 +218,7 @@ impl EventLogs {
         }
         let events = self.last(node);
         events.push(Event::Input { partition, input });
-        events.extend([taken, snapshots, now, records, sent].concat());
+        events.extend([snapshots, now, records, sent].concat());
         events.push(Event::EffectsExecuted);
     }
 

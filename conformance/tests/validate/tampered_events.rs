@@ -37,8 +37,8 @@ fn each_falsification_is_rejected_for_its_own_reason() {
         (defers_nothing, "it defers an unknown request"),
         (arms_a_timer_of_no_partition, "there is no such partition"),
         (
-            takes_a_snapshot_of_another_partition,
-            "a snapshot that no input asks for",
+            sends_a_snapshot_of_another_partition,
+            "expected was nothing of this kind",
         ),
         (sends_a_message_as_a_snapshot, "expected was nothing of this kind"),
         (hears_a_message_of_another_partition, "that its peer never sent"),
@@ -144,11 +144,15 @@ fn arms_a_timer_of_no_partition(event_logs: &mut EventLogs) -> EventPosition {
     insert(event_logs, position, Event::Armed { partition, timer })
 }
 
-fn takes_a_snapshot_of_another_partition(event_logs: &mut EventLogs) -> EventPosition {
+fn sends_a_snapshot_of_another_partition(event_logs: &mut EventLogs) -> EventPosition {
     let is_input = |event: &Event| matches!(event, Event::Input { .. });
     let (node, start, position) = find(event_logs, is_input).unwrap();
-    let (partition, at) = (OTHER_PARTITION, EntryId::ZERO);
-    let event = Event::SnapshotTaken { partition, at };
+    let state = Checksum::of(&(), &mut Vec::new());
+    let event = Event::SnapshotSent {
+        partition: OTHER_PARTITION,
+        to: NodeId(0),
+        state,
+    };
     insert(event_logs, (node, start, position + 1), event)
 }
 

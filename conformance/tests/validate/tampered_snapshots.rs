@@ -145,35 +145,19 @@ fn a_snapshot_is_not_sent() {
 }
 
 #[test]
-fn a_snapshot_is_taken_that_no_input_asks_for() {
+fn a_snapshot_is_sent_that_no_input_asks_for() {
     let mut event_logs = with_snapshots();
-    let is_taken = |event: &Event| matches!(event, Event::SnapshotTaken { .. });
-    let (node, start, position) = find(&event_logs, is_taken).unwrap();
+    let (node, start, position) = find(&event_logs, is_sent).unwrap();
     let events = events(&mut event_logs, (node, start, position));
-    // It moves to the input before, which sends none.
-    let is_input = |event: &Event| matches!(event, Event::Input { .. });
-    let before = events[..position - 1].iter().rposition(is_input).unwrap();
-    events.insert(before + 1, events[position].clone());
-    let out_of_place = |error: &EventError| matches!(error, EventError::OutOfPlace(_));
-    rejected(&event_logs, (node, start, before), out_of_place);
-}
-
-#[test]
-fn a_snapshot_is_sent_that_the_store_has_not_taken() {
-    let mut event_logs = with_snapshots();
-    let is_taken = |event: &Event| matches!(event, Event::SnapshotTaken { .. });
-    let (node, start, position) = find(&event_logs, is_taken).unwrap();
-    events(&mut event_logs, (node, start, position)).remove(position);
-    let out_of_place = |error: &EventError| matches!(error, EventError::OutOfPlace(_));
-    rejected(&event_logs, (node, start, position - 1), out_of_place);
+    events.insert(position, events[position].clone());
+    rejected(&event_logs, (node, start, position + 1), unexpected);
 }
 
 /// Its store has failed, so the process ends there.
 #[test]
-fn a_node_may_end_before_it_has_taken_a_snapshot() {
+fn a_node_may_end_before_it_has_sent_a_snapshot() {
     let mut event_logs = with_snapshots();
-    let is_taken = |event: &Event| matches!(event, Event::SnapshotTaken { .. });
-    let (node, start, position) = find(&event_logs, is_taken).unwrap();
+    let (node, start, position) = find(&event_logs, is_sent).unwrap();
     events(&mut event_logs, (node, start, position)).truncate(position);
     let data_dir = tempfile::tempdir().unwrap();
     event_logs.save(data_dir.path());

@@ -29,9 +29,6 @@ pub type RecordedNode = Node<MemLog, MemStore>;
 /// A replica as the replay has it.
 pub type ModelNode = Node<MemLog, RewindableStore>;
 
-/// What is wrong with an input after which the model sends other snapshots than the node has recorded.
-pub const OTHER_SNAPSHOTS: &str = "it sends other snapshots than its store has taken";
-
 pub struct ReplayedReplica {
     pub node: ModelNode,
     /// What its synced records lead to.
@@ -84,13 +81,8 @@ impl ReplayedReplica {
         (*epoch >= self.node.epoch() && !is_old).then_some(snapshot)
     }
 
-    /// Takes a step, in which snapshots as of these entries are sent. Its effects are expected next.
-    pub fn input(
-        &mut self,
-        mutant: Option<&DynRules>,
-        input: Input,
-        sent_snapshots: &[EntryId],
-    ) -> Result<(), EventError> {
+    /// Takes a step. Its effects are expected next.
+    pub fn input(&mut self, mutant: Option<&DynRules>, input: Input) -> Result<(), EventError> {
         match &input {
             Input::Timeout(fired) => {
                 let (fired, armed) = (*fired, self.armed.take());
@@ -112,16 +104,12 @@ impl ReplayedReplica {
             _ => {}
         }
         self.effects.clear();
-        self.node.store().expect_sent(sent_snapshots);
         let (node, effects) = (&mut self.node, &mut self.effects);
         let take_step = || match mutant {
             None => step(&Sound, node, input, effects),
             Some(mutant) => wrong_step(mutant, node, input, effects),
         };
         guard_panic(take_step).ok_or(EventError::Assertion)?;
-        if !self.node.store().has_sent_as_expected() {
-            return Err(EventError::OutOfPlace(OTHER_SNAPSHOTS));
-        }
         self.expected.add(&self.effects);
         Ok(())
     }

@@ -1,29 +1,17 @@
 //! The store of a replayed replica: in memory, and it knows what it held as of every applied entry.
 //!
-//! Two things about snapshots are in no input, so the replay provides them:
-//! - as of which entry a leader's store has taken a snapshot. It may be a little behind what is applied;
-//! - what a received snapshot holds. It travels beside the messages. It is what the sender's store held.
+//! No input says what a received snapshot holds: it travels beside the messages. So the replay provides what the
+//! sender's store held.
 
 use katakv_core::{
     Bytes, Change, ClientTable, ClientUpdate, Deadlines, Entry, EntryId, MemStore, Scan, ScanPage,
     SnapshotData, Store, StoreData, Versioned,
 };
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 /// The name of every sent snapshot. Only the receiver's own name for it is recorded.
 const SENT: SnapshotData = SnapshotData::Stored(0);
-
-/// What the next step needs to know about snapshots.
-#[derive(Clone, Debug, Default)]
-struct SnapshotHints {
-    /// As of which entries the snapshots are that the step will send.
-    sent: VecDeque<EntryId>,
-    /// Whether a step has sent more than that.
-    ran_out: bool,
-    /// The content of received snapshots, by their names in the replica's own store.
-    received: BTreeMap<u64, StoreData>,
-}
 
 #[derive(Clone, Debug, Default)]
 pub struct RewindableStore {
@@ -32,7 +20,8 @@ pub struct RewindableStore {
     /// What was applied since, as [`Store::apply`] gets it.
     applied: Vec<(EntryId, Vec<Change>, Option<ClientUpdate>, u64)>,
     now: MemStore,
-    hints: RefCell<SnapshotHints>,
+    /// The content of received snapshots, by their names in the replica's own store.
+    received: RefCell<BTreeMap<u64, StoreData>>,
 }
 
 impl RewindableStore {
@@ -48,27 +37,16 @@ impl RewindableStore {
         &self.now
     }
 
-    /// The next step sends snapshots as of these entries.
-    pub fn expect_sent(&self, entries: &[EntryId]) {
-        self.hints.borrow_mut().sent.extend(entries);
-    }
-
-    /// Whether the last step has sent exactly those.
-    pub fn has_sent_as_expected(&self) -> bool {
-        let hints = self.hints.borrow();
-        !hints.ran_out && hints.sent.is_empty()
-    }
-
     /// A snapshot with this content is received.
     pub fn add_received(&self, snapshot: &SnapshotData, data: StoreData) {
         if let SnapshotData::Stored(name) = snapshot {
-            self.hints.borrow_mut().received.insert(*name, data);
+            self.received.borrow_mut().insert(*name, data);
         }
     }
 
     pub fn received_snapshot(&self, snapshot: &SnapshotData) -> Option<StoreData> {
         match snapshot {
-            SnapshotData::Stored(name) => self.hints.borrow().received.get(name).cloned(),
+            SnapshotData::Stored(name) => self.received.borrow().get(name).cloned(),
             SnapshotData::Inline(_) => None,
         }
     }
@@ -137,15 +115,12 @@ impl Store for RewindableStore {
     }
 
     fn snapshot(&self) -> (EntryId, SnapshotData) {
-        let mut hints = self.hints.borrow_mut();
-        let at = hints.sent.pop_front();
-        hints.ran_out |= at.is_none();
-        (at.unwrap_or(self.now.applied()), SENT)
+        (self.now.applied(), SENT)
     }
 
     fn install(&mut self, applied: EntryId, snapshot: &SnapshotData) {
         let received = match snapshot {
-            SnapshotData::Stored(name) => self.hints.get_mut().received.remove(name),
+            SnapshotData::Stored(name) => self.received.get_mut().remove(name),
             SnapshotData::Inline(_) => None,
         };
         let data = received.expect("its content was added before the step");

@@ -2,9 +2,7 @@
 
 use crate::codec;
 use crate::wire::ClusterId;
-use katakv_core::{
-    EntryId, Epoch, EpochHistory, Input, MemLog, MemStore, Node, NodeId, Partition, RequestId, Timer,
-};
+use katakv_core::{Epoch, EpochHistory, Input, MemLog, MemStore, Node, NodeId, Partition, RequestId, Timer};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -41,9 +39,6 @@ pub enum Event<I = Input, N = Box<Node<MemLog, MemStore>>> {
     EffectsExecuted,
     /// Recording has ended. A file without this event at its end was cut off, for instance by `kill -9`.
     Ended(End),
-    /// The last input made the replica send a snapshot, with all entries up to `at`. No input says how far
-    /// the store's disk is behind what is applied, so this does.
-    SnapshotTaken { partition: Partition, at: EntryId },
     /// A snapshot went to the task that sends it page by page. `state` is [`Checksum::of_state`].
     SnapshotSent {
         partition: Partition,

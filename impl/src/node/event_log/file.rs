@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 
 const MAGIC: [u8; 8] = *b"katakvTP";
 /// The version of the events and of everything in them. It changes when the bytes of any do.
-const VERSION: u32 = 6;
+const VERSION: u32 = 7;
 const FILE_HEADER_BYTES: u64 = 12;
 
 /// Why an event log cannot be read or created.

@@ -4,7 +4,7 @@ use super::event::{Checksum, Event};
 use super::file::{EventLogError, EventLogWriter, files};
 use super::shared::SharedLog;
 use crate::codec;
-use crate::node::driver::{Driver, DriverConfig, OutgoingSnapshot, Output};
+use crate::node::driver::{Driver, DriverConfig, OutgoingSnapshot};
 use crate::node::error::ServeError;
 use crate::wire::PeerFrame;
 use katakv_core::{
@@ -94,16 +94,6 @@ impl Recorder {
     /// The driver has refused the input.
     pub fn refused(&mut self) {
         self.put(&Event::<Input, ()>::Refused);
-    }
-
-    /// The driver has handled the input, and returned `outputs`.
-    pub fn handled(&mut self, outputs: &[Output]) {
-        for output in outputs {
-            if let Output::SendSnapshot(outgoing) = output {
-                let (partition, at) = (outgoing.partition, outgoing.epoch_history.last());
-                self.put(&Event::<Input, ()>::SnapshotTaken { partition, at });
-            }
-        }
     }
 
     /// Records are about to go to the WAL, in this order.

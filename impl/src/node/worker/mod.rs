@@ -313,7 +313,7 @@ impl Worker {
         })
     }
 
-    /// Gives the driver an input, and records both the input and the result.
+    /// Gives the driver an input, and records it.
     fn step_driver(&mut self, partition: Partition, input: Input) -> Result<(), HandleError> {
         let before = self.outputs.len();
         self.recorder.input(partition, &input);
@@ -321,7 +321,6 @@ impl Worker {
         match &handled {
             Ok(()) => {
                 let outputs = &self.outputs[before..];
-                self.recorder.handled(outputs);
                 self.reply_bytes += outputs.iter().map(Output::reply_bytes).sum::<usize>();
                 let is_scan = |output: &&Output| matches!(output, Output::Page { .. });
                 self.open_scans[usize::from(partition.0)] += outputs.iter().filter(is_scan).count();

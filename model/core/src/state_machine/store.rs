@@ -38,8 +38,7 @@ pub trait Store {
     /// When keys expire, in the applied state.
     fn deadlines(&self) -> &Deadlines;
 
-    /// A snapshot of everything but the quarantine, and its last entry. This is [`Store::applied`] or an
-    /// earlier entry, but none before the state to which a crash can take the store back.
+    /// A snapshot of everything but the quarantine, and its last entry, which is [`Store::applied`].
     fn snapshot(&self) -> (EntryId, SnapshotData);
 
     /// Replaces all data but the quarantine by a snapshot that ends with `applied`.

@@ -42,7 +42,7 @@ fn a_replica_that_hears_from_a_gap_may_be_late() {
     let message = Message::Vote { epoch: epoch.next() };
     let from = NodeId(1);
     let input = Input::Receive { from, message };
-    group.input(NodeId(0), None, input, &[]).unwrap();
+    group.input(NodeId(0), None, input).unwrap();
     assert!(is_compared(&group, 0));
 }
 

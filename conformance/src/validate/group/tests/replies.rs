@@ -112,7 +112,7 @@ fn a_write_is_acknowledged_that_only_the_memory_of_the_leader_has() {
         };
         let from = NodeId(1);
         let input = Input::Receive { from, message };
-        group.input(NodeId(0), None, input, &[]).unwrap();
+        group.input(NodeId(0), None, input).unwrap();
         let found = broken(&mut group, 0, write_at(AckLevel::Leader), &written("e1:3"));
         assert_eq!(found, expected);
         let asked = Asked::AwaitLevel(AckLevel::Leader);

@@ -34,7 +34,7 @@ fn append(group: &mut Group, from: u8, epoch: u64, prev: &str, new: &str) {
 
 /// n0 takes an input, and appends its record.
 fn take(group: &mut Group, input: Input) {
-    group.input(NodeId(0), None, input, &[]).unwrap();
+    group.input(NodeId(0), None, input).unwrap();
     let replica = group.replica(NodeId(0)).unwrap();
     let records = replica.effects.iter().filter_map(|effect| match effect {
         Effect::Persist(record) => Some(Checksum::of(record, &mut Vec::new())),
