@@ -178,6 +178,9 @@ mod tests {
         let bytes = frame.len() - size_of::<u32>();
         let read = read_bounded::<String>(&mut &frame[..], bytes).await;
         assert_eq!(read.unwrap(), Some(value));
+        let mut buffered = BufReader::new(&frame[..]);
+        buffered.fill_buf().await.unwrap();
+        assert!(decode_buffered::<String>(&mut buffered, bytes - 1).is_none());
         let error = read_bounded::<String>(&mut &frame[..], bytes - 1)
             .await
             .unwrap_err();

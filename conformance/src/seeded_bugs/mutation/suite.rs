@@ -150,10 +150,11 @@ impl Suite {
         let mut batches: BTreeMap<(u32, &Path), Vec<&Test>> = BTreeMap::new();
         let mut takes = Duration::ZERO;
         for test in self.tests_for(mistake) {
-            takes += test.takes;
-            if takes > time && !batches.is_empty() {
-                break;
+            // Quicker ones may still fit.
+            if takes + test.takes > time && !batches.is_empty() {
+                continue;
             }
+            takes += test.takes;
             let number = (takes.as_millis() as u32 / 500)
                 .checked_ilog2()
                 .map_or(0, |log| log + 1);

@@ -274,6 +274,8 @@ mod tests {
         assert!(budget.has_room(&full));
         let _share = budget.take(&full, 6).unwrap();
         assert!(!budget.has_room(&full) && budget.has_room(&other));
+        let _rest = budget.take(&other, 4).unwrap();
+        assert!(!budget.has_room(&other));
     }
 
     #[test]

@@ -335,5 +335,9 @@ mod tests {
             sender.acknowledged(to, id, Some(0)).await;
             assert!(sender.transfers[0].is_active());
         }
+        tokio::time::advance(2 * platform::TRANSFER_PAGE_TIMEOUT).await;
+        assert!(!sender.transfers[0].is_active());
+        sender.acknowledged(to, id, Some(2)).await;
+        assert!(sender.transfers.is_empty(), "it has sent only one page");
     }
 }

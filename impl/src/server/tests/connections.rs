@@ -116,15 +116,29 @@ async fn a_connection_without_a_valid_hello_is_closed() {
 
 /// Its addresses are out of order. It would take what this node has stored for what another one has, and two clusters
 /// would replicate into each other.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn a_peer_that_wants_to_reach_another_node_or_cluster_is_refused() {
-    let mut cluster = Cluster::start().await;
-    // A connection of the real peer would replace this one.
-    cluster.stop(1).await;
-    for hello in [hello(CLUSTER, 1, 2), peer_hello(ClusterId(1), 1)] {
-        assert_closed(&cluster, &hello).await;
-    }
-    cluster.stop_all().await;
+    let shared = node_with(ConnectionBounds::default(), Inbox::new(1).0);
+    let ended = serve_bytes(Arc::clone(&shared), &hello(CLUSTER, 1, 2)).await;
+    assert!(
+        matches!(ended, Err(ConnectionError::WrongNode { .. })),
+        "{ended:?}"
+    );
+    let ended = serve_bytes(shared, &peer_hello(ClusterId(1), 1)).await;
+    assert!(
+        matches!(ended, Err(ConnectionError::WrongCluster { .. })),
+        "{ended:?}"
+    );
+}
+
+/// Serves a connection that sends `bytes` and ends.
+async fn serve_bytes(shared: Arc<Shared>, bytes: &[u8]) -> Result<(), ConnectionError> {
+    let connection = Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into()));
+    let place = shared.capacity.places.enter(&connection).unwrap();
+    let (mut peer, socket) = UnixStream::pair().unwrap();
+    peer.write_all(bytes).await.unwrap();
+    drop(peer);
+    guarded(connection::serve(Socket::Unix(socket), connection, place, shared)).await
 }
 
 /// Its configuration has another placement. No worker could handle the message.
@@ -134,13 +148,7 @@ async fn a_peer_that_has_a_message_for_a_partition_of_others_is_refused() {
     let placement = Placement::spread(4).unwrap();
     assert!(!placement.holds(NodeId(0), P));
     Arc::get_mut(&mut shared).unwrap().config.nodes.placement = placement;
-    let connection = Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into()));
-    let place = shared.capacity.places.enter(&connection).unwrap();
-    let (mut peer, socket) = UnixStream::pair().unwrap();
-    let vote = Message::Vote { epoch: Epoch(1) };
-    peer.write_all(&message(P, vote)).await.unwrap();
-    drop(peer);
-    let ended = guarded(connection::serve(Socket::Unix(socket), connection, place, shared)).await;
+    let ended = serve_bytes(shared, &message(P, Message::Vote { epoch: Epoch(1) })).await;
     assert!(
         matches!(ended, Err(ConnectionError::PartitionNotHeld(_))),
         "{ended:?}"
@@ -149,7 +157,9 @@ async fn a_peer_that_has_a_message_for_a_partition_of_others_is_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_invalid_peer_message_closes_the_connection_and_changes_nothing() {
-    let cluster = Cluster::start().await;
+    let mut cluster = Cluster::start().await;
+    // Otherwise the real peer would connect again, and that would close these connections, too.
+    cluster.stop(1).await;
     let (epoch, partition) = (Epoch(1), Partition::of_key(KEY.as_bytes()));
     let entry = |epoch, index| Entry {
         id: EntryId::new(Epoch(epoch), Index(index)),
@@ -205,6 +215,7 @@ async fn an_invalid_peer_message_closes_the_connection_and_changes_nothing() {
     ] {
         assert_closed(&cluster, &bytes).await;
     }
+    cluster.restart(1).await;
     cluster.put(KEY, "v", AckLevel::All).await;
     cluster.stop_all().await;
 }

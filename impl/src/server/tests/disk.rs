@@ -186,8 +186,8 @@ async fn with_a_nearly_full_disk_deletes_and_expiry_go_on_and_make_room() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         for index in 0..3 {
-            // Beside them the store has a journal, which does not grow.
-            let tables = cluster.data_dir.path().join(format!("{index}/store/keyspaces"));
+            let tables = cluster.data_dir.path().join(format!("{index}/store"));
+            assert!(tables.is_dir());
             while directory_bytes(&tables) > VALUE_BYTES_MAX as u64 {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }

@@ -64,6 +64,10 @@ async fn a_serving_node_is_alive_and_ready_and_has_metrics() {
     let http = http_addr(cluster.addrs[leader]);
     let mut client = cluster.client(leader).await;
     written(client.put("greeting", "hello", AckLevel::Quorum).await);
+    let read = RequestBody::LinearizableRead {
+        key: "greeting".into(),
+    };
+    client.protocol(ClientRequest::for_key(b"greeting", read)).await;
     guarded(async {
         while !get(http, "/readyz").await.starts_with("HTTP/1.1 200") {
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -75,6 +79,14 @@ async fn a_serving_node_is_alive_and_ready_and_has_metrics() {
     let serving = format!("katakv_serving{{partition=\"{}\"}} 1", partition.0);
     assert_line(&metrics, &serving);
     assert_line(&metrics, "katakv_request_seconds_count{kind=\"write\"} 1");
+    assert_line(
+        &metrics,
+        "katakv_request_seconds_count{kind=\"linearizable_read\"} 1",
+    );
+    assert!(
+        metrics.ends_with("# EOF\n"),
+        "Prometheus accepts nothing after it"
+    );
     let mut lines = metrics.lines();
     let elections = lines.find_map(|line| line.strip_prefix("katakv_no_leader_seconds_count "));
     let elections: u64 = elections.unwrap().parse().unwrap();

@@ -2,7 +2,7 @@ use super::{P, id, lost_entry, put};
 use crate::store::changes::Changes;
 use crate::store::engine::Position;
 use crate::store::memtable::Memtable;
-use katakv_core::{ClientTable, ClientUpdate, EntryId};
+use katakv_core::{ClientTable, ClientUpdate, EntryId, Partition};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -127,4 +127,27 @@ fn what_is_on_its_way_into_the_engine_is_not_read_after_a_snapshot() {
     };
     memtable.install(P, position);
     assert_eq!(memtable.get(P, b"k"), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_change_wakes_the_flusher() {
+    let memtable = memtable(1500);
+    let gathered = tokio::time::timeout(3 * FLUSH_DELAY, memtable.gather(FLUSH_DELAY));
+    let change = async {
+        tokio::time::sleep(FLUSH_DELAY).await;
+        add(&memtable, "v");
+    };
+    assert!(tokio::join!(gathered, change).0.is_ok());
+}
+
+#[test]
+fn long_keys_and_the_quarantine_take_as_much_room_as_they_have() {
+    let (memtable, key) = (memtable(1500), "k".repeat(200));
+    memtable.add(P, id(1), |waiting| {
+        waiting.set_value(id(1), &put(&key, &key));
+        waiting.set_deadline(key.as_bytes(), Some(1));
+    });
+    assert!(!memtable.is_full());
+    memtable.quarantine(Partition(0), EntryId::ZERO, (1..20).map(lost_entry).collect());
+    assert!(memtable.is_full());
 }

@@ -220,6 +220,24 @@ fn a_flush_that_fails_is_no_sync() {
     let ticket = stores.request_sync();
     assert!(eventually(|| stores.failure().is_some()));
     assert!(!stores.synced(ticket));
+    assert!(
+        !stores.failure().unwrap().needs_rebuild(),
+        "the disk may work again"
+    );
+}
+
+#[test]
+fn a_panic_of_the_engine_is_reported_as_a_failure() {
+    let memtable = Memtable::new(1, &[]);
+    let flush = || {
+        let _report = flusher::ReportPanic(&memtable);
+        panic!("as this test wants it");
+    };
+    assert!(thread::scope(|scope| scope.spawn(flush).join().is_err()));
+    assert!(matches!(
+        memtable.failure().as_deref(),
+        Some(StoreError::Panicked)
+    ));
 }
 
 #[test]
@@ -288,8 +306,12 @@ fn applied_entries_move_into_the_engine_by_themselves() {
     let (stores, mut partitions) = open(&data_dir);
     partitions[3].apply(id(1), &[put("k", "v")], None, 0);
     assert!(eventually(|| durable(&stores) == id(1)));
+}
+
+#[test]
+fn the_flusher_has_a_longer_delay_for_a_larger_store() {
     let seconds = [0, 10 << 20, 1 << 40].map(|engine_bytes| flusher::delay(engine_bytes).as_secs());
-    assert_eq!(seconds, [1, 40, 600], "a larger store is rewritten less often");
+    assert_eq!(seconds, [1, 40, 600]);
 }
 
 #[test]

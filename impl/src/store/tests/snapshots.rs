@@ -1,4 +1,5 @@
 use super::{P, delete, get, id, open, put, runs};
+use crate::platform::STAGED_TABLE_BYTES;
 use crate::store::snapshot::COPIED_CHANGES_MAX;
 use crate::store::{Item, KEY_BYTES_MAX, PartitionStore, StoreError, StoreSnapshot};
 use katakv_core::{Change, ClientUpdate, Scan, SnapshotData, Store};
@@ -51,6 +52,9 @@ fn a_snapshot_is_of_one_moment() {
     assert_eq!(pages(&snapshot).len(), 50);
     let at_once = snapshot.page(None, usize::MAX).unwrap();
     assert!(at_once.is_last && at_once.items == pages(&snapshot));
+    let two = at_once.items[..2].iter().map(|(key, row)| key.len() + row.len());
+    let page = snapshot.page(None, two.sum()).unwrap();
+    assert_eq!(page.items.len(), 3, "as many as fit, and one more");
 }
 
 #[test]
@@ -228,4 +232,17 @@ fn the_number_of_an_installed_snapshot_is_never_used_again() {
     let name = 77;
     partitions[3].install(id(1), &SnapshotData::Stored(name));
     assert!(stores.staging().begin() > name);
+}
+
+/// A snapshot may be larger than the memory, and each table costs several syncs.
+#[test]
+fn staging_gathers_pages_until_they_fill_a_table() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, _partitions) = open(&data_dir);
+    let generation = stores.staging().begin();
+    for (key, is_on_disk) in [(0, false), (1, false), (2, true)] {
+        let item: Item = (vec![0, 0, 0, key].into(), vec![0; STAGED_TABLE_BYTES / 3].into());
+        stores.staging().put(P, generation, &[item]).unwrap();
+        assert_eq!(stores.generations(P).unwrap() == [generation], is_on_disk);
+    }
 }

@@ -7,7 +7,7 @@ use std::process::Command;
 use super::super::{Lsn, PAYLOAD_BYTES_MAX, Wal, WalConfig, WalError};
 use super::{IDENTITY, TestDirectory, append_all, records};
 use crate::platform;
-use crate::wal::format::{HEADER_BYTES, RECORD_HEADER_BYTES};
+use crate::wal::format::{HEADER_BYTES, RECORD_HEADER_BYTES, Record};
 
 #[test]
 fn records_are_replayed_in_order_over_segments_partitions_and_processes() {
@@ -271,4 +271,36 @@ fn the_parent_of_the_directory_has_to_exist() {
     let dir = test_dir.dir().join("deeper");
     let error = Wal::open(&dir, IDENTITY, test_dir.config, |_, _, _| Ok(())).unwrap_err();
     assert!(matches!(error, WalError::Io { action: "create", file, .. } if file == dir));
+}
+
+#[test]
+fn the_next_segment_is_prepared_from_the_middle_on_and_a_record_may_take_the_last_byte() {
+    let test_dir = TestDirectory::new(1000);
+    let (mut wal, _, _) = test_dir.open();
+    let mut start = HEADER_BYTES;
+    for (end, is_prepared) in [(500, false), (1000, true)] {
+        let appended = wal
+            .append(0, &vec![1; end - start - RECORD_HEADER_BYTES])
+            .unwrap();
+        wal.flush().unwrap();
+        assert_eq!((appended.segment, wal.next.is_some()), (1, is_prepared));
+        start = end;
+    }
+}
+
+/// Such bytes may be the value of a key, inside a torn record.
+#[test]
+fn a_record_is_not_decoded_where_its_lsn_cannot_be() {
+    let is_decoded = |lsn| {
+        let (mut bytes, lsns) = (Vec::new(), Lsn(5).range_within(2 * RECORD_HEADER_BYTES));
+        let record = Record {
+            lsn: Lsn(lsn),
+            synced_through: Lsn(0),
+            partition: 0,
+            payload: b"",
+        };
+        record.encode(1, &mut bytes);
+        Record::decode(&bytes, 1, &lsns).is_some()
+    };
+    assert_eq!([4, 5, 6, 8].map(is_decoded), [false, true, true, false]);
 }

@@ -172,6 +172,15 @@ async fn a_backup_that_fails_can_be_made_again_in_the_same_directory() {
     }
 }
 
+/// The leader confirms an entry, and every replica's snapshot is empty.
+#[tokio::test]
+async fn a_backup_does_not_copy_a_replica_that_is_behind() {
+    let node = FakeNode::replying(0, [value(1, 5)]).await;
+    let dir = tempfile::tempdir().unwrap();
+    let backup = format!("backup {}", dir.path().display());
+    Cli::with_nodes(node.as_all_nodes()).run(&backup, 5).await;
+}
+
 #[tokio::test]
 async fn a_node_is_restored_under_the_placement_of_its_cluster() {
     let nodes = Nodes::<5>::start_all().await;

@@ -1,8 +1,11 @@
-//! A linearizable read on real nodes.
+//! A linearizable read.
 
 use crate::support::cli::Cli;
+use crate::support::fake_node::{FakeNode, Reaction, value};
 use crate::support::nodes::{Nodes, read};
-use crate::{long_timeout, unused_address};
+use crate::{id, long_timeout, unused_address};
+use katakv::session::Session;
+use katakv_core::RequestBody;
 
 #[tokio::test]
 async fn a_linearizable_read_includes_the_writes_of_a_later_leader() {
@@ -22,4 +25,17 @@ async fn a_linearizable_read_includes_the_writes_of_a_later_leader() {
     // The old leader may still think that it leads.
     let got = nodes.cli().run("get k --linearizable", 0).await;
     assert_eq!(got.stdout, "two\n");
+}
+
+#[tokio::test]
+async fn a_linearizable_read_never_returns_an_older_value_than_the_session_has_seen() {
+    let node = FakeNode::start(0, |request, _| match request {
+        RequestBody::LinearizableRead { .. } => Reaction::Reply(value(1, 4)),
+        _ => Reaction::Reply(value(1, 5)),
+    })
+    .await;
+    let (client, mut session) = (node.client(long_timeout()), Session::default());
+    client.get(&mut session, "k").await.unwrap();
+    let got = client.get_linearizable(&mut session, "k").await;
+    assert!(!got.is_ok_and(|got| got.at < id(1, 5)));
 }

@@ -59,7 +59,7 @@ async fn a_scan_finds_each_key_once_and_only_those_that_match() {
 async fn a_watched_key_that_changes_stops_the_transaction_and_no_count_is_missed() {
     let (_nodes, _router, address) = start().await;
     let mut client = RedisClient::connect(address).await;
-    client.ask("WATCH {k}a").await;
+    client.ask("WATCH {k}c {k}a").await;
     for stray in ["EXEC", "DISCARD"] {
         assert!(client.ask(stray).await.ends_with("without MULTI"));
     }
@@ -68,7 +68,7 @@ async fn a_watched_key_that_changes_stops_the_transaction_and_no_count_is_missed
     client.ask("SET {k}a 2").await;
     assert_eq!(client.ask("EXEC").await, "nil");
     assert_eq!(client.ask("GET {k}a").await, "1");
-    client.ask("WATCH {k}a").await;
+    client.ask("WATCH {k}b {k}a").await;
     RedisClient::connect(address).await.ask("SET {k}a 3").await;
     client.ask("MULTI").await;
     client.ask("GET {k}b").await;

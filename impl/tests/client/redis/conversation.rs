@@ -39,6 +39,7 @@ const CONVERSATION: &[(&str, &str)] = &[
     ("GETRANGE a 4 2", ""),
     ("GETRANGE a 0 -50", "a"),
     ("GETRANGE a -1 -50", ""),
+    ("GETRANGE a -40 -50", ""),
     ("SETRANGE a 4 xyz", "7"),
     ("GET a", "abcdxyz"),
     ("SETRANGE a 1048576 x", "ERR string exceeds maximum allowed size"),

@@ -270,3 +270,17 @@ async fn however_many_reads_wait_at_a_node_there_is_room_for_others() {
     }
     assert!(reads.try_join_next().is_none(), "it has waited for the others");
 }
+
+#[tokio::test]
+async fn a_dropped_connection_closes_in_both_directions() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let connection = Connection::open(listener.local_addr().unwrap()).await.unwrap();
+    // The other end stays, and says nothing.
+    let _node = listener.accept().await.unwrap();
+    drop(connection);
+    let runtime = tokio::runtime::Handle::current().metrics();
+    for _ in 0..100 {
+        tokio::task::yield_now().await;
+    }
+    assert_eq!(runtime.num_alive_tasks(), 0);
+}

@@ -4,4 +4,5 @@ mod addresses;
 mod connection;
 mod placement;
 pub(crate) mod router;
+mod router_gives_up;
 mod router_restarts;
