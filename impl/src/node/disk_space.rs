@@ -266,6 +266,17 @@ mod tests {
         }
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn the_free_space_is_checked_once_in_each_interval() {
+        let disk_space = DiskSpace::of(Path::new("/"), 0);
+        disk_space.set_free(0, 100);
+        for is_full in [true, false] {
+            disk_space.check();
+            assert_eq!(disk_space.is_full(), is_full);
+            tokio::time::advance(bounds::DISK_CHECK_INTERVAL).await;
+        }
+    }
+
     #[test]
     fn the_files_are_measured_again_and_again_on_a_thread_that_may_block() {
         let runtime = tokio::runtime::Builder::new_current_thread()

@@ -46,6 +46,7 @@ async fn a_connection_keeps_no_memory_of_a_reply_with_many_values() {
     for _ in 0..1000 {
         connection.take_reply_memory(1).unwrap();
     }
+    assert!(connection.take_reply_memory(1 << 40).is_err(), "they count");
     let (outbox, _writing) = outbox::open(Box::new(io::sink()));
     let requests = Box::new(&b"PING\r\n"[..]);
     connection.run(requests, outbox).await.unwrap();

@@ -60,6 +60,8 @@ scan | 1 put a quorum e1:3 | 2 page prefix:l k=a@e1:3 at e1:4 | 2 page prefix:k 
 scan | 1 put a quorum e1:3 | 2 page after:k k=a@e1:3 at e1:4 | 2 page after:k at e1:4
 scan | | 2 page seen:e1:5 at e1:4 | 2 page seen:e1:5 at e1:5
 scan | | 2 page next:2 at e1:4 | 2 page next:1 at e1:4
+state | 1 put a quorum e1:3, 1 beside b e1:4 | 2 page after:k at e1:4 | 2 page after:k l=b@e1:4 at e1:4
+session | 1 put a quorum e1:3, 2 cas e1:2 b conflict e1:5 e1:3 | 2 get a e1:3 at e1:4 | 2 get a e1:3 at e1:5
 recovers | | 1 ask slowly | 1 ask slowly, 1 ask
 committed | 1 put a quorum e2:3 | 2 put b quorum e1:4 | 2 put b quorum e2:4
 committed | 1 put a quorum e1:3 | 9 fate e1:3 truncated | 9 fate e1:4 truncated
