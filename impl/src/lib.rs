@@ -22,7 +22,7 @@
 //! - `span`: how long a request takes where, for OpenTelemetry
 //! - `platform`: what a simulation replaces: files, network, clocks, randomness, threads
 //! - [`config`]: the configuration file
-//! - [`cli`]: the command line; `bench`: its load generator
+//! - [`cli`]: the command line; `bench`: its load generator; `loopback`: addresses for servers on this machine
 //!
 //! # What is public, and why
 //! Applications need [`client`], [`session`] and [`security`]. Programs that run a cluster themselves need
@@ -56,6 +56,8 @@ pub mod config;
 #[cfg(feature = "server")]
 mod directory;
 mod hex;
+#[cfg(all(feature = "server", not(simulated)))]
+pub mod loopback;
 mod mutex;
 #[cfg(feature = "server")]
 mod net;

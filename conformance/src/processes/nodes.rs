@@ -3,12 +3,13 @@
 use super::node_ids;
 use anyhow::{Context, ensure};
 use katakv::client::{Client, ClientOptions};
+use katakv::loopback::unused_addresses;
 use katakv::node::driver::Driver;
 use katakv::server::ServerConfig;
 use katakv::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
 use std::fs::{self, File};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 
@@ -16,10 +17,6 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 pub const KATAKV_SUBCOMMAND: &str = "katakv";
 
 pub const CLUSTER: ClusterId = ClusterId(1);
-
-/// Where the nodes listen. Outgoing connections use 127.0.0.1, so that none can take the port of a node that
-/// is down.
-const HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 77);
 
 /// Three nodes that record what they do. Dropping this kills them.
 pub struct Processes {
@@ -38,14 +35,7 @@ struct Node {
 impl Processes {
     /// Starts three nodes below `data_dir`, on free ports.
     pub fn start(data_dir: &Path, checkpoint_bytes: u64) -> anyhow::Result<Processes> {
-        // All three ports are held at once, so that they differ.
-        let listen = || TcpListener::bind((HOST, 0)).context("no free port on loopback");
-        let listeners = [listen()?, listen()?, listen()?];
-        let mut addresses = [SocketAddr::from((HOST, 0)); REPLICAS];
-        for (address, listener) in addresses.iter_mut().zip(&listeners) {
-            *address = listener.local_addr()?;
-        }
-        drop(listeners);
+        let addresses = unused_addresses().context("no free port on loopback")?;
         let mut processes = Processes {
             data_dir: data_dir.to_owned(),
             addresses,

@@ -1,8 +1,9 @@
 //! Three servers of another store, started on this machine for a run.
 
+use crate::loopback::unused_addresses;
 use std::fs::File;
 use std::io;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -10,8 +11,8 @@ use std::process::{Child, Command, Stdio};
 #[derive(Debug)]
 pub struct Servers {
     processes: Vec<Child>,
-    /// The client port of each server; the primary's first.
-    ports: Vec<u16>,
+    /// The address of each server for clients; the primary's first.
+    addresses: [SocketAddr; 3],
 }
 
 /// Why the servers do not start.
@@ -38,11 +39,11 @@ impl Servers {
     /// # Errors
     /// [`StartError`]
     pub fn etcd(data_dir: &Path) -> Result<Servers, StartError> {
-        let (ports, peer_ports) = (free_ports()?, free_ports()?);
-        let url = |port: u16| format!("http://127.0.0.1:{port}");
+        let (addresses, peers) = (unused_addresses()?, unused_addresses::<3>()?);
+        let url = |address: SocketAddr| format!("http://{address}");
         let cluster: Vec<String> = (0..)
-            .zip(&peer_ports)
-            .map(|(member, port)| format!("m{member}={}", url(*port)))
+            .zip(peers)
+            .map(|(member, address)| format!("m{member}={}", url(address)))
             .collect();
         let start = |member: usize| {
             let name = format!("m{member}");
@@ -50,14 +51,14 @@ impl Servers {
             command
                 .args(["--name", &name, "--data-dir"])
                 .arg(data_dir.join(&name))
-                .args(["--listen-client-urls", &url(ports[member])])
-                .args(["--advertise-client-urls", &url(ports[member])])
-                .args(["--listen-peer-urls", &url(peer_ports[member])])
-                .args(["--initial-advertise-peer-urls", &url(peer_ports[member])])
+                .args(["--listen-client-urls", &url(addresses[member])])
+                .args(["--advertise-client-urls", &url(addresses[member])])
+                .args(["--listen-peer-urls", &url(peers[member])])
+                .args(["--initial-advertise-peer-urls", &url(peers[member])])
                 .args(["--initial-cluster", &cluster.join(",")]);
             command
         };
-        Servers::start(data_dir, "etcd-server", "etcd", ports.clone(), start)
+        Servers::start(data_dir, "etcd-server", "etcd", addresses, start)
     }
 
     /// A Redis primary that syncs its log before it answers, and two replicas.
@@ -65,44 +66,47 @@ impl Servers {
     /// # Errors
     /// [`StartError`]
     pub fn redis(data_dir: &Path) -> Result<Servers, StartError> {
-        let ports = free_ports()?;
-        for member in 0..ports.len() {
+        let addresses = unused_addresses()?;
+        for member in 0..addresses.len() {
             std::fs::create_dir_all(data_dir.join(format!("m{member}")))?;
         }
-        let primary = ports[0].to_string();
+        let (hosts, ports) = (
+            addresses.map(|address| address.ip().to_string()),
+            addresses.map(|address| address.port().to_string()),
+        );
         let start = |member: usize| {
             let mut command = Command::new("redis-server");
             command
-                .args(["--port", &ports[member].to_string(), "--bind", "127.0.0.1"])
+                .args(["--port", &ports[member], "--bind", &hosts[member]])
                 .arg("--dir")
                 .arg(data_dir.join(format!("m{member}")))
                 .args(["--appendonly", "yes", "--appendfsync", "always", "--save", ""]);
             if member > 0 {
-                command.args(["--replicaof", "127.0.0.1", &primary]);
+                command.args(["--replicaof", &hosts[0], &ports[0]]);
             }
             command
         };
-        Servers::start(data_dir, "redis-server", "redis-server", ports.clone(), start)
+        Servers::start(data_dir, "redis-server", "redis-server", addresses, start)
     }
 
-    /// The client port of each server; the primary's first.
-    pub fn ports(&self) -> &[u16] {
-        &self.ports
+    /// The address of each server for clients; the primary's first.
+    pub fn addresses(&self) -> &[SocketAddr] {
+        &self.addresses
     }
 
     fn start(
         data_dir: &Path,
         package: &'static str,
         program: &'static str,
-        ports: Vec<u16>,
+        addresses: [SocketAddr; 3],
         command: impl Fn(usize) -> Command,
     ) -> Result<Servers, StartError> {
         std::fs::create_dir_all(data_dir)?;
         let mut servers = Servers {
             processes: Vec::new(),
-            ports,
+            addresses,
         };
-        for member in 0..servers.ports.len() {
+        for member in 0..addresses.len() {
             let log = File::create(data_dir.join(format!("{member}.log")))?;
             let mut command = command(member);
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
@@ -125,13 +129,4 @@ impl Drop for Servers {
             let _ = process.wait();
         }
     }
-}
-
-/// Three ports that were free a moment ago.
-fn free_ports() -> io::Result<Vec<u16>> {
-    let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    // All three are bound at the same time, so they are different.
-    let listeners = (0..3).map(bind).collect::<io::Result<Vec<_>>>()?;
-    let ports = listeners.iter().map(|listener| Ok(listener.local_addr()?.port()));
-    ports.collect()
 }

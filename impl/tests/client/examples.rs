@@ -1,8 +1,9 @@
 //! The programs in `examples` run against real processes, and keep their promises.
 
 use crate::long_timeout;
-use crate::support::nodes::{Nodes, free_addresses, put};
+use crate::support::nodes::{Nodes, put};
 use katakv::client::Client;
+use katakv::loopback::unused_addresses;
 
 #[expect(dead_code, reason = "its `main` is not called here")]
 #[path = "../../examples/counter.rs"]
@@ -17,7 +18,7 @@ mod session_handover;
 #[tokio::test]
 async fn every_example_keeps_its_promise() {
     let nodes = Nodes::start().await;
-    let [address] = free_addresses();
+    let [address] = unused_addresses().unwrap();
     let _router = nodes.start_router(address);
     let client = || Client::with_router(address.into(), long_timeout());
     put(&client(), "ready", "yes").await;

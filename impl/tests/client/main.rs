@@ -77,6 +77,6 @@ fn client(nodes: [&FakeNode; 3], options: ClientOptions) -> Client {
 
 /// An address at which nobody listens.
 fn unused_address() -> SocketAddr {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    listener.local_addr().unwrap()
+    let [address] = katakv::loopback::unused_addresses().unwrap();
+    address
 }

@@ -1,10 +1,11 @@
 //! Certificates and access tokens change while a client is at work.
 
 use crate::support::cli::Cli;
-use crate::support::nodes::{Nodes, free_addresses, put};
+use crate::support::nodes::{Nodes, put};
 use crate::support::redis_client::RedisClient;
 use crate::{TEST_TIMEOUT, long_timeout};
 use katakv::client::{Client, Error};
+use katakv::loopback::unused_addresses;
 use katakv::security::Credentials;
 use katakv::session::Session;
 use katakv_core::{AckLevel, NodeId};
@@ -53,7 +54,7 @@ async fn shown_certificate(address: SocketAddr, ca: &Path, name: &str) -> Certif
 #[tokio::test]
 async fn a_client_works_on_while_certificates_are_renewed_and_until_its_token_is_revoked() {
     let mut nodes = Nodes::start_secure().await;
-    let [address, redis, http] = free_addresses();
+    let [address, redis, http] = unused_addresses().unwrap();
     nodes.restart_with(NodeId(0), &format!("--redis {redis} --http {http}"));
     let _router = nodes.start_router(address);
     let credentials = Credentials::open(nodes.credentials("write")).unwrap();
@@ -159,7 +160,7 @@ async fn a_client_works_on_while_certificates_are_renewed_and_until_its_token_is
 #[tokio::test]
 async fn a_client_of_redis_may_do_what_its_access_token_allows() {
     let mut nodes = Nodes::start_secure().await;
-    let [address] = free_addresses();
+    let [address] = unused_addresses().unwrap();
     nodes.restart_with(NodeId(0), &format!("--redis {address}"));
     while TcpStream::connect(address).await.is_err() {
         tokio::time::sleep(Duration::from_millis(20)).await;

@@ -130,15 +130,19 @@ async fn bench_other(args: &Args, store: OtherStore, dir: &Path) -> Result<Vec<R
         OtherStore::Etcd => {
             let servers = Servers::etcd(&dir.join("etcd")).map_err(CliError::failed)?;
             let serializable = args.read == ReadLevel::Session;
+            let members = servers.addresses();
             let connect = async |client: usize| {
-                let port = servers.ports()[client % servers.ports().len()];
-                Etcd::connect(format!("http://127.0.0.1:{port}"), serializable).await
+                Etcd::connect(
+                    format!("http://{}", members[client % members.len()]),
+                    serializable,
+                )
+                .await
             };
-            run_loads(args, &args.workloads(), "etcd", servers.ports().len(), connect).await
+            run_loads(args, &args.workloads(), "etcd", members.len(), connect).await
         }
         OtherStore::Redis => {
             let servers = Servers::redis(&dir.join("redis")).map_err(CliError::failed)?;
-            let address = format!("redis://127.0.0.1:{}", servers.ports()[0]);
+            let address = format!("redis://{}", servers.addresses()[0]);
             let alone = async |_| Redis::connect(&address, 0).await;
             let mut reports =
                 run_loads(args, &args.workloads(), "redis, log always synced", 1, alone).await?;

@@ -8,10 +8,11 @@
 mod attackers;
 mod well_behaved;
 
-use crate::support::nodes::{Nodes, free_addresses, read};
+use crate::support::nodes::{Nodes, read};
 use crate::{TEST_TIMEOUT, long_timeout};
 use attackers::{announce_requests, connect_and_stay, leave_replies_unread, send_nothing};
 use katakv::client::{Client, ClientOptions};
+use katakv::loopback::unused_addresses;
 use katakv_core::NodeId;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -65,7 +66,7 @@ async fn requests_that_are_announced_and_never_sent_hold_up_nobody() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn attackers_at_a_router_hold_up_nobody() {
     let (nodes, _) = nodes_with_a_large_value().await;
-    let [listen] = free_addresses();
+    let [listen] = unused_addresses().unwrap();
     let _router = nodes.start_router(listen);
     let client = || Client::with_router(listen.into(), patient());
     WellBehaved::write(&client()).await.unwrap();
@@ -78,7 +79,7 @@ async fn attackers_at_a_router_hold_up_nobody() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn probes_are_answered_beside_idle_connections() {
-    let [http] = free_addresses();
+    let [http] = unused_addresses().unwrap();
     let mut nodes = Nodes::start().await;
     nodes.restart_with(NodeId(0), &format!("--http {http}"));
     connected(http).await;
@@ -91,7 +92,7 @@ async fn probes_are_answered_beside_idle_connections() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_attacks_at_once() {
-    let [http] = free_addresses();
+    let [http] = unused_addresses().unwrap();
     let (mut nodes, node) = nodes_with_a_large_value().await;
     nodes.restart_with(node, &format!("--http {http}"));
     connected(http).await;

@@ -1,8 +1,9 @@
 //! What nodes and routers do when their machine is not as it should be.
 
 use crate::TEST_TIMEOUT;
-use crate::support::nodes::{Nodes, Process, free_addresses};
+use crate::support::nodes::{Nodes, Process};
 use katakv::client::Connection;
+use katakv::loopback::unused_addresses;
 use katakv_core::NodeId;
 use std::fs::{self, File};
 use std::time::Duration;
@@ -17,7 +18,7 @@ async fn a_process_that_may_open_few_files_keeps_few_clients() {
     const CLIENTS: usize = 64;
     let mut nodes = Nodes::start().await;
     nodes.kill(NODE);
-    let [listen] = free_addresses();
+    let [listen] = unused_addresses().unwrap();
     let router = format!("router --config {} --listen {listen}", nodes.file().display());
     for (command, address) in [
         (nodes.command("serve", NODE), nodes.address(NODE)),

@@ -1,9 +1,10 @@
 //! `status` and `transfer-leadership` on real nodes.
 
 use crate::support::cli::Cli;
-use crate::support::nodes::{Nodes, free_addresses};
+use crate::support::nodes::Nodes;
 use crate::{k, long_timeout};
 use katakv::client::{Client, Error};
+use katakv::loopback::unused_addresses;
 use katakv::wire::{ClientFrame, ClientReply, ClusterStatus, Hello, ServerFrame, frame};
 use katakv_core::NodeId;
 use serde_json::Value;
@@ -69,7 +70,7 @@ async fn leadership_moves_to_the_chosen_node_and_writes_follow() {
     let leader = nodes.put("k", "one").await.node;
     let [to, third] = Nodes::others(leader);
     let transfer = |to: NodeId| format!("transfer-leadership {} --to {}", k(), to.0);
-    let [router] = free_addresses();
+    let [router] = unused_addresses().unwrap();
     let _router = nodes.start_router(router);
     let routed = Cli::new(&format!("--timeout-ms 60000 --router {router}"));
     // The second time the node leads already, unless there was an election in between.

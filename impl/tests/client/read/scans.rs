@@ -2,9 +2,10 @@
 
 use crate::support::cli::Cli;
 use crate::support::fake_node::{CLUSTER, FakeNode, Reaction, lost};
-use crate::support::nodes::{Nodes, free_addresses};
+use crate::support::nodes::Nodes;
 use crate::{id, long_timeout, reading_from, short_timeout};
 use katakv::client::{Cursor, Error};
+use katakv::loopback::unused_addresses;
 use katakv::session::Session;
 use katakv::wire::ClusterId;
 use katakv_core::{EntryId, Partition, Reply, ScanPage, Versioned};
@@ -115,7 +116,7 @@ fn parse(output: &str) -> (BTreeMap<String, String>, Option<String>) {
 #[tokio::test]
 async fn real_nodes_return_every_key_with_the_prefix_once() {
     let nodes = Nodes::start().await;
-    let [router] = free_addresses();
+    let [router] = unused_addresses().unwrap();
     let _router = nodes.start_router(router);
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("session");

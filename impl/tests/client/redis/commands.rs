@@ -2,8 +2,9 @@
 
 use super::start;
 use crate::key_elsewhere;
-use crate::support::nodes::{Nodes, free_addresses};
+use crate::support::nodes::Nodes;
 use crate::support::redis_client::RedisClient;
+use katakv::loopback::unused_addresses;
 use katakv_core::NodeId;
 use std::net::SocketAddr;
 
@@ -216,7 +217,7 @@ async fn commands_that_come_together_are_answered_as_if_one_came_after_the_other
 #[tokio::test]
 async fn each_node_has_the_slots_that_it_leads_and_sends_clients_to_the_others() {
     let mut nodes = Nodes::start().await;
-    let addresses = free_addresses::<3>();
+    let addresses = unused_addresses::<3>().unwrap();
     let mut file = std::fs::read_to_string(nodes.file()).unwrap();
     file += &format!(
         "redis_nodes = {:?}\n",
@@ -269,7 +270,7 @@ async fn each_node_has_the_slots_that_it_leads_and_sends_clients_to_the_others()
             "{own_id} in {described}"
         );
         assert!(
-            slots.contains(&format!("[127.0.0.78 {} ", leader.port())),
+            slots.contains(&format!("[{} {} ", leader.ip(), leader.port())),
             "{slots}"
         );
         assert!(client.ask(&format!("GET {key}")).await.starts_with("MOVED "));

@@ -2,8 +2,9 @@
 
 use crate::long_timeout;
 use crate::support::cli::Cli;
-use crate::support::nodes::{Nodes, free_addresses};
+use crate::support::nodes::Nodes;
 use katakv::client::{Client, Cluster};
+use katakv::loopback::unused_addresses;
 use katakv::session::Session;
 use katakv::wire::{ClientReply, ClientRequest, Response};
 use katakv_core::{AckLevel, NodeId, Partition, Refusal, Reply, RequestBody};
@@ -38,7 +39,7 @@ async fn use_all(client: &Client, session: &mut Session, value: &str) {
 #[tokio::test]
 async fn every_partition_serves_while_any_node_is_down() {
     let mut nodes = Nodes::<5>::start_all().await;
-    let [listen] = free_addresses();
+    let [listen] = unused_addresses().unwrap();
     let _router = nodes.start_router(listen);
     let (direct, routed) = (
         nodes.client(long_timeout()),

@@ -3,9 +3,10 @@
 use crate::route::router::route;
 use crate::support::cli::Cli;
 use crate::support::fake_node::{FakeNode, Reaction, written};
-use crate::support::nodes::{Nodes, free_addresses, put, read};
+use crate::support::nodes::{Nodes, put, read};
 use crate::{TEST_TIMEOUT, k, long_timeout, short_timeout};
 use katakv::client::{Client, Connection, Error};
+use katakv::loopback::unused_addresses;
 use katakv::session::Session;
 use katakv::wire::{ClientReply, ClientRequest, Elections};
 use katakv_core::{AckLevel, Epoch, NodeId};
@@ -14,7 +15,7 @@ use std::time::Duration;
 #[tokio::test]
 async fn a_session_survives_killed_routers_and_failovers() {
     let mut nodes = Nodes::start().await;
-    let [address] = free_addresses();
+    let [address] = unused_addresses().unwrap();
     let directory = tempfile::tempdir().unwrap();
     let session = directory.path().join("session");
     let options = format!(

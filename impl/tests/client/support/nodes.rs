@@ -4,27 +4,16 @@ use crate::long_timeout;
 use crate::support::cli::{Cli, katakv, words};
 use katakv::Address;
 use katakv::client::{Client, ClientOptions, WriteResponse};
+use katakv::loopback::unused_addresses;
 use katakv::placement::{self, Placement};
 use katakv::session::Session;
 use katakv::wire::PartitionStatus;
 use katakv_core::{AckLevel, NodeId, Partition};
 use std::fs::File;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
-
-/// Where they listen. Connections leave from 127.0.0.1, so none of them can take the port of a node that is
-/// down.
-const HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 78);
-
-/// Different addresses at which nobody listens.
-pub fn free_addresses<const N: usize>() -> [SocketAddr; N] {
-    let listeners: [TcpListener; N] = std::array::from_fn(|_| TcpListener::bind((HOST, 0)).unwrap());
-    listeners
-        .each_ref()
-        .map(|listener| listener.local_addr().unwrap())
-}
 
 /// A `katakv` process. It is killed when this is dropped.
 pub struct Process(Child);
@@ -109,7 +98,7 @@ impl<const N: usize> Nodes<N> {
     async fn start_with(is_secure: bool) -> Nodes<N> {
         let mut nodes = Nodes {
             dir: tempfile::tempdir().unwrap(),
-            addresses: free_addresses(),
+            addresses: unused_addresses().unwrap(),
             running: [const { None }; N],
             is_secure,
         };
