@@ -149,10 +149,9 @@ impl Store for PartitionStore {
     }
 
     /// Returns the name by which the driver fetches the snapshot.
-    fn snapshot(&self) -> (EntryId, SnapshotData) {
+    fn snapshot(&self) -> SnapshotData {
         let snapshot = StoreSnapshot::newest(&self.shared, self.partition);
-        let name = self.shared.pending.put_snapshot(snapshot);
-        (self.position.applied, SnapshotData::Stored(name))
+        SnapshotData::Stored(self.shared.pending.put_snapshot(snapshot))
     }
 
     /// The snapshot was staged as this generation, and is synced.

@@ -114,8 +114,8 @@ impl Store for RewindableStore {
         self.now.deadlines()
     }
 
-    fn snapshot(&self) -> (EntryId, SnapshotData) {
-        (self.now.applied(), SENT)
+    fn snapshot(&self) -> SnapshotData {
+        SENT
     }
 
     fn install(&mut self, applied: EntryId, snapshot: &SnapshotData) {
@@ -136,5 +136,37 @@ impl Store for RewindableStore {
 
     fn quarantined(&self, from: EntryId, count_max: usize, bytes_max: usize) -> Vec<Entry> {
         self.now.quarantined(from, count_max, bytes_max)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn id(index: u64) -> EntryId {
+        EntryId::new(katakv_core::Epoch(1), katakv_core::Index(index))
+    }
+
+    #[test]
+    fn it_knows_its_clock_as_of_each_applied_entry() {
+        let mut store = RewindableStore::default();
+        for index in 1..=3 {
+            store.apply(id(index), &[], None, 10 * index);
+        }
+        assert_eq!(store.clock_ms(), 30);
+        let clocks = [1, 2, 3, 4].map(|index| Some(store.as_of(id(index))?.clock_ms()));
+        assert_eq!(clocks, [Some(10), Some(20), Some(30), None]);
+    }
+
+    #[test]
+    fn it_knows_each_received_snapshot_by_its_name() {
+        let store = RewindableStore::default();
+        let data = StoreData {
+            clock_ms: 7,
+            ..StoreData::default()
+        };
+        store.add_received(&SnapshotData::Stored(1), data.clone());
+        let found = [1, 2].map(|name| store.received_snapshot(&SnapshotData::Stored(name)));
+        assert_eq!(found, [Some(data), None]);
     }
 }

@@ -30,10 +30,10 @@ fn a_snapshot_is_of_one_moment() {
             stores.flush().unwrap();
         }
     }
-    let (applied, SnapshotData::Stored(name)) = store.snapshot() else {
+    let (applied, SnapshotData::Stored(name)) = (store.applied(), store.snapshot()) else {
         panic!("this store names its snapshots")
     };
-    let (_, another) = store.snapshot();
+    let another = store.snapshot();
     assert_ne!(
         another,
         SnapshotData::Stored(name),
@@ -98,11 +98,10 @@ fn a_staged_snapshot_replaces_the_old_data_atomically() {
     };
     assert_installed(store);
     // The replica may have to send it on at once, as the next leader.
-    let (applied, SnapshotData::Stored(sent)) = store.snapshot() else {
+    let SnapshotData::Stored(sent) = store.snapshot() else {
         panic!("this store names its snapshots")
     };
-    assert_eq!(applied, id(50));
-    assert!(stores.take_snapshot(sent).is_some());
+    assert_eq!(stores.take_snapshot(sent).unwrap().applied(), id(50));
     for index in [51, 52] {
         store.apply(id(index), &[put(&format!("after {index}"), "new")], None, 0);
         stores.flush().unwrap();
@@ -245,4 +244,14 @@ fn staging_gathers_pages_until_they_fill_a_table() {
         stores.staging().put(P, generation, &[item]).unwrap();
         assert_eq!(stores.generations(P).unwrap() == [generation], is_on_disk);
     }
+}
+
+/// Otherwise a replica of its partition could never be rebuilt.
+#[test]
+fn a_snapshot_may_have_the_longest_key() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, mut partitions) = open(&data_dir);
+    partitions[3].apply(id(1), &[put(&"k".repeat(KEY_BYTES_MAX), "v")], None, 0);
+    let items = pages(&stores.snapshot(P));
+    stores.staging().put(P, stores.staging().begin(), &items).unwrap();
 }

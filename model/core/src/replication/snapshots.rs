@@ -33,12 +33,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Sends the follower at `place` a snapshot, as its one probe. If it is lost, the next heartbeat finds
     /// out and the snapshot is sent again.
     pub(crate) fn send_snapshot(&mut self, place: usize) {
-        let (last, state) = self.node.store.snapshot();
-        let last = last.index;
-        assert!(
-            self.node.log.compacted().index <= last && last <= self.node.applied().index,
-            "a snapshot has all dropped entries, and applied ones only"
-        );
+        let (last, state) = (self.node.applied().index, self.node.store.snapshot());
         let epoch_history = self.node.log.epoch_history(last);
         let snapshot = Snapshot { epoch_history, state };
         let push_commit = self.node.config.limits.push_commit;

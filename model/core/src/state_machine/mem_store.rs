@@ -119,8 +119,8 @@ impl Store for MemStore {
         &self.state.deadlines
     }
 
-    fn snapshot(&self) -> (EntryId, SnapshotData) {
-        (self.applied, SnapshotData::Inline(self.state.clone().into()))
+    fn snapshot(&self) -> SnapshotData {
+        SnapshotData::Inline(self.state.clone().into())
     }
 
     fn install(&mut self, applied: EntryId, state: &SnapshotData) {

@@ -38,8 +38,8 @@ pub trait Store {
     /// When keys expire, in the applied state.
     fn deadlines(&self) -> &Deadlines;
 
-    /// A snapshot of everything but the quarantine, and its last entry, which is [`Store::applied`].
-    fn snapshot(&self) -> (EntryId, SnapshotData);
+    /// A snapshot of everything but the quarantine, as of [`Store::applied`].
+    fn snapshot(&self) -> SnapshotData;
 
     /// Replaces all data but the quarantine by a snapshot that ends with `applied`.
     fn install(&mut self, applied: EntryId, state: &SnapshotData);

@@ -96,10 +96,6 @@ impl Visitor<'_> for BytesVisitor {
         Ok(bytes.into())
     }
 
-    fn visit_byte_buf<E: de::Error>(self, bytes: Vec<u8>) -> Result<Bytes, E> {
-        Ok(bytes.into())
-    }
-
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Bytes, E> {
         unescape(text)
             .map(Bytes::from)

@@ -300,3 +300,18 @@ impl fmt::Display for Entry {
         write!(f, "{} {}", self.id, self.payload)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// An entry that counted much more would not fit into an append.
+    #[test]
+    fn a_transaction_counts_each_byte_of_a_value_once() {
+        let bytes = |length| {
+            let (key, value) = ("k".into(), vec![0; length].into());
+            Payload::Transaction(Transaction::from(Op::Put { key, value }).into()).bytes()
+        };
+        assert_eq!(bytes(1000), bytes(0) + 1000);
+    }
+}

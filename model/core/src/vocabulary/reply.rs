@@ -256,4 +256,15 @@ mod tests {
         );
         assert!(!contains(1, 5) && !contains(3, 5));
     }
+
+    /// A node bounds the memory of its replies with this.
+    #[test]
+    fn a_page_counts_its_keys_and_values() {
+        let (value, version) = ("value".into(), EntryId::ZERO);
+        let page = ScanPage {
+            items: vec![("key".into(), crate::Versioned { value, version }); 2],
+            ..ScanPage::default()
+        };
+        assert_eq!(Reply::Page { page, at: version }.bytes(), 16);
+    }
 }

@@ -93,6 +93,7 @@ impl Cluster {
                 Effect::Reply { .. } | Effect::Arm(_) => {}
             }
         }
+        assert_reports(&replica.node);
         self.assert_agreement(at);
         effects
     }
@@ -186,6 +187,19 @@ pub fn restart(config: Config, records: &[Record], store: MemStore) -> Node<MemL
     let records = records.iter().cloned();
     recover(config, records, MemLog::default(), store, &mut Vec::new())
         .expect("what a step persisted can be recovered")
+}
+
+/// What a replica tells its caller fits the rest of its state.
+fn assert_reports(node: &Node<MemLog, MemStore>) {
+    let leads = node.leader() == Some(node.id());
+    assert_eq!(node.reached_to(AckLevel::Quorum), leads.then_some(node.commit()));
+    let lacks_its_beginning = node.applied().index < node.log().compacted().index;
+    assert_eq!(
+        node.staged().is_some(),
+        lacks_its_beginning,
+        "a snapshot is kept until it is installed"
+    );
+    assert_eq!(&node.store().contents().data, node.store().data());
 }
 
 /// A step makes at most one record, and it comes before the messages.

@@ -131,12 +131,11 @@ fn role(node: &Node<MemLog, MemStore>) -> String {
         Role::Follower { leader: Some(leader) } => format!("follower of {leader} in {epoch}"),
         Role::Follower { leader: None } => format!("follower without a leader in {epoch}"),
         Role::Candidate { .. } => format!("candidate in {epoch}"),
-        Role::Leader(Leadership {
-            transfer: Some(Transfer { to, .. }),
-            ..
-        }) => format!("leader of {epoch}, transferring leadership to {to}"),
-        Role::Leader(_) if node.serving() => format!("serving leader of {epoch}"),
-        Role::Leader(_) => format!("leader of {epoch}, not serving"),
+        Role::Leader(_) => match node.transfer_target() {
+            Some(to) => format!("leader of {epoch}, transferring leadership to {to}"),
+            None if node.serving() => format!("serving leader of {epoch}"),
+            None => format!("leader of {epoch}, not serving"),
+        },
         Role::PreCandidate { .. } => format!("pre-candidate in {epoch}"),
     };
     let recall = if node.is_recalling() {

@@ -11,6 +11,38 @@ fn intact_records_are_recovered() {
     assert_eq!(watermarks, (Index(2), Index(1), id(1, 1)));
 }
 
+/// The caller must keep the snapshot on its disk, and can show what was truncated without starting the replica.
+#[test]
+fn a_recovery_says_what_the_store_may_lack() {
+    let mut recovery = Recovery::new(MemLog::default(), true);
+    let mut first = Record {
+        hard: Some(hard(2)),
+        ..tail(0, &[(1, 1)])
+    };
+    let lost = Payload::Op(Op::Delete { key: "k".into() });
+    let entry = Entry {
+        id: id(1, 1),
+        payload: lost.clone(),
+    };
+    first.tail.as_mut().unwrap().entries = vec![entry].into();
+    recovery.push(first).unwrap();
+    recovery.push(installed(&[(2, 3)])).unwrap();
+    assert_eq!(recovery.staged().map(Snapshot::last), Some(id(2, 3)));
+    assert_eq!(*recovery.quarantined(), [(id(1, 1), lost)].into());
+}
+
+/// Epochs are counted up, so a later one could overflow.
+#[test]
+fn a_replica_in_the_last_epoch_refuses_a_later_one() {
+    let last = Record {
+        hard: Some(hard(Epoch::LIMIT.0)),
+        ..Record::default()
+    };
+    let node = recovered([last], id(1, 1)).unwrap();
+    let is_valid = |epoch| node.validate(NodeId(1), &Message::Vote { epoch }).is_ok();
+    assert!(is_valid(Epoch::LIMIT) && !is_valid(Epoch::LIMIT.next()));
+}
+
 #[test]
 fn damaged_records_are_refused() {
     let gap = |last, after| RecoverError::Gap {
