@@ -47,12 +47,12 @@ impl ReplyPermit {
 
 #[cfg(test)]
 impl ReplyPermit {
-    /// A place of its own, and what takes the reply out of it.
-    pub(crate) fn alone() -> (ReplyPermit, impl FnMut() -> Option<ClientReply>) {
+    /// A place of its own with memory for so many bytes, and what takes the reply out of it.
+    pub(crate) fn alone(bytes_max: usize) -> (ReplyPermit, impl FnMut() -> Option<ClientReply>) {
         use super::capacity::counters::{Bound, BoundCounters};
         use std::time::Duration;
         let (sender, mut replies) = tokio::sync::mpsc::channel(1);
-        let max = (usize::MAX, usize::MAX);
+        let max = (bytes_max, bytes_max);
         let permit = ReplyPermit {
             id: 1,
             place: sender.try_reserve_owned().expect("the queue is empty"),

@@ -128,8 +128,7 @@ impl PeerConnection {
                     self.set_connected(false);
                     let reason = ended.err().map(tracing::field::display);
                     tracing::info!(peer = %self.peer, %addr, reason, "disconnected");
-                    // If the peer closes at once, it refuses this node. So the pauses stay long.
-                    if started.elapsed() > bounds::RECONNECT_DELAY_MAX {
+                    if was_accepted(started.elapsed()) {
                         pause = bounds::RECONNECT_DELAY_MIN;
                     }
                 }
@@ -238,6 +237,12 @@ impl PeerConnection {
     }
 }
 
+/// Whether the peer has accepted a connection that has lasted so long. If it closes at once, it refuses this node, and
+/// the pauses stay long.
+fn was_accepted(lasted: Duration) -> bool {
+    lasted > bounds::RECONNECT_DELAY_MAX
+}
+
 /// Whether one of a leader's followers takes a write that needs room. If none has said that its disk is
 /// nearly full, they may all be away, and the leader decides alone.
 pub(crate) fn have_room<'a>(mut followers: impl Iterator<Item = &'a Arc<PeerConnection>> + Clone) -> bool {
@@ -254,6 +259,17 @@ impl PeerConnection {
         connection.set_connected(true);
         connection.has_low_disk.store(has_low_disk, Ordering::Relaxed);
         connection
+    }
+
+    /// Takes the messages that wait to be sent.
+    pub(crate) fn take_messages(&self) -> Vec<PeerFrame> {
+        let mut queue = self.queue.lock();
+        queue.bytes = 0;
+        let messages = queue.frames.drain(..).filter_map(|frame| match frame {
+            NodeFrame::Message(frame) => Some(frame),
+            NodeFrame::Snapshot(_) => None,
+        });
+        messages.collect()
     }
 }
 
@@ -383,5 +399,11 @@ mod tests {
         assert_eq!(started.elapsed(), Duration::ZERO, "by the clock of the test");
         connection.pause(PAUSE).await;
         assert!(started.elapsed() >= PAUSE, "each notification ends one pause");
+    }
+
+    #[test]
+    fn only_a_connection_that_has_lasted_was_accepted() {
+        let longest_pause = bounds::RECONNECT_DELAY_MAX;
+        assert!(!was_accepted(longest_pause) && was_accepted(2 * longest_pause));
     }
 }

@@ -50,7 +50,7 @@ impl ReplySlot {
 impl ReplySlot {
     /// Of a request that is the only one, and what takes its reply.
     pub(crate) fn alone() -> (ReplySlot, impl FnMut() -> Option<ClientReply>) {
-        let (reply, answer) = ReplyPermit::alone();
+        let (reply, answer) = ReplyPermit::alone(usize::MAX);
         let slot = ReplySlot {
             responder: Responder {
                 cluster: ClusterId(7),

@@ -6,11 +6,11 @@ use crate::mutex::Mutex;
 use crate::wire::{AccessToken, Role};
 use rustls::pki_types::UnixTime;
 use rustls::{ClientConfig, ServerConfig};
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, mem};
 
 /// How often the files are compared with what is in memory.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,7 +48,7 @@ impl Credentials {
         let weak = Arc::downgrade(&shared);
         // A thread of its own: a disk that hangs must not stop connections.
         let watcher = thread::Builder::new().name("credentials".to_owned());
-        let started = watcher.spawn(move || watch(&weak, version));
+        let started = watcher.spawn(move || Watcher::new(version).run(&weak));
         started.map_err(|why| CredentialsError::Read { file: dir, why })?;
         Ok(Credentials(shared))
     }
@@ -115,45 +115,88 @@ impl Shared {
         Ok(())
     }
 
-    fn warn_before_end(&self) {
-        let (Some(ends), file) = (self.files().ends(), self.dir.join(super::files::CERTIFICATE)) else {
-            return;
-        };
-        let file = file.display();
-        let Some(left) = ends.as_secs().checked_sub(UnixTime::now().as_secs()) else {
-            return tracing::error!(
-                "{file}: the certificate or its authority has ended. Nobody accepts it: renew it"
-            );
-        };
-        let days = left / (24 * 60 * 60);
-        tracing::warn!("{file}: the certificate or its authority ends in {days} days. Renew it");
+    /// When the certificate or its authority ends, if that is soon.
+    fn end(&self) -> Option<End> {
+        let left = self
+            .files()
+            .ends()?
+            .as_secs()
+            .checked_sub(UnixTime::now().as_secs());
+        Some(left.map_or(End::Past, |seconds| End::InDays(seconds / (24 * 60 * 60))))
     }
 }
 
-/// Follows the files until the credentials are dropped.
-fn watch(credentials: &Weak<Shared>, mut version: Version) {
-    let (mut warned, mut seen, mut problem) = (None::<Instant>, version, None);
-    while let Some(shared) = credentials.upgrade() {
+/// When a certificate ends.
+#[derive(Debug, PartialEq, Eq)]
+enum End {
+    InDays(u64),
+    Past,
+}
+
+/// Follows the files.
+struct Watcher {
+    /// Of the files in memory.
+    loaded: Version,
+    /// Of the files at the last check.
+    seen: Version,
+    /// Of files that cannot be used, once that is reported.
+    reported: Option<Version>,
+    /// When the end of the certificate was checked last.
+    end_checked: Option<Instant>,
+}
+
+impl Watcher {
+    fn new(loaded: Version) -> Watcher {
+        Watcher {
+            loaded,
+            seen: loaded,
+            reported: None,
+            end_checked: None,
+        }
+    }
+
+    /// Runs until the credentials are dropped.
+    fn run(mut self, credentials: &Weak<Shared>) {
+        while let Some(shared) = credentials.upgrade() {
+            if let Some(why) = self.reload(&shared) {
+                tracing::warn!("keeping the old credentials: {why}");
+            }
+            let file = shared.dir.join(super::files::CERTIFICATE);
+            let what = format!("{}: the certificate or its authority", file.display());
+            match self.check_end(&shared, Instant::now()) {
+                Some(End::InDays(days)) => tracing::warn!("{what} ends in {days} days. Renew it"),
+                Some(End::Past) => tracing::error!("{what} has ended. Nobody accepts it: renew it"),
+                None => {}
+            }
+            drop(shared);
+            thread::sleep(CHECK_INTERVAL);
+        }
+    }
+
+    /// Reads files that have changed. If they cannot be used, it tries again each time, and says why once.
+    fn reload(&mut self, shared: &Shared) -> Option<String> {
         let found = Version::of(&shared.dir);
         // A file that is still being written changes once more.
-        if found != version && found == seen {
-            match shared.reload() {
-                Ok(()) => (version, warned, problem) = (found, None, None),
-                // It is tried again, and reported once.
-                Err(why) if problem != Some(found) => {
-                    tracing::warn!("keeping the old credentials: {why}");
-                    problem = Some(found);
-                }
-                Err(_) => {}
-            }
+        if mem::replace(&mut self.seen, found) != found || found == self.loaded {
+            return None;
         }
-        seen = found;
-        if warned.is_none_or(|warned| warned.elapsed() > WARNING_INTERVAL) {
-            warned = Some(Instant::now());
-            shared.warn_before_end();
+        let Err(why) = shared.reload() else {
+            *self = Watcher::new(found);
+            return None;
+        };
+        (self.reported.replace(found) != Some(found)).then_some(why)
+    }
+
+    /// The end of the certificate, if it is soon and it is time to report it.
+    fn check_end(&mut self, shared: &Shared, now: Instant) -> Option<End> {
+        if self
+            .end_checked
+            .is_some_and(|checked| now - checked < WARNING_INTERVAL)
+        {
+            return None;
         }
-        drop(shared);
-        thread::sleep(CHECK_INTERVAL);
+        self.end_checked = Some(now);
+        shared.end()
     }
 }
 
@@ -163,16 +206,40 @@ mod tests {
     use crate::security::authority::{self, Wanted};
     use std::fs;
 
+    /// Credentials whose certificate lasts so many days.
+    fn open(dir: &Path, days: u32) -> (Credentials, Watcher) {
+        let wanted = Wanted {
+            days,
+            ..Wanted::default()
+        };
+        authority::issue(dir, &wanted).unwrap();
+        let credentials = Credentials::open(dir.join("node0")).unwrap();
+        let watcher = Watcher::new(Version::of(credentials.dir()));
+        (credentials, watcher)
+    }
+
     #[test]
-    fn new_files_of_another_process_are_not_taken() {
+    fn new_files_of_another_process_are_not_taken_and_are_reported_once() {
         let dir = tempfile::tempdir().unwrap();
-        authority::issue(dir.path(), &Wanted::default()).unwrap();
-        let [own, other] = ["node0", "node1"].map(|name| dir.path().join(name));
-        let credentials = Credentials::open(&own).unwrap();
+        let (credentials, mut watcher) = open(dir.path(), 365);
         for file in ["cert.pem", "key.pem"] {
-            fs::copy(other.join(file), own.join(file)).unwrap();
+            let own = credentials.dir().join(file);
+            // A new file has a new inode, however coarse the clock is.
+            fs::rename(dir.path().join("node1").join(file), own).unwrap();
         }
-        let why = credentials.0.reload().unwrap_err();
-        assert!(why.contains("node-1.katakv"), "{why}");
+        let [unsteady, first, again] = [(); 3].map(|()| watcher.reload(&credentials.0));
+        assert!(first.is_some_and(|why| why.contains("node-1.katakv")));
+        assert_eq!((unsteady, again), (None, None));
+    }
+
+    #[test]
+    fn the_end_of_a_certificate_is_announced_in_each_interval() {
+        let dir = tempfile::tempdir().unwrap();
+        let (credentials, mut watcher) = open(dir.path(), 10);
+        let now = Instant::now();
+        let mut check = |after| watcher.check_end(&credentials.0, now + after);
+        assert!(matches!(check(Duration::ZERO), Some(End::InDays(9 | 10))));
+        assert_eq!(check(WARNING_INTERVAL / 2), None);
+        assert!(check(WARNING_INTERVAL).is_some());
     }
 }

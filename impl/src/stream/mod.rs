@@ -152,7 +152,9 @@ impl<W: AsyncWrite + Unpin> AsyncWrite for TlsWriter<W> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::security::authority::{self, Wanted};
     use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter, duplex};
+    use tokio::net::UnixStream;
 
     #[tokio::test]
     async fn what_a_slow_reader_has_yet_to_take_is_sent_once() {
@@ -169,5 +171,37 @@ mod tests {
         let (_, read) = tokio::join!(sending, other.read_to_end(&mut received));
         read.unwrap();
         assert_eq!(received, [first, second].concat());
+    }
+
+    /// The first is an operator's mistake, and is logged. The second is a port check.
+    #[tokio::test]
+    async fn a_client_that_does_not_speak_tls_is_an_error_and_a_silent_one_is_not() {
+        let dir = tempfile::tempdir().unwrap();
+        authority::issue(dir.path(), &Wanted::default()).unwrap();
+        let credentials = Credentials::open(dir.path().join("node0")).unwrap();
+        for (sent, is_error) in [(&b"GET / HTTP/1.1"[..], true), (b"", false)] {
+            let (mut client, server) = UnixStream::pair().unwrap();
+            client.write_all(sent).await.unwrap();
+            client.shutdown().await.unwrap();
+            let accepted = accept(Socket::Unix(server), Some(&credentials)).await;
+            assert_eq!(accepted.is_err(), is_error);
+        }
+    }
+
+    /// Fails each read.
+    struct Failing(io::ErrorKind);
+
+    impl AsyncRead for Failing {
+        fn poll_read(self: Pin<&mut Self>, _: &mut Context<'_>, _: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+            Poll::Ready(Err(self.0.into()))
+        }
+    }
+
+    /// A rejected certificate arrives as such an error.
+    #[tokio::test]
+    async fn only_a_missing_last_message_of_tls_is_no_error() {
+        let read = async |kind| TlsReader(Failing(kind)).read(&mut [0]).await.ok();
+        assert_eq!(read(io::ErrorKind::UnexpectedEof).await, Some(0));
+        assert_eq!(read(io::ErrorKind::InvalidData).await, None);
     }
 }

@@ -59,3 +59,17 @@ impl Directory {
         Ok(segments)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_that_cannot_be_synced_is_an_error() {
+        let dir = tempfile::tempdir().unwrap();
+        let directory = Directory::open(dir.path()).unwrap();
+        directory.sync().unwrap();
+        dir.close().unwrap();
+        assert!(matches!(directory.sync(), Err(WalError::Io { .. })));
+    }
+}

@@ -105,8 +105,9 @@ impl Reapply {
             }
             Err(Error::Conflict {
                 condition, version, ..
-            }) if (condition as usize) < keys.len() => {
-                let key = keys[condition as usize].clone();
+            }) => {
+                let key = keys.get(condition as usize).cloned();
+                let key = key.ok_or_else(Client::unexpected_reply)?;
                 Ok(Reapplied::Changed { key, version })
             }
             Err(error) => Err(error),

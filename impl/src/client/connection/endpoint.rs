@@ -147,3 +147,21 @@ impl Endpoint {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn after_a_failure_it_connects_again_only_after_a_pause() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("socket");
+        let endpoint = Endpoint::new(Address::Unix(path.clone()), None);
+        let opens = async || endpoint.open(&endpoint.connections[0]).await.is_ok();
+        assert!(!opens().await);
+        let _listener = tokio::net::UnixListener::bind(path).unwrap();
+        assert!(!opens().await);
+        tokio::time::advance(RECONNECT_AFTER).await;
+        assert!(opens().await);
+    }
+}

@@ -214,4 +214,12 @@ mod tests {
         assert_eq!(seq_and_done(&next(&write_ids)), (2, 0));
         assert_eq!(seq_and_done(&new), (1, 0));
     }
+
+    #[test]
+    fn only_one_registration_begins_and_none_for_a_registered_client() {
+        let write_ids = WriteIds::default();
+        let first = write_ids.try_lock_registration(P);
+        assert!(first.is_some() && write_ids.try_lock_registration(P).is_none());
+        assert!(with_client_id(2).try_lock_registration(P).is_none());
+    }
 }

@@ -311,3 +311,16 @@ impl Cluster {
 pub(crate) fn with_grace(wait: Duration) -> Duration {
     wait.saturating_add(REPLY_GRACE)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A node keeps so many of its open files from its clients.
+    #[test]
+    fn its_connections_to_all_nodes_are_counted() {
+        let nobody = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
+        let cluster = Cluster::new([nobody; 3], ClientOptions::default());
+        assert_eq!(cluster.connections_max(), 3 * CONNECTIONS_MAX + 3);
+    }
+}

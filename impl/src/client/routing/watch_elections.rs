@@ -52,3 +52,34 @@ impl Cluster {
         is_new
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Address;
+    use crate::client::ClientOptions;
+    use crate::placement::{Nodes, Placement};
+    use tokio::time::Instant;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_watcher_pauses_when_a_node_has_no_news() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("socket");
+        let listener = tokio::net::UnixListener::bind(&path).unwrap();
+        let nodes = Nodes {
+            addresses: vec![Address::Unix(path); 3],
+            placement: Placement::THREE_NODES,
+        };
+        let cluster = Cluster::new(nodes, ClientOptions::default());
+        let closes_twice = async {
+            drop(listener.accept().await);
+            let closed = Instant::now();
+            drop(listener.accept().await);
+            closed.elapsed()
+        };
+        tokio::select! {
+            () = cluster.watch(NodeId(0)) => panic!("it never returns"),
+            pause = closes_twice => assert!(pause >= WATCH_PAUSE, "{pause:?} by the clock of the test"),
+        }
+    }
+}

@@ -2,6 +2,7 @@ use super::{Checksum, End, Event, EventLogConfig, EventLogError, EventLogReader,
 use crate::blocks;
 use crate::node::driver::{Driver, DriverConfig};
 use crate::placement::Placement;
+use crate::platform::EVENTS_UNWRITTEN_MAX;
 use crate::wal::WalConfig;
 use crate::wire::{ClusterId, PeerFrame};
 use katakv_core::{Epoch, Input, Limits, Message, NodeId, Partition, Reply, RequestId, Timer};
@@ -216,6 +217,33 @@ fn a_changed_byte_is_reported_with_its_block() {
         }) => {}
         other => panic!("{other:?}"),
     }
+}
+
+/// A killed process loses only its last moments.
+#[tokio::test(start_paused = true)]
+async fn events_are_written_in_blocks_after_a_short_time() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let mut recorder = recorder(data_dir.path(), 1 << 20);
+    let file = first_file(data_dir.path());
+    let mut ends = Vec::new();
+    for partition in [3, 4] {
+        tokio::time::advance(EVENTS_UNWRITTEN_MAX).await;
+        record(&mut recorder, partition);
+        assert!(read(&file).0.contains(&timeout(partition)));
+        ends.push(fs::metadata(&file).unwrap().len());
+    }
+    // Damage in the last block is reported with the place where that block begins.
+    let mut bytes = fs::read(&file).unwrap();
+    *bytes.last_mut().unwrap() ^= 1;
+    fs::write(&file, bytes).unwrap();
+    let mut reader = EventLogReader::open(&file).unwrap();
+    let error = std::iter::repeat_with(|| reader.next_event())
+        .take(100)
+        .find_map(Result::err);
+    assert!(
+        matches!(error, Some(EventLogError::Damaged { offset, .. }) if offset == ends[0]),
+        "{error:?}"
+    );
 }
 
 #[test]

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// How many entries the next leader may lack. Writes wait while it catches up.
-const ENTRIES_BEHIND_MAX: u64 = 100;
+pub(super) const ENTRIES_BEHIND_MAX: u64 = 100;
 
 /// When a worker transfers leadership to another node.
 #[derive(Debug)]
@@ -63,7 +63,7 @@ impl Worker {
     }
 
     /// Whether this node leads `partition`, and `to` could go on at once.
-    fn can_transfer(&self, partition: Partition, to: NodeId) -> bool {
+    pub(super) fn can_transfer(&self, partition: Partition, to: NodeId) -> bool {
         let node = self.driver.node(partition);
         let Role::Leader(leadership) = node.role() else {
             return false;

@@ -27,6 +27,8 @@ mod leaders;
 mod scans;
 mod spans;
 mod start;
+#[cfg(test)]
+mod tests;
 mod timers;
 mod transfer_leadership;
 mod ttl;
@@ -53,6 +55,7 @@ use leaders::{ReportedLeader, Watchers};
 use spans::LogSpans;
 use std::collections::BTreeMap;
 use std::future::ready;
+use std::ops::ControlFlow;
 use std::pin::Pin;
 use std::sync::Arc;
 use timers::Timers;
@@ -130,37 +133,45 @@ impl Worker {
         // Empty between two iterations; it keeps its memory.
         let mut events = Vec::new();
         loop {
-            // Messages and synced records are inputs at once, requests join a batch.
             let received = self.wait_for_events(&mut events);
             metrics.progress.wait(index, received).await;
-            (self.sent_bytes, self.is_behind) = (0, false);
-            for event in events.drain(..) {
-                if let Event::Stop = event {
-                    return self.stop();
-                }
-                self.handle_event(event)?;
-                self.send_large_replies()?;
+            if self.iterate(events.drain(..))?.is_break() {
+                return self.stop();
             }
-            self.submit_batches()?;
-            self.execute_effects()?;
+        }
+    }
 
-            // After the effects, because these restart timers: a heartbeat that was received in this
-            // iteration has to postpone an election, however long it was queued. A request deferred above may
-            // be ready now.
-            self.fire_timers()?;
-            self.retry_deferred()?;
-            self.expire_keys()?;
-            self.transfer_leadership()?;
-            self.balance_leaders()?;
-            self.execute_effects()?;
-            self.release_applied();
-
-            self.disk_space.check();
-            self.compact()?;
-            self.report_leaders();
-            if let Some(error) = self.driver.stores().failure() {
-                return Err(ServeError::Store(error));
+    /// One iteration. It ends early if the worker has to stop.
+    fn iterate(&mut self, events: impl Iterator<Item = Event>) -> Result<ControlFlow<()>, ServeError> {
+        (self.sent_bytes, self.is_behind) = (0, false);
+        // Messages and synced records are inputs at once, requests join a batch.
+        for event in events {
+            if let Event::Stop = event {
+                return Ok(ControlFlow::Break(()));
             }
+            self.handle_event(event)?;
+            self.send_large_replies()?;
+        }
+        self.submit_batches()?;
+        self.execute_effects()?;
+
+        // After the effects, because these restart timers: a heartbeat that was received in this
+        // iteration has to postpone an election, however long it was queued. A request deferred above may
+        // be ready now.
+        self.fire_timers()?;
+        self.retry_deferred()?;
+        self.expire_keys()?;
+        self.transfer_leadership()?;
+        self.balance_leaders()?;
+        self.execute_effects()?;
+        self.release_applied();
+
+        self.disk_space.check();
+        self.compact()?;
+        self.report_leaders();
+        match self.driver.stores().failure() {
+            Some(error) => Err(ServeError::Store(error)),
+            None => Ok(ControlFlow::Continue(())),
         }
     }
 

@@ -33,12 +33,12 @@ pub(crate) struct WorkerContext {
 }
 
 /// An open node that does not run yet.
-struct Opened {
-    workers: Vec<Worker>,
+pub(super) struct Opened {
+    pub(super) workers: Vec<Worker>,
     wal: Arc<WalHandle>,
     staging: Staging,
     active_transfers: Arc<ActiveTransfers>,
-    scan_pages: UnboundedReceiver<scans::Page>,
+    pub(super) scan_pages: UnboundedReceiver<scans::Page>,
 }
 
 /// Runs one worker for each receiver of `events`. When one of them ends, for whatever reason, all do. The
@@ -113,7 +113,7 @@ pub(crate) async fn panicked(tasks: &mut JoinSet<()>) {
     pending().await
 }
 
-fn open(
+pub(super) fn open(
     config: ServerConfig,
     inbox: &Inbox,
     events: Vec<UnboundedReceiver<Event>>,

@@ -7,7 +7,7 @@ use crate::wire::{ClientReply, Elections, Error};
 use katakv_core::{Input, Node, NodeId, Partition, Refusal, Role};
 
 /// How many heartbeats the next leader may have missed.
-const MISSED_HEARTBEATS_MAX: u32 = 2;
+pub(super) const MISSED_HEARTBEATS_MAX: u32 = 2;
 
 impl Worker {
     /// While the node is stopping, transfers the leadership of all its partitions. This includes partitions

@@ -103,3 +103,25 @@ pub(super) fn read(
     }
     Ok(epoch_history)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each block has its checksum, so only the manifest shows that whole ones are missing.
+    #[test]
+    fn a_file_without_its_last_page_is_damaged() {
+        let dir = tempfile::tempdir().unwrap();
+        let write = |pages| {
+            let mut writer = Writer::create(dir.path(), Partition(3), EpochHistory::default()).unwrap();
+            for _ in 0..pages {
+                writer.page(&vec![("k".into(), "v".into())]).unwrap();
+            }
+            writer.finish().unwrap()
+        };
+        let manifest = write(2);
+        assert!(read(dir.path(), &manifest, |_| Ok(())).is_ok());
+        write(1);
+        assert!(read(dir.path(), &manifest, |_| Ok(())).is_err());
+    }
+}

@@ -86,4 +86,16 @@ mod tests {
         let why = why_not_ready(&partitions).unwrap();
         assert!(why.ends_with("explains: p3, p7"), "{why}");
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_has_not_started_before_its_workers_answer() {
+        let (inbox, _events) = Inbox::new(1);
+        let metrics = Arc::default();
+        let probe = NodeProbe { inbox, metrics };
+        assert!(
+            timeout(10 * bounds::GATHER_TIMEOUT, probe.started())
+                .await
+                .is_err()
+        );
+    }
 }

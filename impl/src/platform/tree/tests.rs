@@ -140,3 +140,22 @@ fn a_missing_file_or_a_flipped_bit_is_found_or_does_no_harm() {
     }
     assert!(Tree::open(dir.path()).is_ok(), "no table was removed");
 }
+
+#[test]
+fn the_files_of_merged_tables_count_and_stay_until_the_last_reader_is_done() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = Tree::open(dir.path()).unwrap();
+    let tables = || files(&dir.path().join("tables"));
+    (0..2).for_each(|value| write(&tree, [(1, Some(value))]));
+    let bytes: u64 = tables()
+        .iter()
+        .map(|file| fs::metadata(file).unwrap().len())
+        .sum();
+    assert!((bytes / 20..=bytes).contains(&tree.version().bytes()), "{bytes}");
+    let rows = tree.version().range(Bound::Unbounded, vec![u8::MAX]);
+    tree.compact_all().unwrap();
+    assert_eq!(rows.count(), 1);
+    assert_eq!(tables().len(), 3, "the reader removes none");
+    tree.remove_unused_files();
+    assert_eq!(tables().len(), 1);
+}

@@ -21,6 +21,22 @@ struct Tables {
     range: Box<dyn Fn(Range) -> Rows + Send + Sync>,
 }
 
+/// Rows that are being read.
+struct Reading {
+    rows: Rows,
+    /// Dropped after `rows`. So the reader is not the last holder of a table, and does not have to remove its file.
+    _version: Version,
+}
+
+impl Iterator for Reading {
+    type Item = io::Result<(Slice, Slice)>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let row = self.rows.next()?;
+        Some(row.map(|row| (row.key.user_key, row.value)).map_err(io_error))
+    }
+}
+
 impl Version {
     pub(super) fn newest(tree: &AnyTree) -> Version {
         // The crate gives out the two parts one by one, and another thread may change the tables in between.
@@ -71,7 +87,10 @@ impl Version {
         end: Vec<u8>,
     ) -> impl Iterator<Item = io::Result<(Slice, Slice)>> + use<> {
         let rows = (self.0.range)((from, Bound::Excluded(end)));
-        rows.map(|row| row.map(|row| (row.key.user_key, row.value)).map_err(io_error))
+        Reading {
+            rows,
+            _version: self.clone(),
+        }
     }
 
     /// How many sorted runs there are. A read may have to look into one table of each.

@@ -1,7 +1,7 @@
 use super::*;
 use crate::address::Address;
 use crate::client::{ClientOptions, Cluster};
-use crate::net::bounds::PLACE_KEPT_FOR;
+use crate::net::bounds::{MEMORY_KEPT_FOR, PLACE_KEPT_FOR};
 use crate::net::capacity::counters::BoundCounters;
 use crate::net::capacity::{Capacity, ConnectionBounds};
 use crate::net::closing::Closing;
@@ -139,4 +139,55 @@ async fn only_the_replicas_of_a_partition_have_its_slots_the_leader_first() {
     let last = connection.shards().pop().unwrap();
     let ports: Vec<u16> = last.servers.iter().map(|server| server.port).collect();
     assert_eq!(ports, [1, 5, 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_reads_is_answered_although_others_have_all_the_memory_for_replies() {
+    let (mut connection, capacity) = connect(None);
+    let mut taken = Vec::new();
+    for host in 2..=u8::MAX {
+        taken.extend(capacity.unread_replies.take(&handle(host), 16 << 20));
+    }
+    assert!(!capacity.unread_replies.has_room(&connection.handle));
+    taken.iter().for_each(Share::keep);
+    let (outbox, _writing) = outbox::open(Box::new(io::sink()));
+    let serving = connection.run(Box::new(&b"PING\r\n"[..]), outbox);
+    timeout(Duration::from_secs(1), serving).await.unwrap().unwrap();
+    assert!(
+        !connection.has_unread,
+        "so its memory is not taken while it waits for a node"
+    );
+}
+
+/// Otherwise a client could keep memory for as long as it sends commands, and never read.
+#[tokio::test(start_paused = true)]
+async fn a_client_that_does_not_read_loses_the_memory_of_a_fork_too() {
+    for has_unread in [false, true] {
+        let (mut connection, capacity) = connect(None);
+        connection.has_unread = has_unread;
+        let mut fork = connection.fork();
+        while fork.take_reply_memory(1 << 20).is_ok() {}
+        sleep(MEMORY_KEPT_FOR).await;
+        let of_another = capacity.unread_replies.take(&handle(1), 1 << 20);
+        assert_eq!(of_another.is_some(), has_unread);
+    }
+}
+
+/// The connection takes over what its fork has written. `WAIT` would otherwise return at once after a read.
+#[tokio::test]
+async fn a_fork_knows_the_writes_that_are_still_to_be_waited_for() {
+    let (mut connection, _capacity) = connect(None);
+    connection
+        .written
+        .insert(Partition(0), EntryId::new(Epoch(1), Index(5)));
+    assert_eq!(connection.fork().written, connection.written);
+}
+
+/// The replies before `RESET` are not sent yet.
+#[tokio::test]
+async fn a_reset_keeps_the_memory_of_earlier_replies() {
+    let (mut connection, _capacity) = connect(None);
+    connection.take_reply_memory(1).unwrap();
+    connection.reset();
+    assert_eq!(connection.reply_memory.len(), 1);
 }

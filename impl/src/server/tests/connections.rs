@@ -141,6 +141,19 @@ async fn serve_bytes(shared: Arc<Shared>, bytes: &[u8]) -> Result<(), Connection
     guarded(connection::serve(Socket::Unix(socket), connection, place, shared)).await
 }
 
+/// It would name data in this node's store that the peer has never sent.
+#[tokio::test]
+async fn a_peer_that_sends_a_snapshot_as_a_message_is_refused() {
+    let shared = node_with(ConnectionBounds::default(), Inbox::new(1).0);
+    let snapshot = Snapshot {
+        epoch_history: EpochHistory::default(),
+        state: SnapshotData::Stored(1),
+    };
+    let epoch = Epoch(1);
+    let ended = serve_bytes(shared, &message(P, Message::Snapshot { epoch, snapshot })).await;
+    assert!(matches!(ended, Err(ConnectionError::Limit(_))), "{ended:?}");
+}
+
 /// Its configuration has another placement. No worker could handle the message.
 #[tokio::test]
 async fn a_peer_that_has_a_message_for_a_partition_of_others_is_refused() {

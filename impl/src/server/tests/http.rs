@@ -20,9 +20,9 @@ fn own_address(config: &ServerConfig) -> SocketAddr {
     }
 }
 
-/// The port of the node on another address of the loopback interface.
+/// The host of the node, and a port far above all that tests get there.
 fn http_addr(node: SocketAddr) -> SocketAddr {
-    SocketAddr::from(([127, 0, 0, 2], node.port()))
+    SocketAddr::new(node.ip(), node.port() + 10_000)
 }
 
 /// The whole response.

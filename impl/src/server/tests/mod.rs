@@ -17,6 +17,7 @@ mod ttl;
 mod workers;
 
 use super::{ServeError, ServerConfig, serve_on};
+use crate::loopback::unused_addresses;
 use crate::wire::ClusterId;
 use client::{Client, closed, connect, delete, framed, protocol, put, read, value, write, written};
 use katakv_core::{AckLevel, EntryId, NodeId, Partition, Reply};
@@ -198,13 +199,7 @@ fn keys_of(partition: Partition) -> impl Iterator<Item = String> {
     keys.filter(move |key| Partition::of_key(key.as_bytes()) == partition)
 }
 
-/// Binds a port that stays free while its node is stopped: outgoing connections get theirs from 32768
-/// upwards.
 async fn bind() -> TcpListener {
-    loop {
-        let port = rand::random_range(10_000..32_000);
-        if let Ok(listener) = TcpListener::bind(("127.0.0.1", port)).await {
-            return listener;
-        }
-    }
+    let [address] = unused_addresses().unwrap();
+    TcpListener::bind(address).await.unwrap()
 }

@@ -148,25 +148,9 @@ async fn each_request_of_a_client_with_too_many_gets_a_reply() {
     cluster.stop_all().await;
 }
 
-#[tokio::test]
-async fn a_node_shows_its_own_quarantine_and_no_other() {
-    let (cluster, _) = start().await;
-    let mut client = cluster.client(1).await;
-    for node in 0..3 {
-        let reply = client.ask(ClientRequest::Quarantine {
-            node: NodeId(node),
-            partition: P,
-            from: EntryId::ZERO,
-        });
-        let is_shown = matches!(reply.await, ClientReply::Quarantine(_));
-        assert_eq!(is_shown, node == 1);
-    }
-    cluster.stop_all().await;
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_shows_only_its_own_quarantine() {
-    let (cluster, _) = start().await;
+async fn a_request_for_the_quarantine_of_another_node_is_rejected() {
+    let cluster = Cluster::start().await;
     let mut client = cluster.client(1).await;
     let quarantine = |node| ClientRequest::Quarantine {
         node: NodeId(node),

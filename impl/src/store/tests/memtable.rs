@@ -1,8 +1,8 @@
-use super::{P, id, lost_entry, put};
+use super::{P, get, id, lost_entry, open, put};
 use crate::store::changes::Changes;
 use crate::store::engine::Position;
 use crate::store::memtable::Memtable;
-use katakv_core::{ClientTable, ClientUpdate, EntryId, Partition};
+use katakv_core::{ClientTable, ClientUpdate, EntryId, Partition, Store};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -150,4 +150,15 @@ fn long_keys_and_the_quarantine_take_as_much_room_as_they_have() {
     assert!(!memtable.is_full());
     memtable.quarantine(Partition(0), EntryId::ZERO, (1..20).map(lost_entry).collect());
     assert!(memtable.is_full());
+}
+
+/// Otherwise a node that was stopped in good order would answer stale reads with older values afterwards.
+#[test]
+fn a_store_that_is_dropped_keeps_what_was_applied() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, mut partitions) = open(&data_dir);
+    partitions[3].apply(id(1), &[put("k", "v")], None, 0);
+    drop((partitions, stores));
+    let (_stores, partitions) = open(&data_dir);
+    assert_eq!(get(&partitions[3], "k").as_deref(), Some("v"));
 }

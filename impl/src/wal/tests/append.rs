@@ -188,6 +188,7 @@ fn a_segment_without_room_for_a_record_is_a_wrong_configuration() {
         }
     ));
     assert!(!test_dir.dir().exists());
+    assert_eq!(TestDirectory::new(74).open().0.payload_bytes_max(), 1);
 }
 
 #[test]

@@ -224,3 +224,14 @@ fn a_submission_is_accepted_whole_or_not_at_all() {
     shutdown(handle).unwrap();
     assert_eq!(test_dir.records(), [(3, vec![3; 127])]);
 }
+
+#[test]
+fn a_checkpoint_without_any_records_purges_nothing_and_is_not_reported() {
+    let test_dir = TestDirectory::new(256);
+    test_dir.write_synced(0..40);
+    let (handle, results) = spawn(test_dir.open().0, 1);
+    handle.checkpoint(0, Vec::new()).unwrap();
+    shutdown(handle).unwrap();
+    assert!(results.recv().is_err());
+    assert_eq!(test_dir.records(), records(0..40));
+}

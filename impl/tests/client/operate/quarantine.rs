@@ -1,7 +1,7 @@
 //! A failover truncates writes that only the old leader had. It comes back and keeps them in quarantine.
 
 use crate::support::cli::{Cli, full_file};
-use crate::support::fake_node::{FakeNode, Reaction, written};
+use crate::support::fake_node::{FakeNode, Reaction, value, written};
 use crate::support::nodes::{Nodes, put, read};
 use crate::{id, k, key_elsewhere, long_timeout, short_timeout};
 use katakv::client::{Client, Reapplied, Reapply};
@@ -155,6 +155,17 @@ async fn what_somebody_has_written_since_is_not_overwritten() {
     assert_eq!(applied, Ok(Reapplied::Changed { key, version }));
     let applied = reapply.apply(&client, &lost("j", 3)).await;
     let key = "j".into();
+    assert_eq!(applied, Ok(Reapplied::Changed { key, version }));
+}
+
+/// The export may be of another cluster, or edited. An increment would count twice.
+#[tokio::test]
+async fn an_operation_that_the_key_already_has_is_not_applied_again() {
+    let node = FakeNode::replying(0, [value(1, 5)]).await;
+    let applied = Reapply::default()
+        .apply(&node.client(short_timeout()), &lost("k", 5))
+        .await;
+    let (key, version) = ("k".into(), Some(id(1, 5)));
     assert_eq!(applied, Ok(Reapplied::Changed { key, version }));
 }
 

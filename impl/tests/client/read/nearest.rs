@@ -1,11 +1,12 @@
 //! Reads from the nearest of three real nodes, while their distances change.
 
-use crate::support::fake_node::{FakeNode, value};
+use crate::support::fake_node::{FakeNode, Reaction, value};
 use crate::support::nodes::Nodes;
 use crate::support::proxy::proxy;
 use crate::{TEST_TIMEOUT, long_timeout, unused_address};
 use katakv::client::{Client, ClientOptions, Error, ReadPreference};
 use katakv::session::Session;
+use katakv::wire::ClusterId;
 use katakv_core::{AckLevel::Quorum, NodeId};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -94,6 +95,28 @@ async fn reads_go_to_the_nearest_replica_while_distances_change() {
     assert_ne!(got.node, NodeId(1));
     nodes.restart(NodeId(1));
     read_until_from(&client, &mut session, NodeId(1)).await;
+}
+
+#[tokio::test]
+async fn a_node_of_another_cluster_is_never_the_nearest() {
+    let own = FakeNode::replying(0, [value(1, 5)]).await;
+    let foreign = FakeNode::start_as(2, ClusterId(1), true, |_, _| Reaction::Close).await;
+    let mut tasks = JoinSet::new();
+    let far = slow_proxy(own.address, Arc::new(AtomicU64::new(FAR_MS)), &mut tasks).await;
+    let options = ClientOptions {
+        prefer: ReadPreference::Nearest,
+        ..long_timeout()
+    };
+    let client = Client::with_nodes([far, far, foreign.address], options);
+    // This goes to the first node, so the client knows its cluster.
+    client
+        .get_linearizable(&mut Session::default(), "k")
+        .await
+        .unwrap();
+    for _ in 0..2 {
+        client.get(&mut Session::default(), "k").await.unwrap();
+    }
+    assert_eq!(foreign.requests(), []);
 }
 
 #[tokio::test]

@@ -66,6 +66,8 @@ async fn a_connection_has_a_name_and_settings_until_it_is_reset() {
     client.ask("HELLO 2 SETNAME shop").await;
     assert_eq!(client.ask("CLIENT GETNAME").await, "shop");
     let described = client.ask("CLIENT INFO").await;
+    let id = client.ask("CLIENT ID").await;
+    assert!(described.starts_with(&format!("id={id} ")), "{id}: {described}");
     assert!(
         described.ends_with(&format!(" laddr={address} name=shop db=0")),
         "{described}"

@@ -7,7 +7,7 @@ use katakv::client::{Client, Cluster};
 use katakv::loopback::unused_addresses;
 use katakv::session::Session;
 use katakv::wire::{ClientReply, ClientRequest, Response};
-use katakv_core::{AckLevel, NodeId, Partition, Refusal, Reply, RequestBody};
+use katakv_core::{AckLevel, EntryId, NodeId, Partition, Refusal, Reply, RequestBody};
 use std::fs;
 
 /// A key of each partition.
@@ -94,6 +94,10 @@ async fn a_node_names_the_replicas_of_partitions_that_it_does_not_hold() {
             assert_eq!(named, expected, "{node} {partition}");
         }
     }
+    let client = nodes.client(long_timeout());
+    let quarantine = client.quarantine(NodeId(3), Partition(0), EntryId::ZERO).await;
+    let error = quarantine.unwrap_err().to_string();
+    assert!(error.contains("n3: ") && error.contains("n2"), "{error}");
 }
 
 /// A node has voted and acknowledged writes for the partitions of its placement. It cannot keep these

@@ -15,6 +15,7 @@ fn an_invalid_peer_message_is_refused_and_changes_nothing() {
         Message::Appended { epoch, matched },
         heartbeat(epoch.0, EntryId::ZERO, Index::ZERO),
     ] {
+        assert!(single.driver.would_accept(P, PEER, &never_sent).is_err());
         let error = single.receive(never_sent).unwrap_err();
         assert!(matches!(error, HandleError::Violation(_)), "{error}");
     }
