@@ -4,7 +4,7 @@ use katakv_conformance::replay::harness::replay;
 use katakv_conformance::replay::real::Mismatch;
 use katakv_conformance::replay::traces::{Suite, is_replayable, of_specification};
 use katakv_conformance::temporary_in_memory;
-use katakv_core::Sound;
+use katakv_core::{NodeId, Sound};
 use katakv_model::mutants::Killer;
 use katakv_model::show::{golden, trace_source};
 use katakv_model::{Action, Scope, System, Trace, mutants, scopes};
@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::iter::zip;
 use std::path::{Path, PathBuf};
 use std::slice;
+use std::sync::Mutex;
 
 fn scope(name: &str) -> Scope {
     scopes::find(name).expect("the scope exists")
@@ -75,18 +76,62 @@ fn crashes_are_replayed_on_a_disk() {
     assert_eq!(coverage.traces, 8);
 }
 
-/// Most scopes are too large to be replayed edge by edge.
+/// Most scopes are too large to be replayed edge by edge. Each test takes some of them, and together they take all.
+mod random_walks {
+    use super::*;
+
+    #[test]
+    fn with_clocks_that_tick_and_keys_that_expire() {
+        through(|scope| scope.ticks > 0);
+    }
+
+    #[test]
+    fn with_transactions() {
+        through(|scope| scope.ticks == 0 && scope.transactions > 0);
+    }
+
+    #[test]
+    fn with_lost_disks() {
+        through(|scope| scope.ticks == 0 && scope.transactions == 0 && scope.losses.0 > 0);
+    }
+
+    #[test]
+    fn through_all_other_scopes() {
+        through(|scope| scope.ticks == 0 && scope.transactions == 0 && scope.losses.0 == 0);
+    }
+
+    fn through(is_chosen: fn(&Scope) -> bool) {
+        const WALKS: u64 = 30;
+        const STEPS_MAX: usize = 60;
+        let scopes = scopes::all().into_iter().filter(is_replayable).filter(is_chosen);
+        let walk = |scope: Scope, number| trace_source::walk(scope.name, 1, number, STEPS_MAX).unwrap();
+        let traces: Vec<Trace> = scopes
+            .flat_map(|scope| (0..WALKS).map(move |number| walk(scope, number)))
+            .collect();
+        assert!(!traces.is_empty(), "no scope is like that");
+        let coverage = replay(&traces, data_dir().path(), 2, |_| {}).unwrap();
+        assert_eq!(coverage.traces, traces.len());
+    }
+}
+
+/// The main job claims every edge with these counts. The steps that lead to a scope's first state are no edges.
 #[test]
-fn random_walks_through_every_scope_are_replayed() {
-    const WALKS: u64 = 30;
-    const STEPS_MAX: usize = 60;
-    let scopes = scopes::all().into_iter().filter(is_replayable);
-    let walk = |scope: Scope, number| trace_source::walk(scope.name, 1, number, STEPS_MAX).unwrap();
-    let traces: Vec<Trace> = scopes
-        .flat_map(|scope| (0..WALKS).map(move |number| walk(scope, number)))
-        .collect();
-    let coverage = replay(&traces, data_dir().path(), 2, |_| {}).unwrap();
-    assert_eq!(coverage.traces, traces.len());
+fn the_coverage_counts_each_replayed_edge_once() {
+    let walk = |name, steps| trace_source::walk(name, 1, 0, steps).unwrap();
+    let traces = [walk("expiry-crash", 3), walk("expiry-crash", 3), walk("tiny", 2)];
+    let done = Mutex::new(Vec::new());
+    let coverage = replay(&traces, data_dir().path(), 2, |count| {
+        done.lock().unwrap().push(count)
+    })
+    .unwrap();
+    assert_eq!(done.into_inner().unwrap(), [1, 2, 3]);
+    assert_eq!(
+        ["expiry-crash", "tiny"].map(|name| coverage.edges_of(name)),
+        [3, 2]
+    );
+    assert_eq!(coverage.edges().values().sum::<usize>(), 5);
+    let prelude = traces[0].system().unwrap().prelude().len();
+    assert_eq!(coverage.steps, 2 * prelude + 8);
 }
 
 /// Every file below `dir`, with its content.
@@ -183,19 +228,23 @@ fn the_answers_to_sessions_are_compared() {
 #[test]
 fn real_nodes_follow_the_traces_of_the_specification() {
     let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../specs");
-    let traces = of_specification(&specs).unwrap();
+    let traces = of_specification(&specs, is_replayable).unwrap();
     let coverage = replay(&traces, data_dir().path(), 2, |_| {}).unwrap();
     assert_eq!(coverage.traces, traces.len());
     assert!(coverage.traces > 100, "only {} traces", coverage.traces);
 }
 
 #[test]
-fn a_trace_that_is_no_path_of_the_model_is_refused() {
-    let mut trace = suite("takeover").traces.swap_remove(0);
-    trace.steps.reverse();
-    let divergence = replay(&[trace], data_dir().path(), 1, |_| {}).err().unwrap();
+fn a_trace_that_is_no_path_of_the_model_is_refused_with_its_number() {
+    let mut traces = vec![trace_source::walk("takeover", 1, 0, 1).unwrap(); 131];
+    traces[130].steps = vec![Action::Sync { node: NodeId(0) }; 9];
+    let divergence = replay(&traces, data_dir().path(), 2, |_| {}).err().unwrap();
     assert!(
         matches!(divergence.mismatch, Mismatch::NotEnabled),
+        "{divergence}"
+    );
+    assert!(
+        divergence.to_string().starts_with("trace 130, step 1, "),
         "{divergence}"
     );
 }

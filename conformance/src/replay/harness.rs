@@ -7,7 +7,6 @@ use katakv_model::process::panic_guard::guard_panic;
 use katakv_model::{Action, System, Trace};
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Display};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::ScopedJoinHandle;
@@ -126,7 +125,6 @@ pub struct Harness {
     data_dir: PathBuf,
     system: Option<(Trace, System)>,
     cluster: Option<RealCluster>,
-    clusters: usize,
     coverage: Coverage,
     /// Reused from step to step.
     enabled: Vec<Action>,
@@ -138,7 +136,6 @@ impl Harness {
             data_dir,
             system: None,
             cluster: None,
-            clusters: 0,
             coverage: Coverage::default(),
             enabled: Vec::new(),
         }
@@ -175,7 +172,6 @@ impl Harness {
             guard_panic(|| cluster.perform(system, action, &transition))
                 .unwrap_or(Err(Mismatch::Assertion))
                 .map_err(diverged)?;
-            self.coverage.steps += 1;
             if taken >= prelude.len() {
                 let names = state.canonical_renaming(system.scope.symmetry);
                 let edge = (
@@ -192,6 +188,7 @@ impl Harness {
         }
         let steps = prelude.len() + trace.steps.len();
         self.coverage.times.push((steps, started.elapsed()));
+        self.coverage.steps += steps;
         self.coverage.traces += 1;
         Ok(())
     }
@@ -209,15 +206,25 @@ impl Harness {
         {
             return Ok(());
         }
-        // Close the old nodes before their directory goes. If it cannot be removed, it only takes space.
+        // The old nodes close before their directory goes.
         self.cluster = None;
-        let _ = fs::remove_dir_all(self.data_dir.join(self.clusters.to_string()));
-        self.clusters += 1;
         let scope = self.system.as_ref().expect("it was just made").1.scope;
-        self.cluster = Some(RealCluster::new(
-            &self.data_dir.join(self.clusters.to_string()),
-            scope,
-        )?);
+        self.cluster = Some(RealCluster::new(&self.data_dir.join("nodes"), scope)?);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_times_are_those_of_traces_of_about_forty_steps() {
+        let mut coverage = Coverage::default();
+        coverage.times.push((10, Duration::from_secs(9)));
+        assert_eq!(coverage.forty_steps_ms(), None);
+        let times = (0..=200).rev().map(|seconds| (40, Duration::from_secs(seconds)));
+        coverage.times.extend(times);
+        assert_eq!(coverage.forty_steps_ms(), Some([100_000.0, 198_000.0]));
     }
 }

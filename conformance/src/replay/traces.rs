@@ -52,7 +52,7 @@ impl Suite {
 /// The traces of the specification in the folder `specs`: the shortest way to each witness, and to where each
 /// mutant fails. Most are in scopes that are too large to be replayed edge by edge. Only the steps remain
 /// that the sound model takes.
-pub fn of_specification(specs: &Path) -> anyhow::Result<Vec<Trace>> {
+pub fn of_specification(specs: &Path, is_chosen: fn(&Scope) -> bool) -> anyhow::Result<Vec<Trace>> {
     let mut traces = Vec::new();
     for folder in ["mutants", "witnesses"] {
         let dir = specs.join("traces").join(folder);
@@ -61,7 +61,7 @@ pub fn of_specification(specs: &Path) -> anyhow::Result<Vec<Trace>> {
                 mutant: None,
                 ..Trace::from_text(&fs::read_to_string(entry?.path())?)?
             };
-            if scopes::find(&sound.scope).is_some_and(|scope| is_replayable(&scope)) {
+            if scopes::find(&sound.scope).is_some_and(|scope| is_chosen(&scope)) {
                 traces.extend(shrink::possible(&sound));
             }
         }

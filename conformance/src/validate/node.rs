@@ -278,3 +278,32 @@ impl NodeReplay {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The first process and the last one were killed.
+    #[test]
+    fn a_node_may_have_sent_unrecorded_messages_at_each_gap_and_at_a_cut_off_end() {
+        let dir = tempfile::tempdir().unwrap();
+        let (id, event): (_, Event) = (NodeId(0), Event::EffectsExecuted);
+        for count in [3, 2] {
+            let mut writer = katakv::node::event_log::EventLogWriter::create(dir.path(), id).unwrap();
+            writer.events(&vec![event.clone(); count]).unwrap();
+        }
+        let mut node = NodeReplay::open(dir.path(), id).unwrap();
+        let mut since = Vec::new();
+        loop {
+            let next = node.reader.advance().unwrap();
+            node.at_gap = matches!(next, Next::Gap);
+            since.push(node.unrecorded_since());
+            match next {
+                Next::Event => drop(node.reader.take()),
+                Next::Gap => node.pass_gap(),
+                Next::End => break,
+            }
+        }
+        assert_eq!(since, [None, None, None, Some(0), Some(1), Some(2), Some(0)]);
+    }
+}

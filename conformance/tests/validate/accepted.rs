@@ -1,12 +1,12 @@
 //! Sound recordings are accepted.
 
-use crate::event_logs::EventLogs;
+use crate::event_logs::{EventLogs, QUESTIONS};
 use crate::tampered::event_logs;
 use katakv::node::event_log::{End, Event};
 use katakv_conformance::replay::traces::{Suite, of_specification, sample};
-use katakv_conformance::validate::validate;
+use katakv_conformance::validate::{Report, validate};
 use katakv_core::{Base, Effect, Message, Record};
-use katakv_model::{Action, Msg, Trace, scopes};
+use katakv_model::{Action, Msg, Scope, Trace};
 use std::path::Path;
 
 fn delivers_a_snapshot(step: &Action) -> bool {
@@ -34,40 +34,60 @@ fn what_sound_nodes_record_is_accepted() {
     }
 }
 
-/// They have everything that the scopes can show: crashes, lost disks, snapshots, transfers, keys that expire.
-#[test]
-fn the_traces_of_the_specification_are_accepted() {
-    let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../specs");
-    let killed = |trace: &Trace| {
-        let mut event_logs = EventLogs::of(trace);
-        // A process that is followed by another one was killed.
-        for starts in &mut event_logs.0 {
-            let followed = starts.len() - 1;
-            starts[..followed]
-                .iter_mut()
-                .for_each(|events| drop(events.pop()));
-        }
-        event_logs
-    };
-    let mut traces = of_specification(&specs).unwrap();
-    // In the model, a repeated request has the number of the first one, and new replicas ask nobody what they have
-    // promised. No server records that.
-    traces.retain(|trace| {
-        let scope = scopes::find(&trace.scope).unwrap();
-        scope.retries == 0 && scope.limits.recall_attempts == 0
-    });
-    let mut failed = Vec::new();
-    for trace in traces {
-        let logs = [EventLogs::of, EventLogs::of_settled, EventLogs::of_restarted].map(|of| of(&trace));
-        for event_logs in logs.into_iter().chain([killed(&trace)]) {
-            let data_dir = tempfile::tempdir().unwrap();
-            event_logs.save(data_dir.path());
-            if let Err(error) = validate(data_dir.path()) {
-                failed.push(format!("{error}, in {trace:?}"));
-            }
+/// The traces of the specification. They have everything that the scopes can show: crashes, lost disks, snapshots,
+/// transfers, keys that expire.
+mod specification {
+    use super::*;
+
+    #[test]
+    fn its_snapshots_and_rebuilds_are_followed_and_reported() {
+        for (trace, report) in accepted(EventLogs::of) {
+            assert_followed(&trace, &report);
         }
     }
-    assert!(failed.is_empty(), "{}", failed.join("\n"));
+
+    #[test]
+    fn it_is_accepted_when_all_that_was_begun_is_decided() {
+        accepted(EventLogs::of_settled);
+    }
+
+    #[test]
+    fn it_is_accepted_with_restarts_that_lose_the_store() {
+        accepted(EventLogs::of_restarted);
+    }
+
+    #[test]
+    fn it_is_accepted_with_a_gap_before_each_restart() {
+        let killed = |trace: &Trace| {
+            let mut event_logs = EventLogs::of(trace);
+            for starts in &mut event_logs.0 {
+                let followed = starts.len() - 1;
+                starts[..followed]
+                    .iter_mut()
+                    .for_each(|events| drop(events.pop()));
+            }
+            event_logs
+        };
+        for (_, report) in accepted(killed) {
+            assert_eq!(report.gaps, report.starts - 3, "{report}");
+        }
+    }
+
+    fn accepted(event_logs: fn(&Trace) -> EventLogs) -> Vec<(Trace, Report)> {
+        let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../specs");
+        // In the model, a repeated request has the number of the first one, and new replicas ask nobody what they have
+        // promised. No server records that, nor what a client does.
+        let can_be_recorded =
+            |scope: &Scope| scope.retries == 0 && scope.limits.recall_attempts == 0 && scope.client.is_none();
+        let traces = of_specification(&specs, can_be_recorded).unwrap();
+        let validated = |trace: Trace| {
+            let data_dir = tempfile::tempdir().unwrap();
+            event_logs(&trace).save(data_dir.path());
+            let report = validate(data_dir.path()).unwrap_or_else(|error| panic!("{error}, in {trace:?}"));
+            (trace, report)
+        };
+        traces.into_iter().map(validated).collect()
+    }
 }
 
 /// A node runs on when its event log is full. The others are validated to their end.
@@ -95,6 +115,32 @@ fn an_event_log_that_reached_its_limit_is_accepted() {
             assert_eq!(stopped.count() + 1, report.event_logs.len());
         }
     }
+}
+
+/// The follower's copy is in no event log, and the leader is right to count it.
+#[test]
+fn a_follower_may_have_acknowledged_a_write_after_its_recording_ended() {
+    let text = include_str!("../../../specs/traces/witnesses/acknowledged-at-quorum.trace");
+    let mut event_logs = EventLogs::of(&Trace::from_text(text).unwrap());
+    let acknowledges =
+        |event: &Event| matches!(event, Event::Replied { request, .. } if *request < QUESTIONS);
+    for starts in &mut event_logs.0 {
+        if !starts[0].iter().any(acknowledges) {
+            end_after_start(starts);
+        }
+    }
+    let data_dir = tempfile::tempdir().unwrap();
+    event_logs.save(data_dir.path());
+    let report = validate(data_dir.path()).unwrap();
+    assert!(report.checked["quorum acknowledgements durable"] > 0, "{report}");
+}
+
+/// Nothing is recorded of a node but its first start.
+fn end_after_start(starts: &mut Vec<Vec<Event>>) {
+    let is_end = |event: &Event| *event == Event::EffectsExecuted;
+    let end = starts[0].iter().position(is_end).unwrap();
+    starts.truncate(1);
+    starts[0].truncate(end + 1);
 }
 
 /// After `kill -9` the last iterations of a process are missing. Its peers may have got messages from there.
@@ -152,6 +198,12 @@ fn snapshots_and_losses(trace: &Trace) -> (usize, usize) {
 
 /// Without a gap, every replica is followed from its first event to its last one. A snapshot of unknown content would
 /// hide the rest.
+fn assert_followed(trace: &Trace, report: &Report) {
+    let followed = (report.snapshots, report.rebuilds);
+    assert_eq!(followed, snapshots_and_losses(trace), "{trace:?}: {report}");
+    assert_eq!((report.skipped, report.unrecorded), (0, 0), "{trace:?}: {report}");
+}
+
 #[test]
 fn every_snapshot_and_every_lost_disk_is_followed() {
     let mut all = (0, 0);
@@ -162,22 +214,12 @@ fn every_snapshot_and_every_lost_disk_is_followed() {
     for scope in ["compaction", "rebuild-damage"] {
         let mut traces = Suite::named(scope).unwrap().traces;
         traces.retain(has_any);
-        for (number, trace) in sample(traces, 100) {
+        for (_, trace) in sample(traces, 100) {
             let data_dir = tempfile::tempdir().unwrap();
             EventLogs::of(&trace).save(data_dir.path());
             let report = validate(data_dir.path()).unwrap();
-            let (snapshots, losses) = snapshots_and_losses(&trace);
-            assert_eq!(
-                (
-                    report.snapshots,
-                    report.rebuilds,
-                    report.skipped,
-                    report.unrecorded
-                ),
-                (snapshots, losses, 0, 0),
-                "trace {number} of {scope}: {report}"
-            );
-            all = (all.0 + snapshots, all.1 + losses);
+            assert_followed(&trace, &report);
+            all = (all.0 + report.snapshots, all.1 + report.rebuilds);
         }
     }
     assert!(all.0 > 0 && all.1 > 0, "{all:?}");
@@ -187,19 +229,18 @@ fn every_snapshot_and_every_lost_disk_is_followed() {
 /// followed any further.
 #[test]
 fn a_snapshot_from_a_gap_hides_what_follows() {
-    let suite = Suite::named("compaction").unwrap();
-    let receives = |trace: &Trace| {
-        let delivery = trace.steps.iter().find(|step| delivers_a_snapshot(step))?;
-        (snapshots_and_losses(trace).0 > 0).then(|| (trace.clone(), delivery.node()))
-    };
-    let (trace, receiver) = suite.traces.iter().find_map(receives).unwrap();
+    let text = include_str!("../../../specs/traces/witnesses/a-follower-installs-a-snapshot.trace");
+    let trace = Trace::from_text(text).unwrap();
+    let receiver = trace
+        .steps
+        .iter()
+        .find(|step| delivers_a_snapshot(step))
+        .unwrap()
+        .node();
     let mut event_logs = EventLogs::of(&trace);
     for (node, starts) in event_logs.0.iter_mut().enumerate() {
         if node != usize::from(receiver.0) {
-            let is_end = |event: &Event| *event == Event::EffectsExecuted;
-            let end = starts[0].iter().position(is_end).unwrap();
-            starts.truncate(1);
-            starts[0].truncate(end + 1);
+            end_after_start(starts);
         }
     }
     let data_dir = tempfile::tempdir().unwrap();

@@ -1,9 +1,11 @@
 //! Recordings of wrong protocols. The replay has the same mistakes, so only a property can show what is wrong.
 
 use crate::event_logs::{EventLogs, QUESTIONS};
+use crate::tampered::is_message;
+use katakv::node::event_log::Event;
 use katakv_conformance::replay::traces::{Suite, sample};
 use katakv_conformance::validate::{EventError, KnownFaults, ValidateError, validate_with};
-use katakv_core::{Effect, EntryId, Fate, Input, LostRange, Outcome, Refusal, Reply, Role, Timer};
+use katakv_core::{Effect, EntryId, Fate, Input, LostRange, Message, Outcome, Refusal, Reply, Role, Timer};
 use katakv_model::mutants::protocol::{MemNode, Protocol};
 use katakv_model::show::trace_source;
 use katakv_model::{DynRules, System, mutants};
@@ -86,6 +88,23 @@ fn assert_breaks(rejection: Option<EventError>, property: &str) {
         }
         other => panic!("{other:?}"),
     }
+}
+
+/// The voter's disk shows all that it did before it began to record. So it is not excused: it has no copy.
+#[test]
+fn a_replica_that_records_only_since_a_restart_has_what_its_disk_has() {
+    let mutant = "commit-on-one-copy";
+    let mut event_logs = EventLogs::of_restarted(&trace_source::find(mutant, None, 0).unwrap());
+    let has_voted = |events: &Vec<Event>| events.iter().any(|event| is_message(event, is_vote_request));
+    let voter = event_logs.0.iter_mut().find(|starts| has_voted(&starts[0]));
+    let starts = voter.unwrap();
+    *starts = vec![starts.remove(1)];
+    let rejection = validated(&event_logs, mutants::find(mutant).unwrap().rules);
+    assert_breaks(rejection, "quorum acknowledgements durable");
+}
+
+fn is_vote_request(message: &Message) -> bool {
+    matches!(message, Message::RequestVote { .. })
 }
 
 /// Answers a question wrongly.

@@ -154,6 +154,7 @@ fn the_recording_is_valid_before_it_is_tampered_with() {
     let inputs = events.iter().filter(|event| is_input(event, |_| true)).count();
     assert_eq!((report.events, report.inputs), (events.len(), inputs));
     assert!(report.checked["election safety"] > 0, "{report}");
+    assert_eq!(report.checked["one expiry at a time"], 0, "{report}");
 }
 
 #[test]

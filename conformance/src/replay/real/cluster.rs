@@ -14,6 +14,7 @@ use katakv_core::{
 };
 use katakv_model::{Action, Loss, Msg, Scope, State, System, Transition};
 use std::collections::BTreeSet;
+use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -28,8 +29,11 @@ pub struct RealCluster {
 }
 
 impl RealCluster {
-    /// Three nodes with empty directories below `data_dir`.
+    /// Three nodes with empty directories below `data_dir`. What is there is removed.
     pub fn new(data_dir: &Path, scope: Scope) -> Result<RealCluster, NodeError> {
+        if data_dir.exists() {
+            fs::remove_dir_all(data_dir)?;
+        }
         let node = |id| RealNode::new(data_dir, NodeId(id), scope.limits);
         let mut nodes = [node(0)?, node(1)?, node(2)?];
         for node in &mut nodes {
@@ -326,5 +330,14 @@ mod tests {
                 "{mismatch}"
             );
         }
+    }
+
+    #[test]
+    fn the_same_nodes_serve_one_trace_in_each_partition() {
+        let data_dir = tempfile::tempdir().unwrap();
+        let mut cluster = RealCluster::new(data_dir.path(), Scope::BASE).unwrap();
+        let further =
+            std::iter::repeat_with(|| cluster.next_partition().unwrap()).take_while(|is_unused| *is_unused);
+        assert_eq!(1 + further.count(), usize::from(katakv_core::PARTITIONS));
     }
 }

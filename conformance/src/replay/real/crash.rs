@@ -59,6 +59,14 @@ impl CrashPoint {
         })
     }
 
+    /// What the lost records can have left. Nothing if there are none.
+    pub fn partial_tails(&self) -> &'static [Tail] {
+        match self.lost[..] {
+            [] => &[],
+            _ => &[Tail::Torn, Tail::Zeroed],
+        }
+    }
+
     /// Writes `tail` behind the surviving records.
     pub fn leave(&self, segment: &Path, tail: Tail) -> io::Result<()> {
         let mut bytes = match tail {
@@ -118,6 +126,19 @@ mod tests {
             assert!(!point.is_erased(segment).unwrap(), "{tail:?}");
         }
         fs::write(segment, bytes(&[1, 1, 0, 0, 0, 0])).unwrap();
+        assert!(point.is_erased(segment).unwrap());
+        assert_eq!(point.partial_tails(), [Tail::Torn, Tail::Zeroed]);
+
+        let nothing_lost = CrashPoint::read(segment, Some(record(0)), &[]).unwrap();
+        assert_eq!(nothing_lost.partial_tails(), []);
+
+        // The last surviving record ends at the same offset, but in the segment before.
+        let in_next_segment = Appended {
+            segment: 1,
+            ..record(1)
+        };
+        let point = CrashPoint::read(segment, Some(record(0)), &[in_next_segment]).unwrap();
+        point.leave(segment, Tail::Repeated).unwrap();
         assert!(point.is_erased(segment).unwrap());
     }
 }

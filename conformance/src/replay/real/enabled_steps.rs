@@ -233,3 +233,25 @@ fn would_accept(real: &RealNode, partition: Partition, envelope: &Envelope) -> R
     let accepted = real.driver().would_accept(partition, envelope.from, &message);
     accepted.map_err(|error| error.to_string())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{Outcome, RequestId};
+
+    /// A condition can name only the version of a write that has changed its key.
+    #[test]
+    fn a_step_that_was_taken_acknowledges_no_version_with_a_conflict() {
+        let (condition, version) = (0, None);
+        for (outcome, versions) in [(Outcome::Done, 1), (Outcome::Conflict { condition, version }, 0)] {
+            let mut steps = EnabledSteps::new(Scope::BASE);
+            let (request, at, copies) = (RequestId(1), EntryId::ZERO, 2);
+            let reply = Reply::Written { at, copies, outcome };
+            steps.step_taken(
+                &Action::Sync { node: NodeId(0) },
+                &[Effect::Reply { request, reply }],
+            );
+            assert_eq!(steps.acknowledged.len(), versions);
+        }
+    }
+}

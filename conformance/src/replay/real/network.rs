@@ -112,3 +112,63 @@ impl SimulatedNetwork {
         self.envelopes.retain(|envelope| !is_stale(envelope));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn vote(epoch: u64) -> Message {
+        let epoch = katakv_core::Epoch(epoch);
+        Message::Vote { epoch }
+    }
+
+    fn frame(epoch: u64) -> [NodeFrame; 1] {
+        [NodeFrame::Message(katakv::wire::PeerFrame::new(
+            Partition(0),
+            vote(epoch),
+        ))]
+    }
+
+    /// n0 has sent these votes: the receiver and the epoch of each.
+    fn network(kind: NetworkKind, votes: &[(u8, u64)]) -> SimulatedNetwork {
+        let mut network = SimulatedNetwork::new(kind).unwrap();
+        for (to, epoch) in votes.iter().copied() {
+            let ends = [NodeId(0), NodeId(to)];
+            network
+                .send(ends, Partition(0), vote(epoch), frame(epoch))
+                .unwrap();
+        }
+        network
+    }
+
+    #[test]
+    fn what_is_in_flight_is_what_the_sent_bytes_say() {
+        let mut network = network(NetworkKind::Unordered, &[]);
+        let ends = [NodeId(0), NodeId(1)];
+        network.send(ends, Partition(0), vote(1), frame(2)).unwrap();
+        assert_eq!(network.deliverable().next().unwrap().message, vote(2));
+    }
+
+    #[test]
+    fn only_a_duplicating_network_takes_a_message_that_is_sent_twice_for_one() {
+        let votes = [(1, 1), (2, 1), (1, 2), (1, 1)];
+        let in_flight = |kind| -> Vec<(u8, u64)> {
+            let network = network(kind, &votes);
+            let envelopes = network.deliverable();
+            envelopes
+                .map(|envelope| (envelope.to.0, envelope.message.epoch().0))
+                .collect()
+        };
+        assert_eq!(in_flight(NetworkKind::Duplicating), votes[..3]);
+        assert_eq!(in_flight(NetworkKind::Unordered), votes);
+    }
+
+    #[test]
+    fn a_crash_breaks_the_ordered_connections_to_its_node() {
+        for (kind, left) in [(NetworkKind::Ordered, 1), (NetworkKind::Unordered, 2)] {
+            let mut network = network(kind, &[(1, 1), (2, 1)]);
+            network.break_connections_to(NodeId(1));
+            assert_eq!(network.deliverable().count(), left);
+        }
+    }
+}

@@ -221,15 +221,14 @@ impl RealNode {
             return self.start();
         };
         let crash_point = CrashPoint::read(&segment, last, &lost)?;
-        if !lost.is_empty() {
-            crash_point.leave(&segment, Tail::Torn)?;
-            let records = self.recover_log()?;
+        let mut recovered = Vec::new();
+        for tail in crash_point.partial_tails() {
+            crash_point.leave(&segment, *tail)?;
+            recovered.push(self.recover_log()?);
             assert!(crash_point.is_erased(&segment)?, "recovery cuts what is torn");
-            crash_point.leave(&segment, Tail::Zeroed)?;
-            if self.recover_log()? != records {
-                return Err(NodeError::OtherRecords);
-            }
-            assert!(crash_point.is_erased(&segment)?, "recovery cuts what is torn");
+        }
+        if recovered.first() != recovered.last() {
+            return Err(NodeError::OtherRecords);
         }
         crash_point.leave(&segment, Tail::Repeated)?;
         self.start()?;
@@ -332,4 +331,42 @@ impl RealNode {
 
 fn all_quarantined(store: &impl Store) -> Vec<Entry> {
     store.quarantined(EntryId::ZERO, usize::MAX, usize::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const P: Partition = Partition(0);
+
+    fn node(data_dir: &Path) -> RealNode {
+        RealNode::new(data_dir, NodeId(0), katakv_model::Scope::BASE.limits).unwrap()
+    }
+
+    /// A later record says which ones were synced before it. Recovery would take a crash among those for damage.
+    #[test]
+    fn the_log_is_synced_only_when_the_model_has_synced_all_records() {
+        let data_dir = tempfile::tempdir().unwrap();
+        let mut node = node(data_dir.path());
+        for _ in 0..2 {
+            node.handle(P, Input::Timeout(Timer::Election)).unwrap();
+        }
+        for is_synced in [false, true] {
+            node.handle(P, Input::Synced(1)).unwrap();
+            let (_, wal) = node.open.as_ref().unwrap();
+            assert_eq!(wal.synced_through() == wal.appended_through(), is_synced);
+        }
+    }
+
+    /// So a node that does not arm it again differs from the model.
+    #[test]
+    fn a_timer_that_has_fired_is_not_armed() {
+        let data_dir = tempfile::tempdir().unwrap();
+        let mut node = node(data_dir.path());
+        for (armed, left) in [(Timer::Election, Some(Timer::Election)), (Timer::Heartbeat, None)] {
+            node.timers[0] = Some(armed);
+            node.handle(P, Input::Timeout(Timer::Heartbeat)).unwrap();
+            assert_eq!(node.timer(P), left);
+        }
+    }
 }

@@ -91,3 +91,31 @@ impl Records {
         (self.synced.len() + usize::from(self.is_rebuilt), epoch)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RECORD: Appended = Appended {
+        lsn: katakv::wal::Lsn(1),
+        segment: 1,
+        start: 0,
+        end: 8,
+    };
+
+    /// A crash of the next trace repeats it.
+    #[test]
+    fn the_last_record_of_an_earlier_trace_is_the_last_synced_one() {
+        let mut records = Records::default();
+        records.append(RECORD);
+        records.begin();
+        assert_eq!((records.last_synced(), records.durable().0), (Some(RECORD), 0));
+    }
+
+    #[test]
+    fn a_rebuilt_replica_begins_with_one_durable_record() {
+        let mut records = Records::default();
+        records.rebuild();
+        assert_eq!(records.durable().0, 1);
+    }
+}

@@ -121,7 +121,7 @@ impl Cause {
                 (false, true) => EdgeClass::CrashLosesRecords,
                 (false, false) => EdgeClass::CrashKeepsAll,
             },
-            variants: BTreeSet::from([u64::from(records_lost), 2 + u64::from(store_lost)]),
+            variants: BTreeSet::from([hash(&(records_lost, store_lost))]),
         }
     }
 

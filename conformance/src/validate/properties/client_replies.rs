@@ -1,7 +1,7 @@
 //! Replies to clients.
 
 use super::list::{BrokenProperty, CheckCounts, Property};
-use super::{PropertyChecks, StepTaken};
+use super::{MAJORITY, PropertyChecks, StepTaken};
 use crate::validate::group::Replicas;
 use crate::validate::replica::ReplayedReplica;
 use katakv_core::{AckLevel, Effect, EntryId, Fate, Index, Log, REPLICAS, Reply, RequestBody};
@@ -133,7 +133,7 @@ impl PropertyChecks {
         at: EntryId,
     ) -> Result<(), BrokenProperty> {
         // It is also safe on a majority of other disks, if the leader's own disk is behind.
-        let is_durable = leader.has_durably(at) || replicas.copies(at) > REPLICAS / 2;
+        let is_durable = leader.has_durably(at) || replicas.copies(at) >= MAJORITY;
         self.checks.require(Property::LeaderAcksDurable, is_durable, || {
             format!(
                 "{at} is acknowledged, and not on the disk of {}",
@@ -155,7 +155,7 @@ impl PropertyChecks {
     ) -> Result<(), BrokenProperty> {
         let promised = match level {
             AckLevel::All => REPLICAS,
-            AckLevel::Quorum | AckLevel::Leader => REPLICAS / 2 + 1,
+            AckLevel::Quorum | AckLevel::Leader => MAJORITY,
         };
         let promised = promised.max(reported.into());
         let copies = replicas.copies(at);

@@ -1,5 +1,6 @@
 //! Writes that a leader has acknowledged at level `leader`: their number is bounded, and none is forgotten.
 
+use super::MAJORITY;
 use super::list::{BrokenProperty, CheckCounts, Property};
 use crate::validate::group::Replicas;
 use crate::validate::replica::{ModelNode, position};
@@ -30,7 +31,7 @@ impl LeaderAcks {
         checks: &mut CheckCounts,
     ) -> Result<(), BrokenProperty> {
         self.acknowledged[position(node)].push(at);
-        let is_replicated = |at: &EntryId| replicas.copies(*at) > REPLICAS / 2;
+        let is_replicated = |at: &EntryId| replicas.copies(*at) >= MAJORITY;
         while self
             .unreplicated
             .pop_front_if(|first| first.epoch != at.epoch || is_replicated(first))

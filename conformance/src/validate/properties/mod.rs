@@ -39,6 +39,9 @@ use real_time_order::RealTimeOrder;
 use rebuilt::Rebuilding;
 use std::collections::{BTreeMap, HashMap};
 
+/// How many replicas are a majority.
+const MAJORITY: usize = REPLICAS / 2 + 1;
+
 /// A replica before a step.
 pub struct Before {
     last: EntryId,

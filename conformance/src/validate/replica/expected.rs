@@ -111,3 +111,45 @@ pub fn checksum_of(message: &Message, scratch: &mut Vec<u8>) -> Checksum {
         message => Checksum::of(message, scratch),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{EntryId, Epoch, ScanPage};
+
+    const REQUEST: RequestId = RequestId(1);
+
+    fn expecting(effect: Effect) -> (ExpectedEffects, Checksum) {
+        let mut expected = ExpectedEffects::default();
+        expected.add(&[effect]);
+        let (sum, _) = expected.effects[0];
+        (expected, sum)
+    }
+
+    fn reply(reply: Reply) -> Effect {
+        let request = REQUEST;
+        Effect::Reply { request, reply }
+    }
+
+    #[test]
+    fn only_the_reply_with_a_page_may_come_after_the_first_iteration() {
+        let (page, at) = (ScanPage::default(), EntryId::ZERO);
+        assert!(expecting(reply(Reply::Page { page, at })).0.first().is_none());
+        assert!(expecting(reply(Reply::ClientExpired)).0.first().is_some());
+    }
+
+    #[test]
+    fn a_message_must_be_sent_to_its_own_peer() {
+        let (to, message) = (NodeId(1), Message::Vote { epoch: Epoch(1) });
+        let (mut expected, sum) = expecting(Effect::Send { to, message });
+        assert!(expected.sent(NodeId(2), false, sum).is_err());
+        assert!(expected.sent(to, false, sum).is_ok());
+    }
+
+    #[test]
+    fn only_its_own_request_may_be_replied_to() {
+        let (mut expected, sum) = expecting(reply(Reply::ClientExpired));
+        assert!(expected.replied(RequestId(2), Some(sum)).is_err());
+        assert!(expected.replied(REQUEST, Some(sum)).is_ok());
+    }
+}

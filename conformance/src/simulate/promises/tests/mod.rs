@@ -2,7 +2,7 @@
 //!
 //! A line has the promise, what happens first, what breaks it, and what does not. An operation begins with its session.
 //! There are two keys: `put`, `get` and the others are about `k`, and `beside` writes the next key of its
-//! partition. A page says `after:k` if it begins there, and `until:k` if it ends there.
+//! partition. `elsewhere` reads another partition. A page says `after:k` if it begins there, and `until:k` if it ends there.
 
 mod operation;
 
@@ -92,6 +92,12 @@ once | 1 extend a; e1:3 2, 1 beside b e1:9, 1 extend b; unknown | 2 stale a;b; e
 state | 1 put a quorum e1:3, 3 delete unknown | 2 stale x e1:5 at e1:5 | 2 stale a e1:3 at e1:5
 once | 1 add 2 e1:3 2, 1 beside b e1:9, 1 add 3 unknown | 2 stale 5 e1:5 at e1:5 | 2 stale 5 e1:10 at e1:10
 TTL | 1 ttl a e1:3 | wait, wait, wait, 2 linearizable a e1:3 at e1:5 | wait, wait, 2 linearizable a e1:3 at e1:5
+committed | 1 put a leader e1:3 | 1 await e1:3, 9 fate e1:3 truncated | 1 await e1:3 leader, 9 fate e1:3 truncated
+session | 9 fate e1:2 committed, 1 put a leader e1:3, 3 delete e2:6 | 9 fate e2:3 committed, 1 get - at e2:9 | 1 get - at e2:9
+once | 1 add 2 e1:3 2, 1 add 3 unknown, 2 stale 5 e1:5 at e1:5 | 2 stale 4 e1:6 at e1:6 | 2 stale 5 e1:5 at e1:6
+scan | 1 put a quorum e1:3 | 2 page k=a@e1:3 k=a@e1:3 at e1:4 | 2 page k=a@e1:3 at e1:4
+session | 1 get - at e1:5, 1 elsewhere e1:9 | 1 get - at e1:4 | 1 get - at e1:5
+state | 3 add 3 unknown, 1 put b quorum e1:4 | 2 stale 3 e1:3 at e1:4 | 2 stale 3 e1:3 at e1:3
 ";
 const CLOCKS: Clocks = Clocks {
     drift: Duration::from_millis(5),
@@ -112,6 +118,15 @@ fn each_promise_is_seen_broken_and_kept() {
         );
         assert_eq!(broken(&[before, right]), [""; 0], "{case}");
     }
+}
+
+#[test]
+fn a_silent_loss_is_reported_with_the_write_and_the_read() {
+    let found = broken(&["1 put a leader e1:3, 9 fate e1:3 truncated, 1 get - at e2:4"]);
+    assert!(
+        found[0].contains("is lost, and the session was not told:\n  "),
+        "{found:?}"
+    );
 }
 
 /// What is broken when these operations happen one after the other, a second each.

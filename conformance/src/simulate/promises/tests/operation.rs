@@ -72,20 +72,9 @@ fn request(words: &[&str]) -> (Request, Option<Result<Answer, Error>>) {
     };
     match *words {
         [] => (Request::Confirm, Some(Ok(Answer::Confirmed(Vec::new())))),
-        ["put", value, level, ref answer @ ..] => {
-            let level = match level {
-                "leader" => AckLevel::Leader,
-                "quorum" => AckLevel::Quorum,
-                _ => AckLevel::All,
-            };
-            write(
-                Op::Put {
-                    key,
-                    value: value.into(),
-                },
-                level,
-                answer,
-            )
+        ["put", value, name, ref answer @ ..] => {
+            let value = value.into();
+            write(Op::Put { key, value }, level(name), answer)
         }
         ["ttl", value, ref answer @ ..] => {
             write(put_with_ttl(key, value.into(), TTL), AckLevel::Quorum, answer)
@@ -168,14 +157,18 @@ fn request(words: &[&str]) -> (Request, Option<Result<Answer, Error>>) {
                 Some(Ok(Answer::Fate(fate))),
             )
         }
-        ["await", at] => (
+        ["await", at, ref name @ ..] => (
             Request::AwaitLevel {
                 partition,
                 at: id(at),
-                level: AckLevel::Quorum,
+                level: level(name.first().unwrap_or(&"quorum")),
             },
             written(&[at]),
         ),
+        ["elsewhere", at] => {
+            let (key, read) = ("a".into(), Read::Session);
+            (Request::Get { key, read }, Some(value(None, None, at)))
+        }
         ["merge", other] => {
             let request = Request::Merge {
                 other: other.parse().unwrap(),
@@ -270,6 +263,14 @@ fn written(answer: &[&str]) -> Option<Result<Answer, Error>> {
         }
         [] => panic!("a write has an answer"),
     })
+}
+
+fn level(name: &str) -> AckLevel {
+    match name {
+        "leader" => AckLevel::Leader,
+        "quorum" => AckLevel::Quorum,
+        _ => AckLevel::All,
+    }
 }
 
 fn beside() -> Bytes {

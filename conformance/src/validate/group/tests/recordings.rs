@@ -1,6 +1,7 @@
 //! Gaps in a recording, and its end.
 
 use super::*;
+use katakv_core::{Snapshot, SnapshotData};
 
 /// By induction, logs that have an entry in common also have the entries before it in common.
 #[test]
@@ -63,4 +64,35 @@ fn a_store_holds_something_else_than_the_entries_say() {
         let is_it = |error: String| error.starts_with("applied as specified does not hold");
         assert_eq!(found.is_err_and(is_it), is_rejected, "applied {applied}");
     }
+}
+
+/// Otherwise the replica would not be followed any further if the snapshot's content is in a gap.
+#[test]
+fn a_replica_installs_only_a_snapshot_of_its_leader_that_it_lacks() {
+    let (replica, _) = ReplayedReplica::first(&Disk::new(3, &[1, 1], 2).recorded(0)).unwrap();
+    for (epoch, entries, is_installed) in [(3, 3, true), (3, 2, false), (2, 3, false)] {
+        let leader = Disk::new(3, &[1; 3], 0).recorded(1);
+        let snapshot = Snapshot {
+            epoch_history: leader.log().epoch_history(Index(entries)),
+            state: SnapshotData::Stored(1),
+        };
+        let (from, epoch) = (NodeId(1), Epoch(epoch));
+        let message = Message::Snapshot { epoch, snapshot };
+        let input = Input::Receive { from, message };
+        assert_eq!(
+            replica.installs_snapshot(&input).is_some(),
+            is_installed,
+            "{input:?}"
+        );
+    }
+}
+
+#[test]
+fn a_replica_that_has_been_in_an_epoch_had_run_before_the_first_recorded_start() {
+    let first = |epoch| {
+        ReplayedReplica::first(&Disk::new(epoch, &[], 0).recorded(0))
+            .unwrap()
+            .1
+    };
+    assert_eq!([0, 1].map(first), [Restart::New, Restart::FirstRecorded]);
 }

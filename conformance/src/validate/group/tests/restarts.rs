@@ -270,6 +270,35 @@ fn a_disk_is_empty_only_after_a_rebuild() {
     assert_eq!(restart(&mut running(), &used, true), Ok(Restart::Rebuilt(7)));
 }
 
+/// Its promotion may have been committed in the gap. Without a gap, it was not.
+#[test]
+fn a_learner_restarts_as_a_voter_after_a_gap() {
+    let voter = Disk::new(3, &[1, 1], 2);
+    let learner = voter.clone().with(Membership::Learner { rebuild_id: 7 });
+    let promoted = voter
+        .clone()
+        .with(Membership::Rebuilt { rebuild_id: 7 })
+        .recorded(0);
+    let start = || started([&learner, &voter, &voter]);
+    assert!(restart(&mut start(), &promoted, false).is_err());
+    let mut group = start();
+    restart(&mut group, &promoted, true).unwrap();
+    append(&mut group, 1, 3, "e1:2", "e3:3");
+    take(&mut group, Input::Synced(1));
+}
+
+/// The copy is from before its rebuild. It finds that out only when it asks its peers.
+#[test]
+fn a_learner_restarts_as_a_voter_with_an_earlier_copy_of_its_disk() {
+    let voter = Disk::new(3, &[1, 1], 2);
+    let learner = voter.clone().with(Membership::Learner { rebuild_id: 7 });
+    let mut group = started([&learner, &voter, &voter]);
+    group.process_ended(NodeId(0), true);
+    group.restart(&voter.recorded(0), false).unwrap();
+    append(&mut group, 1, 3, "e1:2", "e3:3");
+    take(&mut group, Input::Synced(1));
+}
+
 /// Its log is as it was, but the process would have to remember more than its disk has.
 #[test]
 fn a_replica_comes_back_and_still_follows_its_leader() {

@@ -378,4 +378,7 @@ fn a_follower_gets_two_expiries() {
     })];
     let mut group = started([&before; REPLICAS]);
     assert_eq!(broken(&mut group, after.replayed(0), &NOTHING, &effects), None);
+    // They have the same time, so time has not gone back.
+    let committed = Disk::new(1, &[1; 11], 11).replayed(0);
+    assert_eq!(broken(&mut group, committed, &NOTHING, &[]), None);
 }
