@@ -156,12 +156,22 @@ impl Engine {
         self.tree.compact().map_err(self.failed("compact the store"))
     }
 
-    /// The generations of which a partition has rows.
-    pub(super) fn generations(&self, partition: Partition) -> Result<Vec<u64>, StoreError> {
+    /// Whether a generation has a row that is not removed.
+    pub(super) fn has_rows(&self, partition: Partition, generation: u64) -> Result<bool, StoreError> {
+        let [from, end] =
+            [generation, generation + 1].map(|generation| generation_key(partition, generation));
+        let first = self.tree.version().range(Included(from), end).next().transpose();
+        Ok(first.map_err(self.failed("read"))?.is_some())
+    }
+
+    /// The generations of a partition that the tables have rows of. A removed one is among them until its tables are
+    /// merged. So the time of this does not grow with their size, and a node can wait for it when it starts.
+    pub(super) fn generations_in_tables(&self, partition: Partition) -> Result<Vec<u64>, StoreError> {
         let (mut generations, version) = (Vec::new(), self.tree.version());
         let mut from = generation_key(partition, 0);
-        while let Some(row) = version.range(Included(from), generations_end(partition)).next() {
-            let (key, _) = row.map_err(self.failed("read"))?;
+        while let Some(key) = version.first_key_in_tables(&from).map_err(self.failed("read"))?
+            && *key < *generations_end(partition)
+        {
             let generation = key.get(2..GENERATION_PREFIX_BYTES).and_then(decode_number);
             let generation = generation.ok_or_else(|| self.damaged(partition))?;
             generations.push(generation);

@@ -117,7 +117,7 @@ impl Stores {
         let (mut positions, mut last_generation) = (Vec::new(), 0);
         for partition in Partition::all() {
             let position = engine.position(partition)?;
-            let generations = engine.generations(partition)?.into_iter();
+            let generations = engine.generations_in_tables(partition)?.into_iter();
             last_generation = generations.fold(last_generation.max(position.generation), u64::max);
             positions.push(position);
         }
@@ -175,7 +175,11 @@ impl Stores {
     /// # Errors
     /// The engine's failure.
     pub fn generations(&self, partition: Partition) -> Result<Vec<u64>, StoreError> {
-        self.shared.engine.generations(partition)
+        let (engine, mut generations) = (&self.shared.engine, Vec::new());
+        for generation in engine.generations_in_tables(partition)? {
+            generations.extend(engine.has_rows(partition, generation)?.then_some(generation));
+        }
+        Ok(generations)
     }
 
     /// Removes every generation that `is_needed` rejects. A crash may have interrupted its transfer or its
@@ -185,7 +189,7 @@ impl Stores {
     /// The engine's failure.
     pub fn clean(&self, is_needed: impl Fn(Partition, u64) -> bool) -> Result<(), StoreError> {
         for partition in Partition::all() {
-            for generation in self.generations(partition)? {
+            for generation in self.shared.engine.generations_in_tables(partition)? {
                 if !is_needed(partition, generation) {
                     self.staging.discard(partition, generation);
                 }

@@ -86,6 +86,11 @@ impl Version {
         })
     }
 
+    pub(crate) fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>> {
+        let mut rows = self.0.range(Slice::from(from)..);
+        Ok(rows.next().map(|(key, _)| Arc::clone(key)))
+    }
+
     pub(crate) fn runs(&self) -> usize {
         0
     }

@@ -41,6 +41,9 @@ const NEW_TABLES: u8 = 8;
 /// The size of the tables that a compaction writes.
 const TABLE_BYTES: u64 = 24 << 20;
 
+/// How much the first level holds.
+const FIRST_LEVEL_BYTES: u64 = NEW_TABLES as u64 * TABLE_BYTES;
+
 /// A compaction may drop all that was overwritten: a reader's [`Version`] keeps its own tables.
 const NO_READERS: SeqNo = SeqNo::MAX;
 
@@ -119,12 +122,23 @@ impl Tree {
     /// Merges some tables, if a level has too many. Returns whether there may be more to merge.
     pub(crate) fn compact(&self) -> io::Result<bool> {
         let _one_at_a_time = self.compacting.lock();
+        if self.gathers_disjoint_tables() {
+            return Ok(false);
+        }
         let before = self.tree.current_version().id();
         let strategy = Leveled::default()
             .with_l0_threshold(NEW_TABLES)
             .with_table_target_size(TABLE_BYTES);
         self.change(|| self.tree.compact(Arc::new(strategy), NO_READERS))?;
         Ok(self.tree.current_version().id() != before)
+    }
+
+    /// Whether the new tables may wait although there are enough of them. Those of a snapshot are small, and have no keys
+    /// in common, so they make reads no slower. To merge every few of them would rewrite the first level again and again.
+    fn gathers_disjoint_tables(&self) -> bool {
+        let version = self.tree.current_version();
+        let (new, enough) = (version.l0(), usize::from(NEW_TABLES));
+        new.table_count() >= enough && new.run_count() < enough && new.size() < FIRST_LEVEL_BYTES
     }
 
     /// Merges all tables. Then they have nothing that was removed or overwritten.

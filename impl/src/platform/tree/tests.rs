@@ -159,3 +159,33 @@ fn the_files_of_merged_tables_count_and_stay_until_the_last_reader_is_done() {
     tree.remove_unused_files();
     assert_eq!(tables().len(), 1);
 }
+
+#[test]
+fn small_tables_without_common_keys_are_merged_only_with_others_that_make_reads_slower() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = Tree::open(dir.path()).unwrap();
+    // An older table that has their range.
+    write(&tree, [(0, Some(0)), (99, Some(0))]);
+    while tree.compact().unwrap() {}
+    for key in 1..=2 * NEW_TABLES {
+        write(&tree, [(key, Some(0))]);
+        assert!(!tree.compact().unwrap(), "{key}");
+    }
+    for runs in 2..=NEW_TABLES {
+        write(&tree, [(1, Some(runs))]);
+        assert_eq!(tree.compact().unwrap(), runs == NEW_TABLES, "{runs}");
+    }
+}
+
+#[test]
+fn the_first_key_in_the_tables_may_be_a_removed_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = Tree::open(dir.path()).unwrap();
+    write(&tree, [(2, Some(0)), (4, Some(0)), (8, Some(0))]);
+    write(&tree, [(4, None), (6, Some(0))]);
+    let first = |from| Some(tree.version().first_key_in_tables(&[from]).unwrap()?[0]);
+    assert_eq!(
+        [2, 3, 5, 7, 9].map(first),
+        [Some(2), Some(4), Some(6), Some(8), None]
+    );
+}

@@ -69,11 +69,8 @@ impl Version {
 
     pub(crate) fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
         let hash = standard_bloom::Builder::get_hash(key);
-        for run in &self.0.runs {
-            let place = run.partition_point(|table| **table.metadata.key_range.max() < *key);
-            if let Some(table) = run.get(place)
-                && let Some(row) = table.get(key, SeqNo::MAX, hash).map_err(io_error)?
-            {
+        for table in self.tables_from(key) {
+            if let Some(row) = table.get(key, SeqNo::MAX, hash).map_err(io_error)? {
                 return Ok((!row.is_tombstone()).then_some(row.value));
             }
         }
@@ -91,6 +88,24 @@ impl Version {
             rows,
             _version: self.clone(),
         }
+    }
+
+    /// The first key from `from` on that a table has, even if it is removed. Unlike [`Version::range`], this does not
+    /// read its way through millions of removed keys.
+    pub(crate) fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>> {
+        let mut first_keys = Vec::new();
+        for table in self.tables_from(from) {
+            let row = table.range(Slice::from(from)..).next().transpose();
+            first_keys.extend(row.map_err(io_error)?.map(|row| row.key.user_key));
+        }
+        Ok(first_keys.into_iter().min())
+    }
+
+    /// Of each run the first table that does not end before `key`, the newest first.
+    fn tables_from(&self, key: &[u8]) -> impl Iterator<Item = &Table> {
+        let ends_before = move |table: &Table| **table.metadata.key_range.max() < *key;
+        let runs = self.0.runs.iter();
+        runs.filter_map(move |run| run.get(run.partition_point(ends_before)))
     }
 
     /// How many sorted runs there are. A read may have to look into one table of each.

@@ -131,7 +131,7 @@ fn a_staged_snapshot_replaces_the_old_data_atomically() {
     stores.staging().put(P, last, &rows[..1]).unwrap();
     stores.staging().finish(P, last).unwrap();
     stores.staging().discard(P, last);
-    let generations = || stores.shared.engine.generations(P).unwrap();
+    let generations = || stores.generations(P).unwrap();
     while generations().contains(&last) {
         thread::yield_now();
     }
