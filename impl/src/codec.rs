@@ -42,7 +42,7 @@ pub fn encode_into<T: Serialize>(buffer: &mut Vec<u8>, value: &T) {
 /// Decodes a value that takes all of `bytes`.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     let config = bincode::config::standard().with_limit::<VALUE_BYTES_MAX>();
-    let (value, read) = bincode::serde::decode_from_slice(bytes, config)?;
+    let (value, read) = bincode::serde::borrow_decode_from_slice(bytes, config)?;
     match bytes.len() - read {
         0 => Ok(value),
         left => Err(DecodeError::TrailingBytes(left)),
@@ -52,6 +52,6 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
 /// Decodes the value at the beginning of `bytes`, and returns how many bytes it takes. It has no limit,
 /// because the bytes are in memory already, and their number bounds what decoding allocates.
 pub fn decode_prefix<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), DecodeError> {
-    let decoded = bincode::serde::decode_from_slice(bytes, bincode::config::standard());
+    let decoded = bincode::serde::borrow_decode_from_slice(bytes, bincode::config::standard());
     Ok(decoded?)
 }

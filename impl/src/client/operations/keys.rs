@@ -13,12 +13,14 @@ pub(crate) fn any_key_in(partition: Partition) -> Bytes {
 
 /// Fails if the keys of a transaction are in several partitions, and says which key is where.
 pub(super) fn check_one_partition(transaction: &Transaction) -> Result<(), Error> {
+    let mut partitions = transaction.keys().map(|key| Partition::of_key(key));
+    let first = partitions.next();
+    if partitions.all(|partition| Some(partition) == first) {
+        return Ok(());
+    }
     let mut keys: BTreeMap<Partition, BTreeSet<&Bytes>> = BTreeMap::new();
     for key in transaction.keys() {
         keys.entry(Partition::of_key(key)).or_default().insert(key);
-    }
-    if keys.len() <= 1 {
-        return Ok(());
     }
     let places = keys.iter().map(|(partition, keys)| {
         let keys: Vec<String> = keys.iter().map(|key| format!("{key:?}")).collect();
