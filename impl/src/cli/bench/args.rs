@@ -11,6 +11,19 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// The options that only a load has.
+const OF_LOADS: [&str; 9] = [
+    "against",
+    "charts",
+    "clients",
+    "keys",
+    "reads",
+    "seconds",
+    "shared",
+    "value_bytes",
+    "warm_up",
+];
+
 /// Measure a cluster under load
 ///
 /// Each client sends one request at a time. It has its own connections, unless --shared is given. --local and
@@ -28,6 +41,7 @@ Examples:
   katakv bench --local --value-bytes 256,16,4096,65536 --keys 100000,1000 --charts
   katakv bench --local --nodes 3,5,9            the same load on larger clusters
   katakv bench --local --restart 1,64,1024      how long a start takes after `kill -9`
+  katakv bench --local --pairs 1000000          memory, a restart and a rebuild with many keys
   katakv bench --against etcd,redis --rounds 5  needs a build with `--features against`
 
 What an acknowledged write means:
@@ -80,16 +94,21 @@ pub(crate) struct Args {
         requires = "local"
     )]
     pub(super) nodes: Vec<u8>,
-    /// Instead of a load, measure how long the nodes need until every partition has a leader, when all of them were
+    /// Instead of a load, measure how long the nodes need until every replica serves again, when all of them were
     /// killed after so many MiB were written, in values of 64 KiB
     #[arg(
         long, value_name = "MIB,...", value_delimiter = ',', requires = "local",
-        conflicts_with_all = [
-            "against", "charts", "clients", "keys", "reads", "seconds", "shared", "value_bytes", "warm_up"
-        ],
+        conflicts_with_all = OF_LOADS,
         value_parser = value_parser!(u32).range(1..=65_536)
     )]
     pub(super) restart: Vec<u32>,
+    /// Instead of a load, write so many pairs of 100 bytes. Then measure the memory of the nodes, a restart, and the
+    /// rebuild of a node
+    #[arg(
+        long, value_name = "N", requires = "local", conflicts_with = "restart", conflicts_with_all = OF_LOADS,
+        value_parser = value_parser!(u64).range(1..=1_000_000_000)
+    )]
+    pub(super) pairs: Option<u64>,
     /// Measure these stores, too, on this machine
     #[arg(
         long, value_enum, value_name = "STORE,...", value_delimiter = ',',

@@ -1,19 +1,22 @@
-//! `bench`: measures a cluster under load, and other stores beside it. `restart.rs` measures how long a start takes.
+//! `bench`: measures a cluster under load, and other stores beside it. `restart.rs` measures how long a start takes,
+//! `pairs.rs` what many pairs need. `local.rs` starts the nodes.
 
 mod args;
+mod local;
+mod pairs;
 mod restart;
 
 pub(crate) use args::Args;
 
 use super::exit::{CliError, Code};
-use super::process::dev::{Children, Layout, wait_for_leaders};
 use super::{print, process::shutdown};
 use crate::bench::systems::KataKv;
 use crate::bench::{Report, StoreClient, Workload, charts, fill, measure, ratios};
 use crate::client::Client;
 use crate::session::Session;
 use args::OtherStore;
-use std::path::{Path, PathBuf};
+use local::{LocalCluster, TemporaryDir};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// How long the servers may take to start.
@@ -31,6 +34,9 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
 async fn run_until_end(args: &Args) -> Result<Code, CliError> {
     if !args.restart.is_empty() {
         return restart::run(args).await;
+    }
+    if let Some(pairs) = args.pairs {
+        return pairs::run(args, pairs).await;
     }
     let mut rounds = Vec::new();
     for round in 1..=args.rounds {
@@ -77,31 +83,23 @@ async fn run_all(args: &Args) -> Result<Vec<Report>, CliError> {
             .await?;
         return bench_katakv(args, &args.workloads(), || args.target.client(None)).await;
     }
-    let dir = TemporaryDir::create(&args.data)?;
     let (mut reports, mut workloads) = (Vec::new(), args.workloads());
     for nodes in &args.nodes {
-        reports.extend(bench_local(args, *nodes, &workloads, &dir.0).await?);
+        reports.extend(bench_local(args, *nodes, &workloads).await?);
         workloads.truncate(1);
     }
     for store in &args.against {
-        reports.extend(bench_other(args, *store, &dir.0).await?);
+        let dir = TemporaryDir::create(&args.data)?;
+        reports.extend(bench_other(args, *store, dir.path()).await?);
     }
     Ok(reports)
 }
 
 /// Measures nodes that are started for the run.
-async fn bench_local(
-    args: &Args,
-    nodes: u8,
-    workloads: &[Workload],
-    dir: &Path,
-) -> Result<Vec<Report>, CliError> {
-    let layout = Layout::prepare(dir.join(format!("katakv-{nodes}")), args.port, nodes, args.tls)?;
-    let mut children = Children::start(&layout, &args.of_nodes())?;
-    wait_for_leaders(&layout).await;
-    let client = || Ok(layout.client());
-    let reports = bench_katakv(args, workloads, client).await;
-    children.stop().await;
+async fn bench_local(args: &Args, nodes: u8, workloads: &[Workload]) -> Result<Vec<Report>, CliError> {
+    let mut cluster = LocalCluster::start(args, nodes).await?;
+    let reports = bench_katakv(args, workloads, || Ok(cluster.layout.client())).await;
+    cluster.children.stop().await;
     let with_nodes = |report| Report {
         nodes: Some(nodes),
         ..report
@@ -128,7 +126,7 @@ async fn bench_other(args: &Args, store: OtherStore, dir: &Path) -> Result<Vec<R
     use crate::bench::systems::{Etcd, ReadLevel, Redis};
     match store {
         OtherStore::Etcd => {
-            let servers = Servers::etcd(&dir.join("etcd")).map_err(CliError::failed)?;
+            let servers = Servers::etcd(dir).map_err(CliError::failed)?;
             let serializable = args.read == ReadLevel::Session;
             let members = servers.addresses();
             let connect = async |client: usize| {
@@ -141,7 +139,7 @@ async fn bench_other(args: &Args, store: OtherStore, dir: &Path) -> Result<Vec<R
             run_loads(args, &args.workloads(), "etcd", members.len(), connect).await
         }
         OtherStore::Redis => {
-            let servers = Servers::redis(&dir.join("redis")).map_err(CliError::failed)?;
+            let servers = Servers::redis(dir).map_err(CliError::failed)?;
             let address = format!("redis://{}", servers.addresses()[0]);
             let alone = async |_| Redis::connect(&address, 0).await;
             let mut reports =
@@ -222,28 +220,4 @@ async fn connect_all<C: StoreClient>(
         }
     }
     Ok(clients)
-}
-
-/// A directory that is deleted at the end.
-struct TemporaryDir(PathBuf);
-
-impl TemporaryDir {
-    fn create(path: &Path) -> Result<TemporaryDir, CliError> {
-        let failed = |error| {
-            let path = path.display();
-            CliError::failed(format!(
-                "cannot create {path}: {error}. It must not exist: choose another --data"
-            ))
-        };
-        std::fs::create_dir(path).map_err(failed)?;
-        Ok(TemporaryDir(path.to_owned()))
-    }
-}
-
-impl Drop for TemporaryDir {
-    fn drop(&mut self) {
-        if let Err(error) = std::fs::remove_dir_all(&self.0) {
-            print::note(format_args!("cannot delete {}: {error}", self.0.display()));
-        }
-    }
 }

@@ -1,14 +1,12 @@
-//! How long a cluster needs until every partition has a leader, when all nodes were killed.
+//! How long a cluster needs until every replica serves again, when all nodes were killed.
 
-use super::{Args, TemporaryDir};
+use super::{Args, LocalCluster};
 use crate::bench::StoreClient;
 use crate::bench::systems::KataKv;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::cli::process::dev::{Children, Layout, wait_for_leaders};
 use crate::node::disk_space::directory_bytes;
 use serde::Serialize;
-use std::time::Instant;
 use tokio::task::JoinSet;
 
 /// How many writes are in flight, and how large a value is.
@@ -27,41 +25,32 @@ struct Restart {
 }
 
 pub(super) async fn run(args: &Args) -> Result<Code, CliError> {
-    let [nodes] = args.nodes[..] else {
-        return Err(CliError::usage(
-            "--restart measures one cluster: give --nodes one number",
-        ));
-    };
-    let dir = TemporaryDir::create(&args.data)?;
-    let layout = Layout::prepare(dir.0.join("katakv"), args.port, nodes, args.tls)?;
-    let mut children = Children::start(&layout, &args.of_nodes())?;
-    wait_for_leaders(&layout).await;
+    let mut cluster = LocalCluster::start_one(args).await?;
     let (mut restarts, mut written_mib) = (Vec::new(), 0);
     let mut totals = args.restart.clone();
     totals.sort_unstable();
     for total_mib in totals {
         print::note(format_args!("writing {total_mib} MiB"));
-        let client = KataKv::new(layout.client(), args.level.into(), args.read);
+        let client = KataKv::new(cluster.layout.client(), args.level.into(), args.read);
         write(&client, written_mib, total_mib).await?;
         written_mib = total_mib;
-        children.kill();
-        let mib = |part| directory_bytes(&layout.node_data(0).join(part)) >> 20;
-        let (log_mib, store_mib, began) = (mib("wal"), mib("store"), Instant::now());
-        children = Children::start(&layout, &args.of_nodes())?;
-        wait_for_leaders(&layout).await;
+        // Killed nodes change no files.
+        cluster.children.kill();
+        let mib = |part| directory_bytes(&cluster.layout.node_data(0).join(part)) >> 20;
+        let (log_mib, store_mib) = (mib("wal"), mib("store"));
         restarts.push(Restart {
             written_mib,
             log_mib,
             store_mib,
-            seconds: began.elapsed().as_secs_f64(),
+            seconds: cluster.kill_and_restart().await?.as_secs_f64(),
         });
     }
-    children.stop().await;
+    cluster.children.stop().await;
     if args.json {
         print::result(serde_json::to_string_pretty(&restarts).map_err(CliError::failed)?)?;
         return Ok(Code::Ok);
     }
-    print::result("written MiB  log MiB  store MiB  seconds until every partition has a leader")?;
+    print::result("written MiB  log MiB  store MiB  seconds until every replica serves again")?;
     for of in restarts {
         let (written, log, store) = (of.written_mib, of.log_mib, of.store_mib);
         print::result(format!("{written:>11} {log:>8} {store:>10}  {:.2}", of.seconds))?;

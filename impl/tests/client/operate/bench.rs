@@ -59,5 +59,11 @@ async fn a_benchmark_starts_as_many_nodes_as_it_was_asked_for_and_restarts_them(
         .map(|restart| restart["written_mib"].as_u64())
         .collect();
     assert_eq!(written, [Some(1), Some(2)]);
+
+    let output = local.run("bench --pairs 3000", 0).await;
+    let measured: Value = serde_json::from_str(&output.stdout).unwrap();
+    for figure in ["memory_mib", "rebuild_mb_per_second"] {
+        assert!(measured[figure].as_f64() > Some(0.0), "{measured}");
+    }
     assert!(!data.exists());
 }

@@ -9,11 +9,11 @@ use super::layout::Layout;
 use crate::cli::exit::CliError;
 use crate::cli::print;
 use std::ffi::{OsStr, OsString};
-use std::fs::OpenOptions;
+use std::fs::{self, OpenOptions};
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -38,6 +38,29 @@ struct ChildProcess {
     log: PathBuf,
     args: Vec<OsString>,
     process: Child,
+}
+
+impl ChildProcess {
+    fn kill(&mut self) {
+        // An error means that it has just ended.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+fn spawn(name: &str, args: &[OsString], log: &Path) -> Result<Child, CliError> {
+    let start = || -> io::Result<Child> {
+        let output = OpenOptions::new().create(true).append(true).open(log)?;
+        Command::new(std::env::current_exe()?)
+            .args(args)
+            .arg("--exit-with-parent")
+            .stdin(Stdio::piped())
+            .stdout(output.try_clone()?)
+            .stderr(output)
+            .process_group(0)
+            .spawn()
+    };
+    start().map_err(|error| CliError::failed(format!("cannot start {name}: {error}")))
 }
 
 impl Children {
@@ -67,18 +90,7 @@ impl Children {
             args.extend(["--credentials".into(), credentials.into()]);
         }
         let log = layout.data.join("logs").join(format!("{name}.log"));
-        let start = || -> io::Result<Child> {
-            let output = OpenOptions::new().create(true).append(true).open(&log)?;
-            Command::new(std::env::current_exe()?)
-                .args(&args)
-                .arg("--exit-with-parent")
-                .stdin(Stdio::piped())
-                .stdout(output.try_clone()?)
-                .stderr(output)
-                .process_group(0)
-                .spawn()
-        };
-        let process = start().map_err(|error| CliError::failed(format!("cannot start {name}: {error}")))?;
+        let process = spawn(&name, &args, &log)?;
         self.0.push(ChildProcess {
             name,
             address,
@@ -87,6 +99,34 @@ impl Children {
             process,
         });
         Ok(())
+    }
+
+    /// Kills a node, calls `while_down`, and starts the node again.
+    pub(crate) fn restart(
+        &mut self,
+        node: usize,
+        while_down: impl FnOnce() -> Result<(), CliError>,
+    ) -> Result<(), CliError> {
+        let child = &mut self.0[node];
+        child.kill();
+        while_down()?;
+        child.process = spawn(&child.name, &child.args, &child.log)?;
+        Ok(())
+    }
+
+    /// The most memory that one of them has taken since it started.
+    pub(crate) fn memory_peak_mib(&self) -> Result<u64, CliError> {
+        let peak_kib = |child: &ChildProcess| -> Option<u64> {
+            let status = fs::read_to_string(format!("/proc/{}/status", child.process.id())).ok()?;
+            let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+            line.split_whitespace().next()?.parse().ok()
+        };
+        let peak = self
+            .0
+            .iter()
+            .try_fold(0, |peak, child| Some(peak_kib(child)?.max(peak)));
+        let peak = peak.ok_or_else(|| CliError::failed("a node has ended during the run"))?;
+        Ok(peak >> 10)
     }
 
     /// A line about each child: its name, address and process id.
@@ -106,11 +146,7 @@ impl Children {
 
     /// Kills all children, as `kill -9` does.
     pub(crate) fn kill(&mut self) {
-        for mut child in self.0.drain(..) {
-            // An error means that it has just ended.
-            let _ = child.process.kill();
-            let _ = child.process.wait();
-        }
+        self.0.drain(..).for_each(|mut child| child.kill());
     }
 
     /// Stops all children, and kills those that take too long.

@@ -141,14 +141,23 @@ credentials = {credentials:?}
         }
         fs::write(&unfinished, "").map_err(CliError::failed)?;
         for id in 0..self.nodes.len() {
-            let (node, data) = (NodeId(id as u8), self.node_data(id));
-            let config = ServerConfig::new(self.cluster, node, self.addresses(), data);
+            let config = self.server_config(id);
             match Driver::init(&config.data, config.driver()) {
                 Ok(()) | Err(OpenError::AlreadyInitialized { .. }) => {}
                 Err(error) => return Err(CliError::failed(error)),
             }
         }
         fs::remove_file(&unfinished).map_err(CliError::failed)
+    }
+
+    /// What a node's data directory must fit.
+    pub(crate) fn server_config(&self, node: usize) -> ServerConfig {
+        ServerConfig::new(
+            self.cluster,
+            NodeId(node as u8),
+            self.addresses(),
+            self.node_data(node),
+        )
     }
 
     fn addresses(&self) -> Nodes {
