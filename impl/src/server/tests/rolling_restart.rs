@@ -1,8 +1,8 @@
-use super::{Cluster, NEVER, guarded};
+use super::{Cluster, guarded};
 use crate::client::{Client, ClientOptions};
 use crate::server::Timing;
 use crate::session::Session;
-use katakv_core::{AckLevel, Partition};
+use katakv_core::{AckLevel, NodeId, Partition};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -28,25 +28,32 @@ async fn wait_for_writes(done: &AtomicUsize) {
     }
 }
 
-async fn wait_for_leaders(cluster: &Cluster) -> Vec<usize> {
-    let mut leaders = Vec::new();
+async fn wait_for_leaders(cluster: &Cluster) {
     for partition in Partition::all() {
-        leaders.push(cluster.leader(partition).await);
+        cluster.leader(partition).await;
     }
-    leaders
+}
+
+/// In no partition do both other nodes still follow the node that has stopped.
+async fn assert_replaced(cluster: &Cluster, stopped: usize) {
+    let one = cluster.client((stopped + 1) % 3).await.status().await;
+    let other = cluster.client((stopped + 2) % 3).await.status().await;
+    for (one, other) in one.partitions.iter().zip(&other.partitions) {
+        assert_ne!([one.leader, other.leader], [Some(NodeId(stopped as u8)); 2]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopping_node_transfers_its_leadership_so_in_a_rolling_restart_no_write_fails() {
     let mut cluster = Cluster::start().await;
     wait_for_leaders(&cluster).await;
-    // Nodes that start from now on never campaign by themselves: a leader has to transfer its leadership to
-    // them.
+    // Nodes that start from now on campaign long after a stop is over. They have to campaign at all, because a transfer
+    // may lose a message to a peer that has only just come back.
     cluster.configure = |config| {
         config.timing = Timing {
             heartbeat: Duration::from_millis(500),
-            election_min: NEVER,
-            election_max: 2 * NEVER,
+            election_min: Duration::from_secs(10),
+            election_max: Duration::from_secs(20),
         };
     };
     let options = ClientOptions {
@@ -56,11 +63,13 @@ async fn a_stopping_node_transfers_its_leadership_so_in_a_rolling_restart_no_wri
     let (done, stop) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
     let client = Client::with_nodes(cluster.addrs, options);
     let writer = tokio::spawn(write_until(client, Arc::clone(&done), Arc::clone(&stop)));
-    // In the second round no node has a timer that could start an election.
-    for index in [0, 1, 2, 0, 1, 2] {
+    for (stops, index) in [0, 1, 2, 0, 1, 2].into_iter().enumerate() {
         guarded(wait_for_writes(&done)).await;
         cluster.stop(index).await;
-        assert!(!wait_for_leaders(&cluster).await.contains(&index));
+        // In the second round, only a transfer makes a node give up its leader so early.
+        if stops >= 3 {
+            assert_replaced(&cluster, index).await;
+        }
         guarded(wait_for_writes(&done)).await;
         cluster.restart(index).await;
         wait_for_leaders(&cluster).await;
