@@ -104,12 +104,14 @@ mod random_walks {
         const WALKS: u64 = 30;
         const STEPS_MAX: usize = 60;
         let scopes = scopes::all().into_iter().filter(is_replayable).filter(is_chosen);
-        let walk = |scope: Scope, number| trace_source::walk(scope.name, 1, number, STEPS_MAX).unwrap();
+        let walk = |scope: Scope, number| {
+            trace_source::walk(scope.name, 1, number, STEPS_MAX).expect("the scope exists")
+        };
         let traces: Vec<Trace> = scopes
             .flat_map(|scope| (0..WALKS).map(move |number| walk(scope, number)))
             .collect();
         assert!(!traces.is_empty(), "no scope is like that");
-        let coverage = replay(&traces, data_dir().path(), 2, |_| {}).unwrap();
+        let coverage = replay(&traces, data_dir().path(), 2, |_| {}).expect("the nodes follow");
         assert_eq!(coverage.traces, traces.len());
     }
 }

@@ -6,6 +6,7 @@ use katakv::node::event_log::{End, Event};
 use katakv_conformance::replay::traces::{Suite, of_specification, sample};
 use katakv_conformance::validate::{Report, validate};
 use katakv_core::{Base, Effect, Message, Record};
+use katakv_model::show::trace_source;
 use katakv_model::{Action, Msg, Scope, Trace};
 use std::path::Path;
 
@@ -30,6 +31,19 @@ fn what_sound_nodes_record_is_accepted() {
                     panic!("trace {number} of {scope}: {error}");
                 }
             }
+        }
+    }
+}
+
+/// In some of these walks the old leader hears of its successor only with the successor's first entry.
+#[test]
+fn leadership_transfers_are_accepted_however_they_end() {
+    for number in 0..600 {
+        let trace = trace_source::walk("transfers-and-elections", 1, number, 60).unwrap();
+        let data_dir = tempfile::tempdir().unwrap();
+        EventLogs::of(&trace).save(data_dir.path());
+        if let Err(error) = validate(data_dir.path()) {
+            panic!("walk {number}: {error}");
         }
     }
 }

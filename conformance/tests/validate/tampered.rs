@@ -160,16 +160,22 @@ fn the_recording_is_valid_before_it_is_tampered_with() {
 #[test]
 fn a_received_message_is_changed() {
     let is_vote = |event: &Event| is_message(event, |message| matches!(message, Message::Vote { .. }));
-    let change = |event: &mut Event| {
-        if let Event::Input {
-            input: Input::Receive { message, .. },
-            ..
-        } = event
-        {
-            *message = Message::Vote { epoch: Epoch(7) };
-        }
-    };
-    rejects_change(event_logs(), is_vote, change, never_sent);
+    // No disk contradicts the second one. But its sender has no gap in which it could have sent it.
+    for forged in [
+        Message::Vote { epoch: Epoch(7) },
+        Message::PreVoted { epoch: Epoch(1) },
+    ] {
+        let change = |event: &mut Event| {
+            if let Event::Input {
+                input: Input::Receive { message, .. },
+                ..
+            } = event
+            {
+                *message = forged.clone();
+            }
+        };
+        rejects_change(event_logs(), is_vote, change, never_sent);
+    }
 }
 
 #[test]
