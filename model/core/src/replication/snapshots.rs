@@ -34,6 +34,10 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// out and the snapshot is sent again.
     pub(crate) fn send_snapshot(&mut self, place: usize) {
         let (last, state) = (self.node.applied().index, self.node.store.snapshot());
+        assert!(
+            self.node.log.compacted().index <= last,
+            "the log continues where a snapshot ends"
+        );
         let epoch_history = self.node.log.epoch_history(last);
         let snapshot = Snapshot { epoch_history, state };
         let push_commit = self.node.config.limits.push_commit;

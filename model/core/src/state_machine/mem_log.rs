@@ -39,10 +39,12 @@ impl MemLog {
 }
 
 impl Log for MemLog {
+    #[inline]
     fn last(&self) -> EntryId {
         self.entries.last().map_or(self.base.last(), |entry| entry.id)
     }
 
+    #[inline]
     fn epoch_at(&self, index: Index) -> Option<Epoch> {
         let dropped = self.base.epoch_at(index);
         dropped.or_else(|| self.entry(index).map(|entry| entry.id.epoch))
@@ -60,6 +62,7 @@ impl Log for MemLog {
         self.base.has_forgotten(id)
     }
 
+    #[inline]
     fn compacted(&self) -> EntryId {
         self.base.last()
     }
@@ -72,6 +75,7 @@ impl Log for MemLog {
         epoch_history.up_to(to)
     }
 
+    #[inline]
     fn entry(&self, index: Index) -> Option<&Entry> {
         self.entries.get(self.place(index)?.checked_sub(1)?)
     }
