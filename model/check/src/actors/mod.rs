@@ -150,7 +150,7 @@ impl Actors {
             network: network::from_stateright(self.system.scope.network, &actors.network),
             ledger: Arc::clone(&actors.history),
             client: match process(CLIENT) {
-                Some(ProcessState::Client(client)) => Some(client.clone()),
+                Some(ProcessState::Client(client)) => Some(Box::new(client.clone())),
                 _ => None,
             },
             router: match process(ROUTER) {

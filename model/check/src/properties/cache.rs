@@ -6,11 +6,11 @@
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// 8 MiB.
-const SLOTS: usize = 1 << 20;
+/// 2 MiB. A search goes depth first, so it mostly meets a digest again soon or never.
+const SLOTS: usize = 1 << 18;
 
 /// The digests of what properties read, where all of them hold. Each digest has one slot, which it takes from the one
-/// before. A search fills millions of them, most other users of a system none.
+/// before. A search fills all of them, most other users of a system none.
 pub(crate) struct PropertyCache(LazyLock<Box<[AtomicU64]>>);
 
 impl Default for PropertyCache {

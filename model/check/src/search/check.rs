@@ -209,7 +209,7 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
     let mut memory_mib = memory::resident_mib();
     let checker = model.checker().threads(threads).spawn_dfs();
     while !checker.is_done() {
-        thread::sleep(POLL.min(started.elapsed() / 16));
+        thread::sleep(POLL.min(started.elapsed() / 64));
         let observed = &checker.model().system().observed;
         let expanded = observed.expanded.load(Ordering::Relaxed);
         let unique = checker.unique_state_count();

@@ -112,7 +112,7 @@ impl StateTable {
                 history.reads, history.answered
             ));
         }
-        clients.extend(state.client.as_ref().map(client));
+        clients.extend(state.client.as_deref().map(client));
         clients.extend(state.router.as_ref().map(|it| router(it, &ledger.published)));
         StateTable {
             rows: ROWS.map(|(_, cell)| cells(cell)).into(),

@@ -37,26 +37,29 @@ pub struct Transition {
 
 impl System {
     /// The transition by `action` from `before`; `None` if the action changes nothing or is not possible.
+    #[inline]
     pub fn perform(&self, before: &State, action: &Action) -> Option<Transition> {
-        let delivered = match action {
-            Action::Deliver { from, to, msg } => Some(before.network.find(*from, *to, msg)?),
-            _ => None,
-        };
-        let event = self.event(before, action);
-        let step = event
-            .as_ref()
-            .map(|event| self.step(before.replica(action.node()), event));
-        // Many deliveries end here, so the state is not copied yet.
-        if delivered.is_some()
-            && step.as_ref().is_some_and(|step| step.has_no_effect)
-            && self.skips_no_op_deliveries()
-            && !properties::demands_effect(before, action)
-        {
-            return None;
-        }
-        let mut next = before.clone();
-        if let Some(place) = delivered {
+        let replica = || before.replica(action.node());
+        let (mut next, event, step);
+        if let Action::Deliver { from, to, msg } = action {
+            let place = before.network.find(*from, *to, msg)?;
+            let input = || Event::Input(msg.input(*from).expect("only the client gets replies"));
+            let digest = before.network.delivery_digest(place);
+            step = (*to != CLIENT).then(|| self.step_by_digest(replica(), digest, input));
+            // Many deliveries end here, so neither the state nor the message is copied yet.
+            if step.as_ref().is_some_and(|step| step.has_no_effect)
+                && self.skips_no_op_deliveries()
+                && !properties::demands_effect(before, action)
+            {
+                return None;
+            }
+            event = self.event(before, action);
+            next = before.clone();
             next.network.take(place);
+        } else {
+            event = self.event(before, action);
+            step = event.as_ref().map(|event| self.step(replica(), event));
+            next = before.clone();
         }
         let effects = match step {
             Some(step) => {
@@ -106,6 +109,7 @@ impl System {
 
     /// Completes a transition after the processes have taken their step and sent their messages: the ledger,
     /// lost and dead messages, and what step properties say. The Stateright actors share this.
+    #[inline]
     pub(crate) fn complete(
         &self,
         before: &State,

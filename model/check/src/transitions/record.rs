@@ -55,7 +55,7 @@ impl System {
         if self.scope.ttl.is_some() {
             record_clock(before, next, action);
         }
-        let sent_writes = next.client.as_ref().map_or(0, Client::sent_writes);
+        let sent_writes = next.client.as_deref().map_or(0, Client::sent_writes);
         let ledger = next.ledger_mut();
         if suspects_leader {
             ledger.suspecting |= 1 << node.0;
@@ -106,7 +106,7 @@ impl System {
             },
             Action::ResetRouter => {
                 ledger.router_resets += 1;
-                let client = before.client.as_ref();
+                let client = before.client.as_deref();
                 ledger.reset_within_session |= client.is_some_and(Client::is_between_write_and_read);
             }
             _ => {}

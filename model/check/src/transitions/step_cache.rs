@@ -75,13 +75,23 @@ impl Default for StepCache {
 impl System {
     /// What `replica` does when `event` happens to it.
     pub(crate) fn step(&self, replica: &Replica, event: &Event) -> Arc<ReplicaStep> {
-        let key = (replica.node().id(), replica.digests(), digest(event));
+        self.step_by_digest(replica, digest(event), || event.clone())
+    }
+
+    /// The same for an event whose digest is known. The event itself is needed only the first time.
+    pub(crate) fn step_by_digest(
+        &self,
+        replica: &Replica,
+        digest: u64,
+        event: impl FnOnce() -> Event,
+    ) -> Arc<ReplicaStep> {
+        let key = (replica.node().id(), replica.digests(), digest);
         let shard = &self.step_cache.0[(key.2 ^ key.1[0]) as usize % SHARDS];
         let lock = || shard.lock().expect("nothing panics while it holds a shard");
         if let Some(known) = lock().get(&key) {
             return Arc::clone(known);
         }
-        let step = Arc::new(self.compute_step(replica, event));
+        let step = Arc::new(self.compute_step(replica, &event()));
         let mut shard = lock();
         if shard.len() >= SHARD_ENTRIES_MAX {
             shard.clear();

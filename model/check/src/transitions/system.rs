@@ -200,7 +200,7 @@ impl System {
                 history: (self.scope.reads > 0).then(History::new),
                 ..Ledger::default()
             }),
-            client: self.scope.client.map(|_| Client::default()),
+            client: self.scope.client.map(|_| Box::default()),
             router: self.scope.router.map(|_| Router::default()),
             digest: 0,
             property_digest: 0,

@@ -42,34 +42,28 @@ pub struct Envelope {
     pub to: NodeId,
     /// The message.
     pub msg: Msg,
-    /// The digest of the message without the replica that it names.
+    /// A replica that the message names besides its sender and receiver.
+    named: Option<NodeId>,
+    /// The digest of the message without that replica.
     digest: u64,
 }
 
 impl Envelope {
     pub(crate) fn new(from: NodeId, to: NodeId, msg: Msg) -> Arc<Envelope> {
-        let digest = match &msg {
-            Msg::Reply(request, Reply::Refused(Refusal::NotLeader { .. })) => digest(request),
-            Msg::Reply(request, Reply::Refused(Refusal::TransferringLeadership { .. })) => {
-                digest(&(request, "transfer"))
+        let (named, digest) = match &msg {
+            Msg::Reply(request, Reply::Refused(Refusal::NotLeader { leader })) => (*leader, digest(request)),
+            Msg::Reply(request, Reply::Refused(Refusal::TransferringLeadership { to })) => {
+                (Some(*to), digest(&(request, "transfer")))
             }
-            nameless => digest(nameless),
+            nameless => (None, digest(nameless)),
         };
         Arc::new(Envelope {
             from,
             to,
             msg,
+            named,
             digest,
         })
-    }
-
-    /// A replica that the message names besides its sender and receiver.
-    fn named(&self) -> Option<NodeId> {
-        match &self.msg {
-            Msg::Reply(_, Reply::Refused(Refusal::NotLeader { leader })) => *leader,
-            Msg::Reply(_, Reply::Refused(Refusal::TransferringLeadership { to })) => Some(*to),
-            _ => None,
-        }
     }
 
     fn channel(&self) -> (NodeId, NodeId) {
@@ -77,7 +71,7 @@ impl Envelope {
     }
 
     fn key(&self) -> (NodeId, NodeId, u64, Option<NodeId>) {
-        (self.from, self.to, self.digest, self.named())
+        (self.from, self.to, self.digest, self.named)
     }
 }
 
@@ -151,6 +145,12 @@ impl Network {
         envelopes.position(|envelope| envelope.channel() == (from, to) && envelope.msg == *msg)
     }
 
+    /// The digest of what a replica gets from the message at this place.
+    pub(crate) fn delivery_digest(&self, place: usize) -> u64 {
+        let Envelope { from, digest, .. } = *self.envelopes[place];
+        mix([from.0.into(), digest])
+    }
+
     /// Takes out the message at this place, if its delivery does that.
     pub(crate) fn take(&mut self, place: usize) {
         if self.kind != NetworkKind::Duplicating {
@@ -175,7 +175,7 @@ impl Network {
                 let continues = channel.replace(envelope.channel()) == Some(envelope.channel());
                 age = if continues { age + 1 } else { 0 };
             }
-            let named = envelope.named().map_or(0, |node| 1 + u64::from(name(node).0));
+            let named = envelope.named.map_or(0, |node| 1 + u64::from(name(node).0));
             let (from, to) = (u64::from(name(envelope.from).0), u64::from(name(envelope.to).0));
             let ends = named << 48 | from << 32 | to << 16 | age;
             // A sum, because the messages are sorted by the old names.

@@ -27,8 +27,8 @@ pub struct State {
     pub network: Network,
     /// What clients were answered, and the budgets.
     pub ledger: Arc<Ledger>,
-    /// The client actor, in scopes that have one.
-    pub client: Option<Client>,
+    /// The client actor, in scopes that have one. In a box, because a search moves each state several times.
+    pub client: Option<Box<Client>>,
     /// The router, in scopes that have one.
     pub router: Option<Router>,
     pub(crate) digest: u64,

@@ -68,7 +68,7 @@ pub(super) const WITNESSES: &[Witness] = &[
                 return false;
             };
             let asked = step.before.replica(*node).node();
-            let sent = |state: &State| state.client.as_ref().map(Client::sent_writes);
+            let sent = |state: &State| state.client.as_deref().map(Client::sent_writes);
             let is_write = sent(&step.transition.state) > sent(step.before);
             // The last election result that it knows is an older one. So a reply has named this leader.
             let elected = router.directory.elected();
@@ -79,7 +79,7 @@ pub(super) const WITNESSES: &[Witness] = &[
 ];
 
 fn is_client(state: &State, is_so: impl Fn(&Client) -> bool) -> bool {
-    state.client.as_ref().is_some_and(is_so)
+    state.client.as_deref().is_some_and(is_so)
 }
 
 /// Whether a serving leader gets a request that it cannot accept.
