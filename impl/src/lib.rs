@@ -79,6 +79,7 @@ mod span;
 #[cfg(feature = "server")]
 pub mod store;
 mod stream;
+mod wait;
 #[cfg(feature = "server")]
 pub mod wal;
 pub mod wire;

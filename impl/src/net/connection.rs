@@ -16,6 +16,7 @@ use crate::node::reply_slot::Responder;
 use crate::node::snapshots::SnapshotChannels;
 use crate::security::{Credentials, Holder};
 use crate::stream::Socket;
+use crate::wait::seldom;
 use crate::wire::Hello;
 use std::sync::Arc;
 
@@ -99,8 +100,9 @@ pub(crate) async fn serve(
             drop(place);
             tokio::select! {
                 biased;
-                read = peer::read((reader, writer), from, connection, &shared) => read,
-                () = shared.closing.begun() => Ok(()),
+                closed = seldom(connection.closing()) => Err(closed),
+                read = peer::read((reader, writer), from, &connection, &shared) => read,
+                () = seldom(shared.closing.begun()) => Ok(()),
             }
         }
         Hello::Client => {

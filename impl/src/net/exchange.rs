@@ -5,20 +5,20 @@ use super::bounds;
 use super::capacity::budget::Share;
 use super::capacity::{Capacity, Place};
 use super::handle::ConnectionHandle;
-use super::replies::{QueuedReply, ReplyPermit};
+use super::replies::{self, Permits, Replies, ReplyPermit};
 use crate::codec;
 use crate::node::error::ConnectionError;
 use crate::security::{Credentials, Holder};
 use crate::stream::{self, ReadHalf, Socket, WriteHalf};
+use crate::wait::{self, seldom};
 use crate::wire::frame::{self, FrameError};
 use crate::wire::{ClientFrame, ClientReply, Hello, ServerFrame};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 /// The reading half of a connection.
 pub(crate) type Reader = BufReader<ReadHalf>;
@@ -100,19 +100,19 @@ pub(crate) async fn serve<S: Service>(
             return Err(ConnectionError::TooManyConnections);
         }
     };
-    let (sender, replies) = channel(S::IN_FLIGHT_MAX);
+    let (permits, replies) = replies::queue(S::IN_FLIGHT_MAX, connection, &capacity.unread_replies);
     let mut tasks = JoinSet::new();
     let writing = write(writer, replies);
     tokio::pin!(writing);
     let mut leaving = None;
     let sends_go_away = tokio::select! {
         biased;
-        read = read(&mut reader, sender, (connection, &place), capacity, service, &mut tasks) => {
+        read = read(&mut reader, permits, (connection, &place), capacity, service, &mut tasks) => {
             read.map(|()| false)?
         }
         // A request that it has begun to read is not executed.
-        () = service.closing() => true,
-        closed = connection.closing() => {
+        () = seldom(service.closing()) => true,
+        closed = seldom(connection.closing()) => {
             leaving = capacity.places.leave();
             if !matches!(closed, ConnectionError::Idle) || leaving.is_none() {
                 return Err(closed);
@@ -157,19 +157,25 @@ async fn send_go_away(mut reader: Reader, mut writer: WriteHalf) -> Result<(), C
 
 async fn read(
     reader: &mut Reader,
-    replies: Sender<QueuedReply>,
+    mut permits: Permits,
     (connection, place): (&Arc<ConnectionHandle>, &Share),
     capacity: &Capacity,
     service: &impl Service,
     tasks: &mut JoinSet<()>,
 ) -> Result<(), ConnectionError> {
     let mut last_progress = Instant::now();
+    // To postpone a timer costs less than a new one for each request.
+    let mut idle = pin!(sleep(capacity.idle_timeout));
     loop {
-        let reply_place = replies
-            .clone()
-            .reserve_owned()
-            .await
-            .map_err(|_| ConnectionError::Stopping)?;
+        permits.wait_for_room().await;
+        if reader.buffer().is_empty() {
+            idle.as_mut().reset(Instant::now() + capacity.idle_timeout);
+            tokio::select! {
+                biased;
+                arrived = reader.fill_buf() => arrived?,
+                () = &mut idle => return Err(ConnectionError::Idle),
+            };
+        }
         let Some((frame, memory)) = read_request(reader, connection, capacity).await? else {
             return Ok(());
         };
@@ -177,13 +183,8 @@ async fn read(
             place.progress();
             last_progress = Instant::now();
         }
-        while tasks.try_join_next().is_some() {}
-        let reply = ReplyPermit {
-            id: frame.id,
-            place: reply_place,
-            connection: Arc::clone(connection),
-            budget: Arc::clone(&capacity.unread_replies),
-        };
+        while !tasks.is_empty() && tasks.try_join_next().is_some() {}
+        let reply = permits.take(frame.id);
         service.handle(frame, memory, reply, tasks);
     }
 }
@@ -240,8 +241,6 @@ async fn read_request(
     connection: &Arc<ConnectionHandle>,
     capacity: &Capacity,
 ) -> Result<Option<(ClientFrame, Vec<Share>)>, ConnectionError> {
-    let arrived = timeout(capacity.idle_timeout, reader.fill_buf()).await;
-    arrived.map_err(|_| ConnectionError::Idle)??;
     // Most requests have arrived as a whole, and are too small to take memory from the budget.
     if let Some(frame) = frame::decode_buffered(reader, bounds::FRAME_PART_BYTES) {
         return Ok(Some((frame.map_err(FrameError::Decode)?, Vec::new())));
@@ -259,22 +258,17 @@ async fn read_request(
 }
 
 /// Sends the replies. Returns the writer when every request has been answered, and no more can come.
-async fn write(
-    mut writer: WriteHalf,
-    mut replies: Receiver<QueuedReply>,
-) -> Result<WriteHalf, ConnectionError> {
+async fn write(mut writer: WriteHalf, mut replies: Replies) -> Result<WriteHalf, ConnectionError> {
     let (mut buffer, mut memory) = (Vec::new(), Vec::new());
-    while let Some(first) = replies.recv().await {
+    while let Some(first) = replies.next().await {
         // The replies that have come since go with it.
         let mut next = Some(first);
         while let Some(reply) = next {
             frame::encode(&mut buffer, &reply.frame);
             memory.extend(reply.memory);
-            next = (buffer.len() < WRITE_BYTES)
-                .then(|| replies.try_recv().ok())
-                .flatten();
+            next = (buffer.len() < WRITE_BYTES).then(|| replies.try_next()).flatten();
         }
-        timeout(bounds::WRITE_TIMEOUT, writer.write_all(&buffer))
+        wait::timeout(bounds::WRITE_TIMEOUT, pin!(writer.write_all(&buffer)))
             .await
             .map_err(|_| ConnectionError::WriteTimeout)??;
         memory.iter().for_each(Share::progress);
@@ -364,9 +358,10 @@ mod tests {
         let (capacity, place) = one_place(&connection);
         let bytes: Vec<u8> = (0..100).flat_map(request).collect();
         let mut reader = Reader::new(Box::new(Cursor::new(bytes)));
-        let ((replies, _queue), mut tasks) = (channel(1), JoinSet::new());
+        let (permits, _replies) = replies::queue(1, &connection, &capacity.unread_replies);
+        let mut tasks = JoinSet::new();
         let holder = (&connection, &place);
-        read(&mut reader, replies, holder, &capacity, &Spawns, &mut tasks)
+        read(&mut reader, permits, holder, &capacity, &Spawns, &mut tasks)
             .await
             .unwrap();
         assert!(tasks.len() <= 2, "{}", tasks.len());
@@ -378,7 +373,8 @@ mod tests {
         let (capacity, place) = one_place(&connection);
         let (mut client, server) = tokio::io::duplex(1 << 10);
         let mut reader = Reader::new(Box::new(server));
-        let ((replies, _queue), mut tasks) = (channel(1), JoinSet::new());
+        let (permits, _replies) = replies::queue(1, &connection, &capacity.unread_replies);
+        let mut tasks = JoinSet::new();
         let working = async {
             for id in 0..100 {
                 client.write_all(&request(id)).await.unwrap();
@@ -386,7 +382,7 @@ mod tests {
             }
         };
         tokio::select! {
-            _ = read(&mut reader, replies, (&connection, &place), &capacity, &Spawns, &mut tasks) => panic!(),
+            _ = read(&mut reader, permits, (&connection, &place), &capacity, &Spawns, &mut tasks) => panic!(),
             () = working => {}
         }
         let newcomer = capacity.places.enter(&from_host(2));

@@ -34,22 +34,14 @@ impl InboundPeers {
 pub(crate) async fn read(
     (mut reader, mut writer): (Reader, WriteHalf),
     from: NodeId,
-    connection: Arc<ConnectionHandle>,
+    connection: &Arc<ConnectionHandle>,
     shared: &Shared,
 ) -> Result<(), ConnectionError> {
-    shared.peers.set(from, &connection);
+    shared.peers.set(from, connection);
     // After the older connection is closed: what the peer had sent there must not follow its questions here.
     shared.inbox.connected(from);
-    let closing = connection.closing();
-    tokio::pin!(closing);
     let mut was_low = false;
-    loop {
-        let frame = tokio::select! {
-            biased;
-            closed = &mut closing => return Err(closed),
-            frame = frame::read_buffered::<NodeFrame>(&mut reader) => frame?,
-        };
-        let Some(frame) = frame else { return Ok(()) };
+    while let Some(frame) = frame::read_buffered::<NodeFrame>(&mut reader).await? {
         let is_low = shared.disk_space.is_low();
         if is_low != was_low {
             writer.write_all(&[u8::from(is_low)]).await?;
@@ -77,13 +69,9 @@ pub(crate) async fn read(
             return Err(ConnectionError::PartitionNotHeld(partition));
         }
         // While the worker is behind, the connection is not read. The peer drops what it cannot send.
-        let permit = tokio::select! {
-            biased;
-            closed = &mut closing => return Err(closed),
-            permit = Arc::clone(&shared.admission.messages).acquire_many_owned(kib(bytes)) => permit,
-        };
-        let permit = permit.map_err(|_| ConnectionError::Stopping)?;
-        let connection = Arc::clone(&connection);
+        let permit = Arc::clone(&shared.admission.messages).acquire_many_owned(kib(bytes));
+        let permit = permit.await.map_err(|_| ConnectionError::Stopping)?;
+        let connection = Arc::clone(connection);
         match frame {
             NodeFrame::Message(frame) => shared.inbox.push_message(from, frame, connection, permit),
             NodeFrame::Snapshot(frame) => {
@@ -102,6 +90,7 @@ pub(crate) async fn read(
             }
         }
     }
+    Ok(())
 }
 
 /// Whether the part is to be stored here.

@@ -1,9 +1,15 @@
-//! The calls of one connection: which requests wait for a reply, and whether they were sent.
+//! The calls of one connection: the requests that wait to be sent, and those that wait for a reply.
 
+use super::IN_FLIGHT_MAX;
 use crate::mutex::Mutex;
+use crate::wait::Waiter;
 use crate::wire::frame::FRAME_BYTES_MAX;
 use crate::wire::{ClientReply, ServerFrame};
 use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::mem;
+use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -47,8 +53,8 @@ impl CallError {
     }
 }
 
-/// Where a call waits for its reply.
-pub(crate) type ReplyReceiver = oneshot::Receiver<Result<ClientReply, CallError>>;
+/// Where a reply goes.
+type ReplySender = oneshot::Sender<Result<ClientReply, CallError>>;
 
 /// The calls of one connection that wait for their replies.
 #[derive(Debug, Default)]
@@ -59,42 +65,80 @@ pub(crate) struct PendingCalls {
 #[derive(Debug, Default)]
 struct State {
     next: u64,
-    waiting: BTreeMap<u64, PendingCall>,
+    /// How many [`Call`]s there are.
+    calls: usize,
+    /// The frames that wait for the writer.
+    unsent: BTreeMap<u64, (Vec<u8>, ReplySender)>,
+    /// The requests that the writer has begun to write: [`IN_FLIGHT_MAX`] at most.
+    sent: BTreeMap<u64, ReplySender>,
+    writer: Waiter,
     broken: Option<String>,
 }
 
-#[derive(Debug)]
-struct PendingCall {
-    /// Whether the writer has begun to write it.
-    sent: bool,
-    answer: oneshot::Sender<Result<ClientReply, CallError>>,
+impl State {
+    fn can_send(&self) -> bool {
+        !self.unsent.is_empty() && self.sent.len() < IN_FLIGHT_MAX
+    }
+
+    fn wake_writer(&mut self) {
+        if self.can_send() {
+            self.writer.wake();
+        }
+    }
+
+    /// Forgets a request that was sent.
+    fn finish(&mut self, id: u64) -> Option<ReplySender> {
+        let sender = self.sent.remove(&id);
+        self.wake_writer();
+        sender
+    }
 }
 
 impl PendingCalls {
-    pub(crate) fn begin(&self) -> Result<(u64, ReplyReceiver), CallError> {
-        let mut state = self.state.lock();
-        if let Some(why) = &state.broken {
-            return Err(CallError::Broken {
-                sent: false,
-                why: why.clone(),
-            });
-        }
-        let id = state.next;
-        state.next += 1;
-        let (answer, receiver) = oneshot::channel();
-        state.waiting.insert(id, PendingCall { sent: false, answer });
-        Ok((id, receiver))
+    /// Begins a call. If there are too many, its request waits for earlier ones.
+    pub(crate) fn begin(self: &Arc<Self>) -> Call {
+        self.begin_in(&mut self.state.lock())
     }
 
-    /// Marks a request as sent. `false` if its caller has given up: do not send it.
-    pub(crate) fn mark_sent(&self, id: u64) -> bool {
-        match self.state.lock().waiting.get_mut(&id) {
-            Some(call) => {
-                call.sent = true;
-                true
+    /// Begins a call, if its request can be sent at once.
+    pub(crate) fn try_begin(self: &Arc<Self>) -> Option<Call> {
+        let mut state = self.state.lock();
+        (state.calls < IN_FLIGHT_MAX).then(|| self.begin_in(&mut state))
+    }
+
+    fn begin_in(self: &Arc<Self>, state: &mut State) -> Call {
+        let (calls, id) = (Arc::clone(self), state.next);
+        state.next += 1;
+        state.calls += 1;
+        Call { calls, id }
+    }
+
+    /// Waits until a request can be sent. Returns whether there are other calls, too.
+    pub(crate) async fn wait_for_request(&self) -> bool {
+        poll_fn(|context| {
+            let mut state = self.state.lock();
+            match state.can_send() {
+                true => Poll::Ready(state.calls > 1),
+                false => state.writer.wait(context),
             }
-            None => false,
+        })
+        .await
+    }
+
+    /// The frames that can be sent, the oldest first, until they have `bytes` bytes. They count as sent.
+    pub(crate) fn take_frames(&self, bytes: usize) -> Vec<u8> {
+        let (mut state, mut frames) = (self.state.lock(), Vec::new());
+        while frames.len() < bytes
+            && state.can_send()
+            && let Some((id, (frame, sender))) = state.unsent.pop_first()
+        {
+            state.sent.insert(id, sender);
+            match frames.is_empty() {
+                true => frames = frame,
+                false => frames.extend(frame),
+            }
         }
+        frames
     }
 
     /// Passes a reply to its call, or drops it if the call was given up. A reply to a request that was never
@@ -104,8 +148,10 @@ impl PendingCalls {
         if frame.id >= state.next {
             return Err(format!("a reply to request {}, which was never made", frame.id));
         }
-        if let Some(call) = state.waiting.remove(&frame.id) {
-            let _ = call.answer.send(Ok(frame.reply));
+        let sender = state.finish(frame.id);
+        drop(state);
+        if let Some(sender) = sender {
+            let _ = sender.send(Ok(frame.reply));
         }
         Ok(())
     }
@@ -123,11 +169,12 @@ impl PendingCalls {
     fn end(&self, why: &str, may_have_applied: bool) {
         let mut state = self.state.lock();
         let why = state.broken.get_or_insert_with(|| why.to_owned()).clone();
-        for call in std::mem::take(&mut state.waiting).into_values() {
-            let _ = call.answer.send(Err(CallError::Broken {
-                sent: call.sent && may_have_applied,
-                why: why.clone(),
-            }));
+        let sent = mem::take(&mut state.sent).into_values();
+        let unsent = mem::take(&mut state.unsent).into_values();
+        let sent = sent.map(|sender| (sender, may_have_applied));
+        for (sender, sent) in sent.chain(unsent.map(|(_, sender)| (sender, false))) {
+            let why = why.clone();
+            let _ = sender.send(Err(CallError::Broken { sent, why }));
         }
     }
 
@@ -135,73 +182,47 @@ impl PendingCalls {
     pub(crate) fn is_open(&self) -> bool {
         self.state.lock().broken.is_none()
     }
+}
 
-    /// Forgets the call when dropped. Its caller holds it while it waits.
-    pub(crate) fn waiting(&self, id: u64) -> CallGuard<'_> {
-        CallGuard { calls: self, id }
-    }
+/// One request and its reply. Dropping it gives the request up.
+#[derive(Debug)]
+pub(crate) struct Call {
+    calls: Arc<PendingCalls>,
+    /// The number of the request.
+    pub(crate) id: u64,
+}
 
-    pub(crate) fn broken_reason(&self) -> String {
-        self.state.lock().broken.clone().unwrap_or_default()
+impl Call {
+    /// Has `frame` sent, and waits for the reply, `within` at most.
+    pub(crate) async fn send(self, frame: Vec<u8>, within: Duration) -> Result<ClientReply, CallError> {
+        let (sender, reply) = oneshot::channel();
+        {
+            let mut state = self.calls.state.lock();
+            if let Some(why) = state.broken.clone() {
+                return Err(CallError::Broken { sent: false, why });
+            }
+            state.unsent.insert(self.id, (frame, sender));
+            state.wake_writer();
+        }
+        match tokio::time::timeout(within, reply).await {
+            Ok(reply) => reply.expect("only the end of this call drops its sender"),
+            Err(_) => {
+                // If it is still there, it will never be sent: the writer takes the same lock.
+                let sent = self.calls.state.lock().unsent.remove(&self.id).is_none();
+                Err(CallError::TimedOut { sent, within })
+            }
+        }
     }
 }
 
-/// See [`PendingCalls::waiting`].
-pub(crate) struct CallGuard<'a> {
-    calls: &'a PendingCalls,
-    id: u64,
-}
-
-impl CallGuard<'_> {
-    /// Gives up, and returns whether the request was sent. If not, it never will be: `mark_sent` takes the
-    /// same lock.
-    pub(crate) fn cancel(self) -> bool {
-        let call = self.calls.state.lock().waiting.remove(&self.id);
-        call.is_none_or(|call| call.sent)
-    }
-}
-
-impl Drop for CallGuard<'_> {
+impl Drop for Call {
     fn drop(&mut self) {
-        self.calls.state.lock().waiting.remove(&self.id);
+        let mut state = self.calls.state.lock();
+        state.calls -= 1;
+        state.unsent.remove(&self.id);
+        state.finish(self.id);
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_request_given_up_before_it_is_sent_is_never_sent() {
-        let calls = PendingCalls::default();
-        let (id, _answer) = calls.begin().unwrap();
-        assert!(!calls.waiting(id).cancel());
-        assert!(!calls.mark_sent(id), "the caller counts on it");
-    }
-
-    #[test]
-    fn a_call_whose_caller_has_gone_takes_no_memory() {
-        let calls = PendingCalls::default();
-        let (id, _answer) = calls.begin().unwrap();
-        drop(calls.waiting(id));
-        assert!(calls.state.lock().waiting.is_empty());
-    }
-
-    #[tokio::test]
-    async fn a_request_that_the_node_rejects_was_not_executed() {
-        let calls = PendingCalls::default();
-        let (id, answer) = calls.begin().unwrap();
-        assert!(calls.mark_sent(id) && calls.is_open());
-        calls.reject_all("stopping");
-        assert!(!answer.await.unwrap().unwrap_err().maybe_applied());
-        assert!(!calls.is_open());
-    }
-
-    #[test]
-    fn a_request_given_up_after_it_is_sent_may_be_executed() {
-        let calls = PendingCalls::default();
-        let (id, _answer) = calls.begin().unwrap();
-        assert!(calls.mark_sent(id));
-        assert!(calls.waiting(id).cancel());
-    }
-}
+mod tests;

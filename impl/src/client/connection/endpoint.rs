@@ -2,16 +2,18 @@
 //! flight as it takes, there is another one, so requests that wait for long do not hold up the others. Those that ask
 //! the node to wait use only a part of the connections.
 
-use super::calls::CallError;
+use super::calls::{Call, CallError};
 use crate::address::Address;
 use crate::client::connection::Connection;
 use crate::security::{Credentials, Holder};
 use crate::stream::Lookup;
+use crate::wait;
 use crate::wire::{AccessToken, ClientReply, ClientRequest, ClusterId};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Mutex, OwnedSemaphorePermit};
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 /// How long a failure to connect also fails further calls. Without it, calls to a node that does not even
 /// refuse would run into the connection's timeout one after the other.
@@ -76,28 +78,22 @@ impl Endpoint {
         mut request: ClientRequest,
         within: Duration,
     ) -> Result<ClientReply, CallError> {
-        let deadline = Instant::now() + within;
-        let (connection, permit) = match timeout_at(deadline, self.connection(&mut request)).await {
-            Ok(connection) => connection?,
+        let began = Instant::now();
+        let (connection, call) = match wait::timeout(within, pin!(self.begin_call(&mut request))).await {
+            Ok(begun) => begun?,
             Err(_) => return Err(CallError::TimedOut { sent: false, within }),
         };
-        let left = deadline.saturating_duration_since(Instant::now());
-        let result = connection
-            .call_with_token(cluster, token, request, left, permit)
-            .await;
+        let left = within.saturating_sub(began.elapsed());
+        let result = super::send(call, (cluster, token), &request, left).await;
         if let Err(CallError::TimedOut { .. }) = result {
             self.discard(&connection);
         }
         result
     }
 
-    /// A connection with room for `request`, and the permit for it. If too many requests wait at the node already, this
-    /// one no longer asks it to wait. If every connection is full, there is no permit yet, and the request queues up
-    /// behind those that are answered at once.
-    async fn connection(
-        &self,
-        request: &mut ClientRequest,
-    ) -> Result<(Arc<Connection>, Option<OwnedSemaphorePermit>), CallError> {
+    /// Begins a call on a connection with room for `request`. If too many requests wait at the node already, this one no
+    /// longer asks it to wait. If every connection is full, the request queues up behind those that are answered at once.
+    async fn begin_call(&self, request: &mut ClientRequest) -> Result<(Arc<Connection>, Call), CallError> {
         for (place, connection) in self.connections.iter().enumerate() {
             if place == WAITING_CONNECTIONS_MAX
                 && let ClientRequest::Partition { wait_ms, .. } = request
@@ -105,12 +101,13 @@ impl Endpoint {
                 *wait_ms = 0;
             }
             let connection = self.open(connection).await?;
-            if let Some(permit) = connection.try_acquire() {
-                return Ok((connection, Some(permit)));
+            if let Some(call) = connection.calls.try_begin() {
+                return Ok((connection, call));
             }
         }
         let connection = self.open(&self.connections[WAITING_CONNECTIONS_MAX]).await?;
-        Ok((connection, None))
+        let call = connection.calls.begin();
+        Ok((connection, call))
     }
 
     async fn open(&self, state: &Mutex<State>) -> Result<Arc<Connection>, CallError> {
@@ -121,7 +118,9 @@ impl Endpoint {
             State::Failed(at, error) if at.elapsed() < RECONNECT_AFTER => return Err(error.clone()),
             _ => {}
         }
-        match Connection::open_secured(&self.address, &self.lookup, self.security.as_ref()).await {
+        // In a box, because it is large: the future of every call would have room for it.
+        let open = Connection::open_secured(&self.address, &self.lookup, self.security.as_ref());
+        match Box::pin(open).await {
             Ok(connection) => {
                 let connection = Arc::new(connection);
                 *state = State::Connected(connection.clone());

@@ -10,7 +10,7 @@ pub(crate) mod calls;
 pub(crate) mod endpoint;
 
 use crate::address::Address;
-use crate::client::connection::calls::{CallError, PendingCalls, ReplyReceiver};
+use crate::client::connection::calls::{Call, CallError, PendingCalls};
 use crate::security::{Credentials, Holder};
 use crate::span::Span;
 use crate::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
@@ -20,7 +20,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncWriteExt, BufReader};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
@@ -40,16 +39,7 @@ const WRITE_BYTES: usize = 64 << 10;
 #[derive(Debug)]
 pub struct Connection {
     calls: Arc<PendingCalls>,
-    queue: mpsc::Sender<Outgoing>,
-    permits: Arc<Semaphore>,
     tasks: [AbortHandle; 2],
-}
-
-/// A request on its way to the writer.
-#[derive(Debug)]
-struct Outgoing {
-    id: u64,
-    frame: Vec<u8>,
 }
 
 impl Connection {
@@ -75,8 +65,7 @@ impl Connection {
         let mut hello = Vec::new();
         frame::encode(&mut hello, &Hello::Client);
         let calls = Arc::new(PendingCalls::default());
-        let (queue, requests) = mpsc::channel(IN_FLIGHT_MAX);
-        let writer = tokio::spawn(write_requests(to, hello, requests, calls.clone())).abort_handle();
+        let writer = tokio::spawn(write_requests(to, hello, calls.clone())).abort_handle();
         let reader = tokio::spawn({
             let (calls, writer) = (calls.clone(), writer.clone());
             async move {
@@ -88,8 +77,6 @@ impl Connection {
         let reader = reader.abort_handle();
         Ok(Connection {
             calls,
-            queue,
-            permits: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
             tasks: [reader, writer],
         })
     }
@@ -101,79 +88,7 @@ impl Connection {
         request: ClientRequest,
         within: Duration,
     ) -> Result<ClientReply, CallError> {
-        self.call_with_token(cluster, None, request, within, None).await
-    }
-
-    /// The same, with an access token, and with the permit from `try_acquire`, if there is one.
-    pub(crate) async fn call_with_token(
-        &self,
-        cluster: Option<ClusterId>,
-        token: Option<AccessToken>,
-        request: ClientRequest,
-        within: Duration,
-        permit: Option<OwnedSemaphorePermit>,
-    ) -> Result<ClientReply, CallError> {
-        let (id, answer) = self.calls.begin()?;
-        let span = match request {
-            ClientRequest::Partition { .. } => Span::here("request"),
-            _ => Span::default(),
-        };
-        let frame = ClientFrame {
-            id,
-            cluster,
-            token,
-            request,
-            span: span.as_parent(),
-        };
-        let reply = self.send_and_wait(frame, answer, permit);
-        // Dropped when the caller stops waiting, for whatever reason.
-        let waiting = self.calls.waiting(id);
-        match timeout(within, reply).await {
-            Ok(result) => result,
-            Err(_) => Err(CallError::TimedOut {
-                sent: waiting.cancel(),
-                within,
-            }),
-        }
-    }
-
-    async fn send_and_wait(
-        &self,
-        client_frame: ClientFrame,
-        answer: ReplyReceiver,
-        permit: Option<OwnedSemaphorePermit>,
-    ) -> Result<ClientReply, CallError> {
-        let not_sent = || CallError::Broken {
-            sent: false,
-            why: self.calls.broken_reason(),
-        };
-        let _permit = match permit {
-            Some(permit) => permit,
-            None => {
-                let permit = Arc::clone(&self.permits).acquire_owned().await;
-                permit.map_err(|_| not_sent())?
-            }
-        };
-        let mut frame = Vec::new();
-        frame::encode(&mut frame, &client_frame);
-        let bytes = frame.len() - size_of::<u32>();
-        if bytes > FRAME_BYTES_MAX {
-            return Err(CallError::TooLarge { bytes });
-        }
-        self.queue
-            .send(Outgoing {
-                id: client_frame.id,
-                frame,
-            })
-            .await
-            .map_err(|_| not_sent())?;
-        // The sender is dropped only by this call's own end.
-        answer.await.unwrap_or_else(|_| Err(not_sent()))
-    }
-
-    /// The permit for another request, if it can be sent at once.
-    pub(crate) fn try_acquire(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.permits).try_acquire_owned().ok()
+        send(self.calls.begin(), (cluster, None), &request, within).await
     }
 
     /// Whether it can still be used.
@@ -187,6 +102,34 @@ impl Drop for Connection {
         // Also the writer: the other end may be alive and never read, and then a write to it never ends.
         self.tasks.iter().for_each(AbortHandle::abort);
         self.calls.fail("closed by this end");
+    }
+}
+
+/// Sends `request` with `call`, for a cluster and with an access token. Waits for the reply, `within` at most.
+async fn send(
+    call: Call,
+    (cluster, token): (Option<ClusterId>, Option<AccessToken>),
+    request: &ClientRequest,
+    within: Duration,
+) -> Result<ClientReply, CallError> {
+    let span = match request {
+        ClientRequest::Partition { .. } => Span::here("request"),
+        _ => Span::default(),
+    };
+    let mut frame = Vec::new();
+    frame::encode(
+        &mut frame,
+        &ClientFrame {
+            id: call.id,
+            cluster,
+            token,
+            request,
+            span: span.as_parent(),
+        },
+    );
+    match frame.len() - size_of::<u32>() {
+        bytes if bytes > FRAME_BYTES_MAX => Err(CallError::TooLarge { bytes }),
+        _ => call.send(frame, within).await,
     }
 }
 
@@ -217,30 +160,17 @@ async fn read_replies(from: ReadHalf, calls: Arc<PendingCalls>) {
     }
 }
 
-async fn write_requests(
-    mut to: WriteHalf,
-    hello: Vec<u8>,
-    mut requests: mpsc::Receiver<Outgoing>,
-    calls: Arc<PendingCalls>,
-) {
-    let mut buffer = hello;
+async fn write_requests(mut to: WriteHalf, hello: Vec<u8>, calls: Arc<PendingCalls>) {
+    let mut frames = hello;
     loop {
-        if let Err(error) = to.write_all(&buffer).await {
+        if let Err(error) = to.write_all(&frames).await {
             return calls.fail(&error.to_string());
         }
-        frame::clear(&mut buffer);
-        let mut next = requests.recv().await;
-        if next.is_none() {
-            return;
+        drop(frames);
+        if calls.wait_for_request().await {
+            // Other tasks use this connection, too. Those that are ready go first, and their requests share this write.
+            tokio::task::yield_now().await;
         }
-        // The requests that have come since go with it.
-        while let Some(Outgoing { id, frame }) = next {
-            if calls.mark_sent(id) {
-                buffer.extend_from_slice(&frame);
-            }
-            next = (buffer.len() < WRITE_BYTES)
-                .then(|| requests.try_recv().ok())
-                .flatten();
-        }
+        frames = calls.take_frames(WRITE_BYTES);
     }
 }

@@ -28,7 +28,7 @@ impl Client {
             // A replica answers a session read only if `seen` is committed. The key does not matter.
             let key = any_key_in(partition);
             let body = RequestBody::Read { key, seen };
-            reads.spawn(async move { (partition, seen, client.request(None, partition, body).await) });
+            reads.spawn(async move { (partition, seen, client.request(None, partition, &body).await) });
         }
         let mut confirmed = session.clone();
         let mut lost = Vec::new();

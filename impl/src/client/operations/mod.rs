@@ -143,24 +143,33 @@ impl Client {
         &self,
         cluster: Option<ClusterId>,
         partition: Partition,
-        body: RequestBody,
+        body: &RequestBody,
     ) -> Result<Response, Error> {
         // Checked here as well: a node closes the connection over a frame that is far too large, and then the
         // outcome would seem unknown.
         body.check(partition)?;
         let wait_ms = u32::try_from(self.options.catch_up_timeout.as_millis()).unwrap_or(u32::MAX);
-        let request = ClientRequest::Partition {
-            partition,
-            body: body.clone(),
-            wait_ms,
+        let reply = match &self.route {
+            Route::Nodes(nodes) => {
+                nodes.expect(cluster).await?;
+                return nodes.request(partition, body, wait_ms).await;
+            }
+            Route::Router(router) => {
+                let request = ClientRequest::Partition {
+                    partition,
+                    body: body.clone(),
+                    wait_ms,
+                };
+                router.send(cluster, request).await?
+            }
         };
-        match self.send(cluster, request).await? {
+        match reply {
             ClientReply::Partition(Response {
                 node,
                 reply: Reply::Refused(refusal),
                 ..
             }) => Err(Error::unanswered(format!("{node}: {refusal}"), false)),
-            ClientReply::Partition(response) if answers(&body, &response.reply) => Ok(response),
+            ClientReply::Partition(response) if answers(body, &response.reply) => Ok(response),
             _ => Err(Error::unanswered(
                 AttemptError::UnexpectedReply,
                 body.write_level().is_some(),

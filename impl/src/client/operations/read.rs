@@ -85,7 +85,7 @@ impl Client {
             self.get(session, key.clone()).await?;
         }
         let body = RequestBody::LinearizableRead { key };
-        let response = self.request(None, partition, body).await?;
+        let response = self.request(None, partition, &body).await?;
         session.bind_cluster(response.cluster)?;
         value(session, partition, response)
     }
@@ -96,7 +96,7 @@ impl Client {
         let key = key.into();
         let partition = Partition::of_key(&key);
         let Response { node, reply, .. } = self
-            .request(None, partition, RequestBody::StaleRead { key })
+            .request(None, partition, &RequestBody::StaleRead { key })
             .await?;
         let Reply::StaleValue {
             value,
@@ -120,7 +120,7 @@ impl Client {
 
     /// Asks what became of the entry `at` of `partition`: after an unknown outcome, or LOST.
     pub async fn fate(&self, partition: Partition, at: EntryId) -> Result<FateReport, Error> {
-        let Response { node, reply, .. } = self.request(None, partition, RequestBody::Fate { at }).await?;
+        let Response { node, reply, .. } = self.request(None, partition, &RequestBody::Fate { at }).await?;
         match reply {
             Reply::Fate { fate, lost, .. } => Ok(FateReport { fate, node, lost }),
             _ => Err(Client::unexpected_reply()),
@@ -139,7 +139,7 @@ impl Client {
         let (mut client, mut not_yet) = (self.clone(), None);
         loop {
             let body = RequestBody::AwaitLevel { at, level };
-            let response = client.request(None, partition, body).await;
+            let response = client.request(None, partition, &body).await;
             // If nobody answers in the time that is left, the last answer still holds.
             let response = response.map_err(|error| match error {
                 Error::Unavailable { .. } => not_yet.take().unwrap_or(error),
@@ -200,7 +200,7 @@ impl Client {
         partition: Partition,
         body: RequestBody,
     ) -> Result<Response, Error> {
-        let response = self.request(None, partition, body).await?;
+        let response = self.request(None, partition, &body).await?;
         session.bind_cluster(response.cluster)?;
         match response.reply {
             Reply::Lost(range) => Err(Error::Lost { partition, range }),

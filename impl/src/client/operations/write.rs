@@ -12,11 +12,13 @@ use super::keys::check_one_partition;
 use super::write_ids::{Allocation, WriteIdGuard};
 use crate::client::connection::attempts::AttemptError;
 use crate::session::Session;
+use crate::wait;
 use crate::wire::{ClusterId, Error, Response};
 use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, IdempotentWrite, NodeId, Op, Outcome, Partition, Reply, RequestBody,
     Transaction,
 };
+use std::pin::pin;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -220,20 +222,20 @@ impl Client {
         for _ in 0..REGISTRATIONS_MAX {
             // The write itself is not sent yet. It may wait for others that register, or for the oldest open number.
             let within = self.options.timeout.saturating_add(REGISTRATION_GRACE);
-            let write_id = timeout(within, self.write_id_for(cluster, partition, level));
-            let in_time = write_id.await.unwrap_or_else(|_| {
+            let in_time = wait::timeout(within, pin!(self.write_id_for(cluster, partition, level))).await;
+            let in_time = in_time.unwrap_or_else(|_| {
                 let attempts = format!("{partition} gave this client no write id in time");
                 Err(Error::Unavailable { attempts })
             });
             let Some(guard) = in_time? else {
-                return self.request(cluster, partition, body).await;
+                return self.request(cluster, partition, &body).await;
             };
             let write = IdempotentWrite {
                 write_id: guard.write_id(),
                 transaction: body.transaction().cloned().unwrap_or_default(),
             };
             let idempotent = RequestBody::Idempotent { write, level };
-            let response = self.request(cluster, partition, idempotent).await?;
+            let response = self.request(cluster, partition, &idempotent).await?;
             match response.reply {
                 // No attempt was executed, so it may be sent under another id.
                 Reply::ClientExpired => guard.forget_client_id(),
@@ -251,11 +253,11 @@ impl Client {
         partition: Partition,
         level: AckLevel,
     ) -> Result<Option<WriteIdGuard<'_>>, Error> {
-        let guard = self.allocate_write_id(cluster, partition, level);
         if level != AckLevel::Leader || self.write_ids(level).is_registered(partition) {
-            return guard.await.map(Some);
+            return self.allocate_write_id(cluster, partition, level).await.map(Some);
         }
         self.register_in_background(cluster, partition, level);
+        let guard = self.allocate_write_id(cluster, partition, level);
         match timeout(REGISTRATION_TIMEOUT, guard).await {
             Ok(guard) => guard.map(Some),
             Err(_) => Ok(None),
@@ -276,7 +278,7 @@ impl Client {
                 Allocation::Full(closed) => closed.await,
                 Allocation::Unregistered => {
                     if let Some(_registration) = write_ids.lock_registration(partition).await {
-                        self.register(cluster, partition, level).await?;
+                        Box::pin(self.register(cluster, partition, level)).await?;
                     }
                 }
             }
@@ -302,7 +304,7 @@ impl Client {
         partition: Partition,
         level: AckLevel,
     ) -> Result<(), Error> {
-        let response = self.request(cluster, partition, RequestBody::Register).await;
+        let response = self.request(cluster, partition, &RequestBody::Register).await;
         match response {
             Ok(Response {
                 reply: Reply::Written { at, .. },

@@ -154,19 +154,14 @@ impl Cluster {
         request: ClientRequest,
     ) -> Result<ClientReply, Error> {
         request.check()?;
-        if let Some(own) = expected {
-            let other = self.identify().await?;
-            if own != other {
-                return Err(WrongCluster { own, other }.into());
-            }
-        }
+        self.expect(expected).await?;
         match request {
             ClientRequest::Partition {
                 partition,
                 body,
                 wait_ms,
             } => {
-                let response = self.request(partition, body, wait_ms).await;
+                let response = self.request(partition, &body, wait_ms).await;
                 response.map(ClientReply::Partition)
             }
             ClientRequest::Status => Ok(ClientReply::ClusterStatus(self.cluster_status().await)),
@@ -190,12 +185,25 @@ impl Cluster {
     pub async fn request(
         &self,
         partition: Partition,
-        body: RequestBody,
+        body: &RequestBody,
         wait_ms: u32,
     ) -> Result<Response, Error> {
         match body.needs_leader() {
             true => self.ask_leader(partition, body, wait_ms).await,
             false => self.ask_replicas(partition, body, wait_ms).await,
+        }
+    }
+
+    /// Fails unless this is the cluster that a request is for, if it names one.
+    pub(crate) async fn expect(&self, expected: Option<ClusterId>) -> Result<(), Error> {
+        let Some(own) = expected else { return Ok(()) };
+        let other = match self.id() {
+            Some(id) => id,
+            None => Box::pin(self.identify()).await?,
+        };
+        match own == other {
+            true => Ok(()),
+            false => Err(WrongCluster { own, other }.into()),
         }
     }
 

@@ -26,7 +26,7 @@ impl Cluster {
     pub(super) async fn ask_leader(
         &self,
         partition: Partition,
-        body: RequestBody,
+        body: &RequestBody,
         wait_ms: u32,
     ) -> Result<Response, Error> {
         let (writes, repeatable) = (body.write_level().is_some(), body.is_repeatable());
@@ -55,7 +55,7 @@ impl Cluster {
             // Its entry, if a leader has named one, and no other attempt can have left another.
             let mut named = None;
             let within = if repeatable { attempt.min(left) } else { left };
-            let error = match self.ask(node, partition, &body, wait_ms, within).await {
+            let error = match self.ask(node, partition, body, wait_ms, within).await {
                 // It says that nothing was changed, which may be wrong for an earlier attempt.
                 Err(AttemptError::Rejected(error)) if !maybe_applied => {
                     return Err(error);

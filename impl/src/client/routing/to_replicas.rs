@@ -17,7 +17,7 @@ impl Cluster {
     pub(super) async fn ask_replicas(
         &self,
         partition: Partition,
-        body: RequestBody,
+        body: &RequestBody,
         wait_ms: u32,
     ) -> Result<Response, Error> {
         let mut backoff = Backoff::new(self.options.timeout);
@@ -36,7 +36,7 @@ impl Cluster {
                 // It leaves time for the others.
                 let longest = (left / 2).max(shortest);
                 let within = shortest.saturating_mul(time_factor).min(longest);
-                let result = self.ask(node, partition, &body, wait_ms, within).await;
+                let result = self.ask(node, partition, body, wait_ms, within).await;
                 self.observe_read(node, partition, result.as_ref().err());
                 match result {
                     Ok(response) if is_final(&response.reply) => return Ok(response),
@@ -72,7 +72,7 @@ impl Cluster {
         let replicas = self.placement().replicas(partition);
         let first = match (self.options.prefer, &self.nearest) {
             (ReadPreference::Node(node), _) => Some(node),
-            (_, Some(nearest)) => self.nearest(nearest, (partition, replicas), seen).await,
+            (_, Some(nearest)) => Box::pin(self.nearest(nearest, (partition, replicas), seen)).await,
             (_, None) => None,
         };
         order(replicas, first, self.leaders.get(partition))

@@ -91,7 +91,7 @@ async fn find_replicas(
 ) -> Result<(Index, [NodeId; REPLICAS]), Error> {
     let key = any_key_in(partition);
     let confirmed = cluster
-        .request(partition, RequestBody::LinearizableRead { key }, 0)
+        .request(partition, &RequestBody::LinearizableRead { key }, 0)
         .await?;
     let Reply::Value { at, .. } = confirmed.reply else {
         return Err(Error::unanswered(AttemptError::UnexpectedReply, false));

@@ -44,7 +44,7 @@ async fn a_router_says_not_yet_after_each_round() {
     };
     let cluster = Cluster::new([n0.address, leader.address, n0.address], options);
     let body = RequestBody::AwaitLevel { at, level };
-    let response = timeout(TEST_TIMEOUT, cluster.request(P, body, 0)).await.unwrap();
+    let response = timeout(TEST_TIMEOUT, cluster.request(P, &body, 0)).await.unwrap();
     assert_eq!(response.unwrap().reply, not_yet);
 }
 

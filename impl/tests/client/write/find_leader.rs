@@ -181,7 +181,7 @@ async fn a_write_without_an_id_is_never_sent_again() {
         let cluster = Cluster::new([n0.address, n1.address, n1.address], short_timeout());
         let (key, value) = ("k".into(), "v".into());
         let (op, level) = (Op::Put { key, value }, Quorum);
-        match cluster.request(k(), RequestBody::Write { op, level }, 0).await {
+        match cluster.request(k(), &RequestBody::Write { op, level }, 0).await {
             Ok(response) => assert!(matches!(response.reply, Reply::Unknown { .. })),
             Err(error) => assert!(matches!(error, Error::OutcomeUnknown { .. }), "{error}"),
         }
@@ -196,7 +196,7 @@ async fn a_write_without_an_id_goes_to_the_next_node_if_one_stops() {
     let n1 = FakeNode::replying(1, [written(2, 2)]).await;
     let cluster = Cluster::new([n0.address, n1.address, n1.address], long_timeout());
     let (op, level) = (Op::Delete { key: "k".into() }, Quorum);
-    let response = cluster.request(k(), RequestBody::Write { op, level }, 0).await;
+    let response = cluster.request(k(), &RequestBody::Write { op, level }, 0).await;
     assert_eq!(response.unwrap().reply, written(2, 2));
 }
 

@@ -1,0 +1,135 @@
+//! Ways to wait that cost less than the usual ones, for the path that every request takes.
+
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
+use tokio::time::error::Elapsed;
+
+/// As [`tokio::time::timeout`], for a future that is mostly ready at once. Then it needs no clock and no timer.
+pub(crate) async fn timeout<F: Future>(
+    within: Duration,
+    mut future: Pin<&mut F>,
+) -> Result<F::Output, Elapsed> {
+    match poll_fn(|context| Poll::Ready(future.as_mut().poll(context))).await {
+        Poll::Ready(output) => Ok(output),
+        Poll::Pending => tokio::time::timeout(within, future).await,
+    }
+}
+
+/// Polls `future` only when it has asked for that. Otherwise `select!` would poll it each time that another branch
+/// wakes the task.
+pub(crate) async fn seldom<F: Future>(future: F) -> F::Output {
+    let mut future = pin!(future);
+    let mut last: Option<Arc<Wakeup>> = None;
+    poll_fn(|context| {
+        let sleeps =
+            |last: &Arc<Wakeup>| !last.is_due.load(Ordering::Acquire) && last.task.will_wake(context.waker());
+        if last.as_ref().is_some_and(sleeps) {
+            return Poll::Pending;
+        }
+        let wakeup = last.insert(Arc::new(Wakeup {
+            is_due: AtomicBool::new(false),
+            task: context.waker().clone(),
+        }));
+        let waker = Waker::from(Arc::clone(wakeup));
+        future.as_mut().poll(&mut Context::from_waker(&waker))
+    })
+    .await
+}
+
+/// Wakes a task, and remembers that.
+struct Wakeup {
+    is_due: AtomicBool,
+    task: Waker,
+}
+
+impl Wake for Wakeup {
+    fn wake(self: Arc<Self>) {
+        self.is_due.store(true, Ordering::Release);
+        self.task.wake_by_ref();
+    }
+}
+
+/// The task that waits for a change of some locked state, if there is one. It belongs into that state.
+#[derive(Debug, Default)]
+pub(crate) struct Waiter(Option<Waker>);
+
+impl Waiter {
+    /// The task waits from now on.
+    pub(crate) fn wait<T>(&mut self, context: &Context<'_>) -> Poll<T> {
+        if !self
+            .0
+            .as_ref()
+            .is_some_and(|waker| waker.will_wake(context.waker()))
+        {
+            self.0 = Some(context.waker().clone());
+        }
+        Poll::Pending
+    }
+
+    /// The state has changed.
+    pub(crate) fn wake(&mut self) {
+        if let Some(waker) = self.0.take() {
+            waker.wake();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_timeout_ends_only_a_future_that_takes_too_long() {
+        let (within, sleep) = (Duration::from_secs(2), tokio::time::sleep);
+        assert_eq!(timeout(Duration::ZERO, pin!(async { 7 })).await, Ok(7));
+        assert_eq!(timeout(within, pin!(sleep(within / 2))).await, Ok(()));
+        assert!(timeout(within, pin!(sleep(within * 2))).await.is_err());
+    }
+
+    fn wakeup() -> Arc<Wakeup> {
+        let (is_due, task) = (AtomicBool::new(false), Waker::noop().clone());
+        Arc::new(Wakeup { is_due, task })
+    }
+
+    #[test]
+    fn a_future_is_polled_again_when_it_has_asked_for_it_or_has_moved_to_another_task() {
+        let wakers = std::cell::RefCell::new(Vec::new());
+        let mut future = pin!(seldom(poll_fn(|context| {
+            wakers.borrow_mut().push(context.waker().clone());
+            Poll::<()>::Pending
+        })));
+        let tasks = [wakeup(), wakeup()];
+        let mut polls_after = |task: usize| {
+            let waker = Waker::from(Arc::clone(&tasks[task]));
+            assert!(
+                future
+                    .as_mut()
+                    .poll(&mut Context::from_waker(&waker))
+                    .is_pending()
+            );
+            wakers.borrow().len()
+        };
+        assert_eq!([0, 0, 1, 1].map(&mut polls_after), [1, 1, 2, 2]);
+        wakers.borrow()[1].wake_by_ref();
+        assert!(tasks[1].is_due.load(Ordering::Acquire));
+        assert_eq!([1, 1].map(polls_after), [3, 3]);
+    }
+
+    #[test]
+    fn the_task_that_has_waited_last_is_woken() {
+        let (mut waiter, tasks) = (Waiter::default(), [wakeup(), wakeup()]);
+        for task in &tasks {
+            let waker = Waker::from(Arc::clone(task));
+            assert!(waiter.wait::<()>(&Context::from_waker(&waker)).is_pending());
+        }
+        waiter.wake();
+        assert_eq!(
+            tasks.map(|task| task.is_due.load(Ordering::Acquire)),
+            [false, true]
+        );
+    }
+}
