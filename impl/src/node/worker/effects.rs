@@ -63,7 +63,8 @@ impl Worker {
         }
         // Before any peer can react to a message of this iteration.
         self.recorder.effects_executed();
-        for (connection, frames) in self.peer_connections.iter().zip(frames) {
+        for (connection, mut frames) in self.peer_connections.iter().zip(frames) {
+            frames.retain(|frame| self.repeated_acks.must_send(frame.partition, &frame.message, now));
             if !frames.is_empty() {
                 connection.send(frames.into_iter());
             }

@@ -16,6 +16,7 @@
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
+//! `repeated_acks.rs` drops acknowledgements that say nothing new.
 
 mod balance;
 pub(crate) mod batches;
@@ -24,6 +25,7 @@ pub(crate) mod deferred;
 mod effects;
 mod events;
 mod leaders;
+mod repeated_acks;
 mod scans;
 mod spans;
 mod start;
@@ -52,6 +54,7 @@ use compaction::CompactionProgress;
 use deferred::{DeferredRequest, DeferredRequests};
 use katakv_core::{EntryId, Input, PARTITIONS, Partition, Refusal, Request, RequestId, Role};
 use leaders::{ReportedLeader, Watchers};
+use repeated_acks::RepeatedAcks;
 use spans::LogSpans;
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -79,6 +82,7 @@ struct Worker {
     events: UnboundedReceiver<Event>,
     /// One for each peer.
     peer_connections: Vec<Arc<PeerConnection>>,
+    repeated_acks: RepeatedAcks,
     timers: Timers,
     /// Wakes the worker at the next deadline. It stays registered: a new timer for each iteration would wake
     /// the runtime each time.

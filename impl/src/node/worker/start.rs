@@ -1,7 +1,10 @@
 //! Starts the workers: opens the node, and divides its partitions among several tasks.
 
 use super::compaction::{CompactionProgress, WalUsage};
-use super::{Balance, Batches, DeferredRequests, LogSpans, ReportedLeader, Timers, Watchers, Worker, scans};
+use super::{
+    Balance, Batches, DeferredRequests, LogSpans, RepeatedAcks, ReportedLeader, Timers, Watchers, Worker,
+    scans,
+};
 use crate::node::config::ServerConfig;
 use crate::node::disk_space::DiskSpace;
 use crate::node::driver::{Driver, Output};
@@ -176,6 +179,7 @@ pub(super) fn open(
         wal: Arc::clone(&wal),
         events,
         peer_connections: peer_connections.clone(),
+        repeated_acks: RepeatedAcks::new(config.timing.heartbeat),
         timers,
         alarm: Box::pin(sleep_until(now)),
         batches: Batches::default(),

@@ -51,3 +51,35 @@ async fn leadership_is_not_transferred_to_a_follower_that_is_far_behind() {
         assert!(single.worker.can_transfer(P, FOLLOWERS[0]));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_does_not_repeat_an_acknowledgement_at_once_but_answers_each_heartbeat() {
+    let mut single = SingleWorker::leading().await;
+    single.write(put(P, 1)).await;
+    let last = single.worker.driver.node(P).log().last();
+    let first = EntryId::new(last.epoch, last.index.previous());
+    let (later, soon) = (last.epoch.next(), Duration::from_millis(1));
+    let heartbeat = crate::node::config::Timing::default().heartbeat;
+    for (after, epoch, prev, is_answered) in [
+        (soon, later, first, true),
+        (soon, later, first, false),
+        (soon, later, last, true),
+        (soon, later.next(), last, true),
+        (heartbeat / 8, later.next(), last, false),
+        (heartbeat / 8, later.next(), last, true),
+    ] {
+        advance(after).await;
+        single.sent();
+        let message = Message::Append {
+            epoch,
+            prev,
+            commit: prev.index,
+            entries: Default::default(),
+            durable: prev.index,
+        };
+        let from = FOLLOWERS[0];
+        single.input(P, Input::Receive { from, message });
+        single.sync(P).await;
+        assert_eq!(single.sent().len(), usize::from(is_answered), "{epoch} {prev}");
+    }
+}
