@@ -18,7 +18,7 @@
 //!
 //! # Bounds
 //! The memtable holds at most [`MEMTABLE_BYTES_MAX`]. When it is full, `apply` flushes it itself and logs a
-//! warning. Then writes are as fast as the engine.
+//! warning. Then writes are as fast as the engine. Each partition also keeps 2 MiB of values that it has read lately.
 //!
 //! # Failure
 //! When the engine fails, [`Stores::failure`] returns the error from then on, and the node has to end. Until
@@ -26,8 +26,8 @@
 //! after a failure.
 //!
 //! # Where things are
-//! `partition.rs` is the store of one partition. `changes.rs` and `memtable.rs` hold what is not in the
-//! engine yet, `flusher.rs` moves it there. `engine.rs` wraps the tree, and `layout.rs` has the format of its
+//! `partition.rs` is the store of one partition, and `recent_reads.rs` its cache. `changes.rs` and `memtable.rs` hold what is not
+//! in the engine yet, `flusher.rs` moves it there. `engine.rs` wraps the tree, and `layout.rs` has the format of its
 //! rows. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it; `merge.rs` joins memtable and engine for
 //! them. `staging.rs` takes in a snapshot of another node. `garbage_collector.rs` removes the data that it replaces,
 //! and compacts the tables.
@@ -41,6 +41,7 @@ mod layout;
 mod memtable;
 mod merge;
 mod partition;
+mod recent_reads;
 mod scan;
 mod snapshot;
 mod staging;

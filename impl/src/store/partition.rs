@@ -3,6 +3,7 @@
 use super::engine::Position;
 use super::error::StoreError;
 use super::layout::{decode_value, decode_version};
+use super::recent_reads::RecentReads;
 use super::{ScanView, Shared, Staging, StoreSnapshot};
 use katakv_core::{
     Bytes, Change, ClientTable, ClientUpdate, Deadlines, Entry, EntryId, Partition, Scan, ScanPage,
@@ -27,6 +28,7 @@ pub struct PartitionStore {
     /// often.
     deadlines: Deadlines,
     clock_ms: u64,
+    recent: RecentReads,
     shared: Arc<Shared>,
 }
 
@@ -42,6 +44,7 @@ impl PartitionStore {
             clients: ClientTable::default(),
             deadlines: Deadlines::default(),
             clock_ms: 0,
+            recent: RecentReads::default(),
             shared,
         };
         store.load_metadata()?;
@@ -102,6 +105,7 @@ impl Store for PartitionStore {
         self.shared.memtable.add(self.partition, id, |waiting| {
             for change @ Change { key, deadline_ms, .. } in changes {
                 waiting.set_value(id, change);
+                self.recent.forget(key);
                 // Most keys have no deadline, neither before nor after.
                 if self.deadlines.set(key, *deadline_ms).is_some() || deadline_ms.is_some() {
                     waiting.set_deadline(key, *deadline_ms);
@@ -120,7 +124,8 @@ impl Store for PartitionStore {
     }
 
     fn get(&self, key: &Bytes) -> Option<Versioned> {
-        self.read(key, |found| found, decode_value)
+        self.recent
+            .get_or_read(key, || self.read(key, |found| found, decode_value))
     }
 
     /// A transaction may have many conditions, on large values. Copying these would hold up all replicas.
@@ -169,6 +174,7 @@ impl Store for PartitionStore {
             .fetch_max(generation, Ordering::Relaxed);
         let former = self.position.generation;
         self.position = Position { applied, generation };
+        self.recent = RecentReads::default();
         if let Err(error) = self.load_metadata() {
             self.shared.memtable.fail(error);
         }
