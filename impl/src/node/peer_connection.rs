@@ -13,11 +13,13 @@ use crate::net::peer::message_bytes;
 use crate::platform;
 use crate::security::{Credentials, Holder};
 use crate::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
+use crate::wait::{self, seldom};
 use crate::wire::{ClusterId, Hello, NodeFrame, PeerFrame, SnapshotFrame, frame};
 use katakv_core::NodeId;
 use rand::Rng;
 use std::io;
 use std::mem;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -44,10 +46,21 @@ struct Queue {
     connected: bool,
     /// How many connections there were.
     connections: u64,
-    frames: Vec<NodeFrame>,
-    bytes: usize,
+    /// Encoded, so that one write takes them as they are.
+    frames: Vec<u8>,
     /// Whether the last message was dropped.
     is_full: bool,
+}
+
+/// A part of a snapshot as it is sent. A page has many rows, so the thread that has read them encodes it.
+pub(crate) struct EncodedPart(Vec<u8>);
+
+impl EncodedPart {
+    pub(crate) fn new(part: SnapshotFrame) -> EncodedPart {
+        let mut bytes = Vec::new();
+        frame::encode(&mut bytes, &NodeFrame::Snapshot(part));
+        EncodedPart(bytes)
+    }
 }
 
 impl PeerConnection {
@@ -75,15 +88,13 @@ impl PeerConnection {
             return;
         }
         for frame in frames {
-            let bytes = message_bytes(&frame.message);
-            let is_full = queue.bytes + bytes > bounds::PEER_QUEUE_BYTES_MAX;
+            let is_full = queue.frames.len() + message_bytes(&frame.message) > bounds::PEER_QUEUE_BYTES_MAX;
             if is_full && !queue.is_full {
                 tracing::warn!(peer = %self.peer, "the peer does not keep up: dropping messages to it");
             }
             queue.is_full = is_full;
             if !is_full {
-                queue.bytes += bytes;
-                queue.frames.push(NodeFrame::Message(frame));
+                frame::encode(&mut queue.frames, &NodeFrame::Message(frame));
             }
         }
         self.wake.notify_one();
@@ -91,10 +102,10 @@ impl PeerConnection {
 
     /// Queues a part of a snapshot, or the acknowledgement of one. Returns `false` if there is no connection.
     /// There is no limit, because only a few are in flight.
-    pub(crate) fn send_snapshot_part(&self, frame: SnapshotFrame) -> bool {
+    pub(crate) fn send_snapshot_part(&self, EncodedPart(frame): &EncodedPart) -> bool {
         let mut queue = self.queue.lock();
         if queue.connected {
-            queue.frames.push(NodeFrame::Snapshot(frame));
+            queue.frames.extend_from_slice(frame);
             self.wake.notify_one();
         }
         queue.connected
@@ -164,8 +175,8 @@ impl PeerConnection {
         tokio::select! {
             biased;
             written = self.write(writer, hello) => written,
-            read = self.read(reader) => read,
-            () = self.peer_restarted() => Err(ConnectionError::Replaced),
+            read = seldom(self.read(reader)) => read,
+            () = seldom(self.peer_restarted()) => Err(ConnectionError::Replaced),
         }
     }
 
@@ -194,27 +205,22 @@ impl PeerConnection {
         loop {
             // Each part has this time: over a slow link, all that waits may take longer.
             for part in buffer.chunks(net::exchange::WRITE_BYTES) {
-                timeout(net::bounds::WRITE_TIMEOUT, writer.write_all(part))
+                wait::timeout(net::bounds::WRITE_TIMEOUT, pin!(writer.write_all(part)))
                     .await
                     .map_err(|_| ConnectionError::WriteTimeout)??;
             }
             buffer.clear();
             buffer.shrink_to(BUFFER_KEPT_BYTES);
-            for frame in self.next_frames().await {
-                frame::encode(&mut buffer, &frame);
-            }
+            self.take_frames(&mut buffer).await;
         }
     }
 
-    /// Waits for the next messages to send, the oldest first.
-    async fn next_frames(&self) -> Vec<NodeFrame> {
+    /// Waits for the next frames to send, and exchanges them for an empty `buffer`.
+    async fn take_frames(&self, buffer: &mut Vec<u8>) {
         loop {
-            {
-                let mut queue = self.queue.lock();
-                if !queue.frames.is_empty() {
-                    queue.bytes = 0;
-                    return mem::take(&mut queue.frames);
-                }
+            mem::swap(&mut self.queue.lock().frames, buffer);
+            if !buffer.is_empty() {
+                return;
             }
             self.wake.notified().await;
         }
@@ -252,158 +258,4 @@ pub(crate) fn have_room<'a>(mut followers: impl Iterator<Item = &'a Arc<PeerConn
 }
 
 #[cfg(test)]
-impl PeerConnection {
-    /// One that is open, after the peer has said this about its disk.
-    pub(crate) fn connected(peer: NodeId, has_low_disk: bool) -> PeerConnection {
-        let connection = PeerConnection::new(peer);
-        connection.set_connected(true);
-        connection.has_low_disk.store(has_low_disk, Ordering::Relaxed);
-        connection
-    }
-
-    /// Takes the messages that wait to be sent.
-    pub(crate) fn take_messages(&self) -> Vec<PeerFrame> {
-        let mut queue = self.queue.lock();
-        queue.bytes = 0;
-        let messages = queue.frames.drain(..).filter_map(|frame| match frame {
-            NodeFrame::Message(frame) => Some(frame),
-            NodeFrame::Snapshot(_) => None,
-        });
-        messages.collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use katakv_core::{Entries, Entry, EntryId, Epoch, Index, Message, Op, Partition, Payload};
-    use tokio::net::UnixStream;
-
-    #[test]
-    fn messages_to_a_peer_that_does_not_keep_up_are_dropped() {
-        const VALUE_BYTES: usize = 1 << 20;
-        let entry = Entry {
-            id: EntryId::new(Epoch(1), Index(1)),
-            payload: Payload::Op(Op::Put {
-                key: "k".into(),
-                value: vec![0; VALUE_BYTES].into(),
-            }),
-        };
-        let message = Message::Append {
-            epoch: Epoch(1),
-            prev: EntryId::ZERO,
-            commit: Index::ZERO,
-            entries: Entries::from(vec![entry]),
-            durable: Index::ZERO,
-        };
-        let send = |connection: &PeerConnection, count| {
-            let frames = (0..count).map(|_| PeerFrame::new(Partition(0), message.clone()));
-            connection.send(frames);
-            connection.queue.lock().frames.len()
-        };
-        let connection = PeerConnection::new(NodeId(1));
-        assert_eq!(send(&connection, 1), 0, "it is not connected");
-        connection.set_connected(true);
-        assert_eq!(send(&connection, 3), 3);
-        let fits = bounds::PEER_QUEUE_BYTES_MAX / VALUE_BYTES;
-        assert_eq!(
-            send(&connection, 2 * fits),
-            fits - 1,
-            "a message has more than its value"
-        );
-    }
-
-    /// Otherwise each burst of writes would begin the snapshots to a distant peer again.
-    #[tokio::test(start_paused = true)]
-    async fn a_peer_behind_a_slow_link_stays_connected() {
-        const READ_BYTES: usize = 64 << 10;
-        const PARTS: usize = 32;
-        let connection = PeerConnection::new(NodeId(1));
-        connection.set_connected(true);
-        for number in 0..PARTS as u64 {
-            let row = vec![0; READ_BYTES].into();
-            connection.send_snapshot_part(SnapshotFrame {
-                partition: Partition(0),
-                transfer: 1,
-                part: crate::wire::SnapshotPart::Page {
-                    number,
-                    items: vec![("k".into(), row)],
-                    is_last: false,
-                },
-            });
-        }
-        let hello = Hello::Client;
-        let (writer, mut peer) = tokio::io::duplex(READ_BYTES);
-        let reading = async {
-            let mut bytes = vec![0; READ_BYTES];
-            for _ in 0..PARTS {
-                peer.read_exact(&mut bytes).await.unwrap();
-                tokio::time::sleep(Duration::from_secs(1)).await;
-            }
-        };
-        tokio::select! {
-            written = connection.write(Box::new(writer), &hello) => panic!("{written:?}"),
-            () = reading => {}
-        }
-    }
-
-    #[tokio::test]
-    async fn a_follower_with_a_nearly_full_disk_takes_no_write_that_needs_room() {
-        let followers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
-        let hears = async |follower: usize, bytes: &'static [u8]| {
-            followers[follower].read(Box::new(bytes)).await.unwrap();
-            have_room(followers.iter())
-        };
-        assert!(hears(0, &[]).await, "both are away");
-        assert!(!hears(0, &[1]).await, "the other one is away");
-        followers[1].set_connected(true);
-        assert!(hears(0, &[]).await);
-        assert!(!hears(1, &[1]).await);
-        assert!(hears(1, &[1, 0]).await);
-        assert!(!hears(1, &[1]).await);
-        followers[1].set_connected(true);
-        assert!(hears(1, &[]).await, "it has restarted, and may have space");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn an_old_connection_ends_when_the_peer_connects_again() {
-        const OLD: Duration = bounds::PEER_CONNECTION_NEW_FOR.saturating_mul(2);
-        let (connection, started) = (PeerConnection::new(NodeId(1)), Instant::now());
-        let (socket, _vanished) = UnixStream::pair().unwrap();
-        let hello = Hello::Peer {
-            cluster: ClusterId(7),
-            from: NodeId(0),
-            to: NodeId(1),
-        };
-        let peer = async {
-            for pause in [Duration::ZERO, bounds::PEER_CONNECTION_NEW_FOR / 2, OLD] {
-                sleep(pause).await;
-                connection.notify_reachable();
-            }
-        };
-        let serving = async {
-            let serving = connection.serve(Socket::Unix(socket), None, &hello);
-            (timeout(2 * OLD, serving).await, started.elapsed())
-        };
-        let ((served, after), ()) = tokio::join!(serving, peer);
-        assert!(matches!(served, Ok(Err(ConnectionError::Replaced))), "{served:?}");
-        assert!(after >= OLD, "a new one stays");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_pause_ends_when_the_peer_is_reachable() {
-        const PAUSE: Duration = Duration::from_secs(60);
-        let (connection, started) = (PeerConnection::new(NodeId(1)), Instant::now());
-        connection.notify_reachable();
-        connection.pause(PAUSE).await;
-        assert_eq!(started.elapsed(), Duration::ZERO, "by the clock of the test");
-        connection.pause(PAUSE).await;
-        assert!(started.elapsed() >= PAUSE, "each notification ends one pause");
-    }
-
-    #[test]
-    fn only_a_connection_that_has_lasted_was_accepted() {
-        let longest_pause = bounds::RECONNECT_DELAY_MAX;
-        assert!(!was_accepted(longest_pause) && was_accepted(2 * longest_pause));
-    }
-}
+mod tests;

@@ -9,7 +9,6 @@ use super::layout::{
     FORMAT, GENERATION_PREFIX_BYTES, IDENTITY, KINDS, VALUE, decode_number, generation_key, generations_end,
     partition_end, position_key, quarantine_key, quarantined_id, row_key,
 };
-use super::snapshot::Item;
 use crate::codec;
 use crate::platform::REMOVED_ROWS_MAX;
 use crate::platform::tree::{Slice, Tree};
@@ -131,15 +130,18 @@ impl Engine {
     }
 
     /// Adds items, in order, to a generation that is coming in. They are durable then.
-    pub(super) fn stage(
+    pub(super) fn stage<'a>(
         &self,
         partition: Partition,
         generation: u64,
-        items: Vec<Item>,
+        items: impl Iterator<Item = (&'a [u8], &'a [u8])>,
     ) -> Result<(), StoreError> {
-        let prefix = generation_key(partition, generation);
-        let row = |(key, row): Item| Ok(([&prefix[..], &key].concat().into(), Some(row[..].into())));
-        self.write(items.into_iter().map(row))
+        let mut whole_key = generation_key(partition, generation);
+        self.write(items.map(|(key, row)| {
+            whole_key.truncate(GENERATION_PREFIX_BYTES);
+            whole_key.extend_from_slice(key);
+            Ok((whole_key[..].into(), Some(row.into())))
+        }))
     }
 
     fn write(

@@ -17,7 +17,7 @@ use katakv_core::{Bytes, ClientTable, Deadlines, EntryId, Partition, StoreData, 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
-use std::{fmt, mem};
+use std::{fmt, iter, mem};
 
 /// A snapshot's changes are copied on the partition worker, at once or at the next write. If there are more than
 /// these, they are flushed, so that a client cannot have them copied again and again.
@@ -207,19 +207,40 @@ impl StoreSnapshot {
     /// # Errors
     /// The engine's failure.
     pub fn page(&self, after: Option<&Bytes>, bytes_max: usize) -> Result<Page, StoreError> {
-        let (mut items, mut bytes) = (Vec::new(), 0);
-        for item in self.items(after) {
-            let (key, row) = item?;
-            bytes += key.len() + row.len();
-            items.push((key, row));
-            if bytes > bytes_max {
-                let is_last = false;
-                return Ok(Page { items, is_last });
-            }
-        }
-        let is_last = true;
-        Ok(Page { items, is_last })
+        next_page(&mut self.items(after), bytes_max)
     }
+
+    /// That page and all after it. Each is read when the iterator gets there.
+    pub(crate) fn pages(
+        &self,
+        after: Option<&Bytes>,
+        bytes_max: usize,
+    ) -> impl Iterator<Item = Result<Page, StoreError>> {
+        let mut items = Some(self.items(after));
+        iter::from_fn(move || {
+            let page = next_page(items.as_mut()?, bytes_max);
+            items.take_if(|_| !matches!(page, Ok(Page { is_last: false, .. })));
+            Some(page)
+        })
+    }
+}
+
+fn next_page(
+    from: &mut impl Iterator<Item = Result<Item, StoreError>>,
+    bytes_max: usize,
+) -> Result<Page, StoreError> {
+    let (mut items, mut bytes) = (Vec::new(), 0);
+    for item in from {
+        let (key, row) = item?;
+        bytes += key.len() + row.len();
+        items.push((key, row));
+        if bytes > bytes_max {
+            let is_last = false;
+            return Ok(Page { items, is_last });
+        }
+    }
+    let is_last = true;
+    Ok(Page { items, is_last })
 }
 
 impl fmt::Debug for StoreSnapshot {

@@ -22,9 +22,6 @@ use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// What an item takes beside its key and row.
-const ITEM_OVERHEAD_BYTES: usize = 64;
-
 /// Takes in snapshots for the stores of one node.
 #[derive(Clone, Debug)]
 pub struct Staging(pub(super) Arc<Shared>);
@@ -34,10 +31,30 @@ pub struct Staging(pub(super) Arc<Shared>);
 #[derive(Debug, Default)]
 pub(super) struct Gathering(Mutex<BTreeMap<(Partition, u64), Gathered>>);
 
+/// Items in one piece of memory. Millions of small pieces would take longer to free than to write.
 #[derive(Debug, Default)]
 struct Gathered {
-    items: Vec<Item>,
-    bytes: usize,
+    bytes: Vec<u8>,
+    /// Where the key of each item begins, where its row begins, and where that ends.
+    places: Vec<[usize; 3]>,
+}
+
+impl Gathered {
+    fn push(&mut self, (key, row): &Item) {
+        let begin = self.bytes.len();
+        self.bytes.extend_from_slice(key);
+        self.bytes.extend_from_slice(row);
+        self.places.push([begin, begin + key.len(), self.bytes.len()]);
+    }
+
+    fn items(&self) -> impl DoubleEndedIterator<Item = (&[u8], &[u8])> {
+        let item = |&[key, row, end]: &[usize; 3]| (&self.bytes[key..row], &self.bytes[row..end]);
+        self.places.iter().map(item)
+    }
+
+    fn memory_bytes(&self) -> usize {
+        self.bytes.len() + size_of_val(&self.places[..])
+    }
 }
 
 impl Staging {
@@ -57,19 +74,18 @@ impl Staging {
             let gathered = gathering.entry((partition, generation)).or_default();
             for item @ (key, row) in items {
                 let bytes = key.len() + row.len();
-                let is_next = gathered.items.last().is_none_or(|(last, _)| last < key);
+                let is_next = gathered.items().next_back().is_none_or(|(last, _)| *last < **key);
                 check_item(key, row)
                     .filter(|_| is_next)
                     .ok_or(StoreError::Item { bytes })?;
-                gathered.items.push(item.clone());
-                gathered.bytes += ITEM_OVERHEAD_BYTES + bytes;
+                gathered.push(item);
             }
-            if gathered.bytes < STAGED_TABLE_BYTES {
+            if gathered.memory_bytes() < STAGED_TABLE_BYTES {
                 return Ok(());
             }
             mem::take(gathered)
         };
-        self.0.engine.stage(partition, generation, table.items)
+        self.0.engine.stage(partition, generation, table.items())
     }
 
     /// The generation has all its items: makes them durable.
@@ -79,7 +95,7 @@ impl Staging {
     pub fn finish(&self, partition: Partition, generation: u64) -> Result<(), StoreError> {
         let rest = self.0.gathering.0.lock().remove(&(partition, generation));
         match rest {
-            Some(table) => self.0.engine.stage(partition, generation, table.items),
+            Some(table) => self.0.engine.stage(partition, generation, table.items()),
             None => Ok(()),
         }
     }

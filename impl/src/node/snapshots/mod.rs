@@ -18,9 +18,10 @@
 //! late message: its epoch shows that, and the replica ignores it.
 //!
 //! `send.rs` is one task, and `receive.rs` is several: each receives the snapshots of some partitions.
-//! `client_reads.rs` serves pages to clients, in the sending task.
+//! `pages.rs` reads what is sent. `client_reads.rs` serves pages to clients, in the sending task.
 
 pub(crate) mod client_reads;
+mod pages;
 pub(crate) mod receive;
 pub(crate) mod send;
 

@@ -4,7 +4,7 @@
 use super::{CHECK_INTERVAL, connection_to};
 use crate::net::handle::{CloseReason, ConnectionHandle};
 use crate::node::inbox::Inbox;
-use crate::node::peer_connection::PeerConnection;
+use crate::node::peer_connection::{EncodedPart, PeerConnection};
 use crate::platform::{TRANSFER_PAGE_TIMEOUT, blocking};
 use crate::store::{Item, Staging, StoreError};
 use crate::wire::{PeerFrame, SnapshotFrame, SnapshotPart};
@@ -116,11 +116,11 @@ impl SnapshotReceiver {
             Err(error) => return self.staging.fail(error),
         };
         if let Some(peer_connection) = connection_to(&self.peer_connections, from) {
-            peer_connection.send_snapshot_part(SnapshotFrame {
+            peer_connection.send_snapshot_part(&EncodedPart::new(SnapshotFrame {
                 partition,
                 transfer,
                 part,
-            });
+            }));
         }
     }
 

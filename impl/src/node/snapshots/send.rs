@@ -2,14 +2,15 @@
 //! them. It also serves pages to clients.
 
 use super::client_reads::{ClientSnapshots, PageRequest};
+use super::pages::Pages;
 use super::{CHECK_INTERVAL, PAGES_IN_FLIGHT_MAX, TRANSFERS_MAX, connection_to};
 use crate::mutex::Mutex;
 use crate::node::driver::OutgoingSnapshot;
-use crate::node::peer_connection::PeerConnection;
+use crate::node::peer_connection::{EncodedPart, PeerConnection};
 use crate::node::reply_slot::ReplySlot;
-use crate::platform::{self, blocking};
+use crate::platform;
 use crate::wire::{SnapshotFrame, SnapshotPart};
-use katakv_core::{Bytes, Index, NodeId, Partition};
+use katakv_core::{Index, NodeId, Partition};
 use rand::Rng;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,8 +57,7 @@ struct Transfer {
     /// restarted.
     connections: u64,
     id: u64,
-    /// The last key of the pages so far.
-    last_key_sent: Option<Bytes>,
+    pages: Pages,
     /// How many pages were sent, and how many of them the receiver has stored.
     sent: u64,
     stored: u64,
@@ -135,19 +135,23 @@ impl SnapshotSender {
         let epoch_history = outgoing.epoch_history.clone();
         tracing::info!(%to, %partition, last = %epoch_history.last(), "sending a snapshot");
         let transfer = Transfer {
+            pages: Pages::new(outgoing.snapshot.clone(), partition, self.last_transfer),
             outgoing,
             connections: peer.connections(),
             peer,
             id: self.last_transfer,
-            last_key_sent: None,
             sent: 0,
             stored: 0,
             is_sent: false,
             is_complete: false,
             last_heard: Instant::now(),
         };
-        let begin = SnapshotPart::Begin { epoch, epoch_history };
-        if transfer.send(begin) {
+        let begin = EncodedPart::new(SnapshotFrame {
+            partition,
+            transfer: transfer.id,
+            part: SnapshotPart::Begin { epoch, epoch_history },
+        });
+        if transfer.peer.send_snapshot_part(&begin) {
             self.transfers.push(transfer);
             self.send_more(self.transfers.len() - 1).await;
         }
@@ -208,38 +212,19 @@ impl Transfer {
         !timed_out
     }
 
-    /// Returns `false` if there is no connection.
-    fn send(&self, part: SnapshotPart) -> bool {
-        let frame = SnapshotFrame {
-            partition: self.outgoing.partition,
-            transfer: self.id,
-            part,
-        };
-        self.peer.send_snapshot_part(frame)
-    }
-
     /// Returns `false` if the page cannot be read or sent.
     async fn send_page(&mut self) -> bool {
-        let (snapshot, after) = (self.outgoing.snapshot.clone(), self.last_key_sent.clone());
-        let page = match blocking(move || snapshot.page(after.as_ref(), platform::TRANSFER_PAGE_BYTES)).await
-        {
-            Ok(page) => page,
+        match self.pages.next().await {
+            Ok((page, is_last)) => {
+                self.sent += 1;
+                self.is_sent = is_last;
+                self.peer.send_snapshot_part(&page)
+            }
             Err(error) => {
                 tracing::error!(%error, "cannot read a snapshot");
-                return false;
+                false
             }
-        };
-        self.sent += 1;
-        self.is_sent = page.is_last;
-        if let Some((key, _)) = page.items.last() {
-            self.last_key_sent = Some(key.clone());
         }
-        let part = SnapshotPart::Page {
-            number: self.sent,
-            items: page.items,
-            is_last: page.is_last,
-        };
-        self.send(part)
     }
 }
 

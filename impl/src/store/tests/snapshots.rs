@@ -55,6 +55,12 @@ fn a_snapshot_is_of_one_moment() {
     let two = at_once.items[..2].iter().map(|(key, row)| key.len() + row.len());
     let page = snapshot.page(None, two.sum()).unwrap();
     assert_eq!(page.items.len(), 3, "as many as fit, and one more");
+    let last = snapshot.pages(Some(&at_once.items[47].0), 0).map(Result::unwrap);
+    let last: Vec<_> = last
+        .take(9)
+        .map(|page| (page.items.len(), page.is_last))
+        .collect();
+    assert_eq!(last, [(1, false), (1, false), (0, true)]);
 }
 
 #[test]

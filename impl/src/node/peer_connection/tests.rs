@@ -1,0 +1,155 @@
+use super::*;
+use katakv_core::{Entries, Entry, EntryId, Epoch, Index, Message, Op, Partition, Payload};
+use tokio::net::UnixStream;
+
+impl PeerConnection {
+    /// One that is open, after the peer has said this about its disk.
+    pub(crate) fn connected(peer: NodeId, has_low_disk: bool) -> PeerConnection {
+        let connection = PeerConnection::new(peer);
+        connection.set_connected(true);
+        connection.has_low_disk.store(has_low_disk, Ordering::Relaxed);
+        connection
+    }
+
+    /// Takes the messages that wait to be sent.
+    pub(crate) fn take_messages(&self) -> Vec<PeerFrame> {
+        let (frames, mut messages) = (mem::take(&mut self.queue.lock().frames), Vec::new());
+        let mut rest = &frames[..];
+        while let Some((length, after)) = rest.split_first_chunk() {
+            let (frame, after) = after.split_at(u32::from_le_bytes(*length) as usize);
+            if let NodeFrame::Message(message) = crate::codec::decode(&frame[1..]).unwrap() {
+                messages.push(message);
+            }
+            rest = after;
+        }
+        messages
+    }
+}
+
+#[test]
+fn messages_to_a_peer_that_does_not_keep_up_are_dropped() {
+    const VALUE_BYTES: usize = 1 << 20;
+    let entry = Entry {
+        id: EntryId::new(Epoch(1), Index(1)),
+        payload: Payload::Op(Op::Put {
+            key: "k".into(),
+            value: vec![0; VALUE_BYTES].into(),
+        }),
+    };
+    let message = Message::Append {
+        epoch: Epoch(1),
+        prev: EntryId::ZERO,
+        commit: Index::ZERO,
+        entries: Entries::from(vec![entry]),
+        durable: Index::ZERO,
+    };
+    let send = |connection: &PeerConnection, count| {
+        let frames = (0..count).map(|_| PeerFrame::new(Partition(0), message.clone()));
+        connection.send(frames);
+        connection.take_messages().len()
+    };
+    let connection = PeerConnection::new(NodeId(1));
+    assert_eq!(send(&connection, 1), 0, "it is not connected");
+    connection.set_connected(true);
+    assert_eq!(send(&connection, 3), 3);
+    let fits = bounds::PEER_QUEUE_BYTES_MAX / VALUE_BYTES;
+    assert_eq!(
+        send(&connection, 2 * fits),
+        fits - 1,
+        "a message has more than its value"
+    );
+}
+
+/// Otherwise each burst of writes would begin the snapshots to a distant peer again.
+#[tokio::test(start_paused = true)]
+async fn a_peer_behind_a_slow_link_stays_connected() {
+    const READ_BYTES: usize = 64 << 10;
+    const PARTS: usize = 32;
+    let connection = PeerConnection::new(NodeId(1));
+    connection.set_connected(true);
+    for number in 0..PARTS as u64 {
+        let row = vec![0; READ_BYTES].into();
+        connection.send_snapshot_part(&EncodedPart::new(SnapshotFrame {
+            partition: Partition(0),
+            transfer: 1,
+            part: crate::wire::SnapshotPart::Page {
+                number,
+                items: vec![("k".into(), row)],
+                is_last: false,
+            },
+        }));
+    }
+    let hello = Hello::Client;
+    let (writer, mut peer) = tokio::io::duplex(READ_BYTES);
+    let reading = async {
+        let mut bytes = vec![0; READ_BYTES];
+        for _ in 0..PARTS {
+            peer.read_exact(&mut bytes).await.unwrap();
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    };
+    tokio::select! {
+        written = connection.write(Box::new(writer), &hello) => panic!("{written:?}"),
+        () = reading => {}
+    }
+}
+
+#[tokio::test]
+async fn a_follower_with_a_nearly_full_disk_takes_no_write_that_needs_room() {
+    let followers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
+    let hears = async |follower: usize, bytes: &'static [u8]| {
+        followers[follower].read(Box::new(bytes)).await.unwrap();
+        have_room(followers.iter())
+    };
+    assert!(hears(0, &[]).await, "both are away");
+    assert!(!hears(0, &[1]).await, "the other one is away");
+    followers[1].set_connected(true);
+    assert!(hears(0, &[]).await);
+    assert!(!hears(1, &[1]).await);
+    assert!(hears(1, &[1, 0]).await);
+    assert!(!hears(1, &[1]).await);
+    followers[1].set_connected(true);
+    assert!(hears(1, &[]).await, "it has restarted, and may have space");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_connection_ends_when_the_peer_connects_again() {
+    const OLD: Duration = bounds::PEER_CONNECTION_NEW_FOR.saturating_mul(2);
+    let (connection, started) = (PeerConnection::new(NodeId(1)), Instant::now());
+    let (socket, _vanished) = UnixStream::pair().unwrap();
+    let hello = Hello::Peer {
+        cluster: ClusterId(7),
+        from: NodeId(0),
+        to: NodeId(1),
+    };
+    let peer = async {
+        for pause in [Duration::ZERO, bounds::PEER_CONNECTION_NEW_FOR / 2, OLD] {
+            sleep(pause).await;
+            connection.notify_reachable();
+        }
+    };
+    let serving = async {
+        let serving = connection.serve(Socket::Unix(socket), None, &hello);
+        (timeout(2 * OLD, serving).await, started.elapsed())
+    };
+    let ((served, after), ()) = tokio::join!(serving, peer);
+    assert!(matches!(served, Ok(Err(ConnectionError::Replaced))), "{served:?}");
+    assert!(after >= OLD, "a new one stays");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_ends_when_the_peer_is_reachable() {
+    const PAUSE: Duration = Duration::from_secs(60);
+    let (connection, started) = (PeerConnection::new(NodeId(1)), Instant::now());
+    connection.notify_reachable();
+    connection.pause(PAUSE).await;
+    assert_eq!(started.elapsed(), Duration::ZERO, "by the clock of the test");
+    connection.pause(PAUSE).await;
+    assert!(started.elapsed() >= PAUSE, "each notification ends one pause");
+}
+
+#[test]
+fn only_a_connection_that_has_lasted_was_accepted() {
+    let longest_pause = bounds::RECONNECT_DELAY_MAX;
+    assert!(!was_accepted(longest_pause) && was_accepted(2 * longest_pause));
+}
