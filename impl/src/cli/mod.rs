@@ -29,7 +29,7 @@ use admin::{backup, check_data, quarantine, status, transfer_leadership};
 use clap::{Parser, Subcommand};
 use data::{await_level, batch, fate, get, scan, session, write};
 use exit::CliError;
-use process::{certs, dev, init, router, serve};
+use process::{certs, dev, init, release_memory, router, serve};
 use rustix::fs::Mode;
 use std::ffi::OsString;
 use std::io::IsTerminal;
@@ -136,6 +136,9 @@ pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
     if args.command.keeps_data() {
         // Other users of the machine cannot read them, whatever is around them.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
+    }
+    if is_server {
+        release_memory::start();
     }
     init_logs(if is_server { "info" } else { "warn" });
     let code = run(args.command).unwrap_or_else(|error| {

@@ -5,10 +5,12 @@
 //! - `router`
 //! - `certs`: credentials for all of them
 //! - `shutdown`: when such a process stops
+//! - `release_memory`: keeps an idle one small
 
 pub(crate) mod certs;
 pub(crate) mod dev;
 pub(crate) mod init;
+pub(crate) mod release_memory;
 pub(crate) mod router;
 pub(crate) mod serve;
 pub(crate) mod shutdown;
