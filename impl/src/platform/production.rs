@@ -17,7 +17,7 @@ mod server {
     use crate::wire::limits::RECORD_BYTES_MAX;
     use std::fs::File;
     use std::io;
-    use std::os::unix::fs::DirBuilderExt;
+    use std::os::unix::fs::{DirBuilderExt, MetadataExt};
     use std::path::Path;
     use std::sync::Arc;
     use std::thread::{self, JoinHandle};
@@ -90,6 +90,16 @@ mod server {
     /// How much of a file of so many bytes is written when it is created.
     pub(crate) fn preallocated(bytes: u64) -> u64 {
         bytes
+    }
+
+    /// Makes reads and writes of `file` bypass the page cache, if its file system takes blocks of so many bytes that
+    /// way. Returns whether it does.
+    pub(crate) fn bypass_page_cache(file: &File, block_bytes: u64) -> bool {
+        #[cfg(target_os = "linux")]
+        let bypass = || rustix::fs::fcntl_setfl(file, rustix::fs::OFlags::DIRECT).is_ok();
+        #[cfg(not(target_os = "linux"))]
+        let bypass = || false;
+        file.metadata().is_ok_and(|found| found.blksize() <= block_bytes) && bypass()
     }
 
     /// Creates a directory for the present user alone.

@@ -186,13 +186,13 @@ impl Wal {
 
     /// Where the next record begins.
     fn end(&self) -> u64 {
-        self.segment.end + self.buffer.len() as u64
+        self.segment.end() + self.buffer.len() as u64
     }
 
     fn flush_buffer(&mut self) -> Result<(), WalError> {
         self.segment.flush(&self.buffer)?;
         self.buffer.clear();
-        if self.next.is_none() && self.segment.end > self.segment.bytes / 2 {
+        if self.next.is_none() && self.segment.end() > self.segment.bytes / 2 {
             let directory = Arc::clone(&self.directory);
             let (number, bytes) = (self.segment.number + 1, self.config.segment_bytes);
             let create = move || Segment::create(&directory, number, bytes);
@@ -256,6 +256,6 @@ impl Wal {
     /// Sends further flushes and syncs to `device`, a file in `/dev` that fails one of them.
     pub(super) fn divert(&mut self, device: &str) {
         let device = std::fs::OpenOptions::new().write(true).open(device);
-        self.segment.file = device.expect("the device exists");
+        self.segment.writer.file = device.expect("the device exists");
     }
 }

@@ -71,8 +71,8 @@
 //!   sector in which the last one ended.
 //!
 //! # Where things are
-//! `format.rs` has the bytes and `segment.rs` the files; `log.rs` appends, syncs, rotates and purges;
-//! `group_commit.rs` does it for all workers. To open a log, `open.rs` calls `headers.rs`
+//! `format.rs` has the bytes, `segment.rs` the files, and `blocks.rs` writes them. `log.rs` appends, syncs, rotates
+//! and purges; `group_commit.rs` does it for all workers. To open a log, `open.rs` calls `headers.rs`
 //! (which segments there are), `recovery.rs` (which records are valid) and `repair.rs` (cuts the torn tail).
 //!
 //! # Example
@@ -100,6 +100,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod blocks;
 mod directory;
 mod error;
 mod format;

@@ -53,7 +53,6 @@ fn repair_tail(directory: &Directory, tail: Tail, segment_bytes: u64) -> Result<
     } = tail;
     let end = kept.len();
     let bytes = segment_bytes.max(file_bytes as u64);
-    let segment = Segment::reopen(directory, number, end as u64, bytes)?;
     let preallocated = platform::preallocated(bytes);
     let zeros_end = match (file_bytes as u64) < preallocated {
         true => preallocated as usize,
@@ -65,9 +64,11 @@ fn repair_tail(directory: &Directory, tail: Tail, segment_bytes: u64) -> Result<
     // process died of a failed sync, the page cache still has the record, but marked clean. Then a sync alone
     // would succeed and the disk would never get it ("Can Applications Recover from fsync Failures?", USENIX
     // ATC 2020).
-    let Segment { file, path, .. } = &segment;
+    let path = directory.segment_path(number);
+    let file = fs::OpenOptions::new().write(true).open(&path);
+    let file = file.map_err(WalError::io("open", &path))?;
     file.write_all_at(&kept[unconfirmed..], unconfirmed as u64)
-        .map_err(WalError::io("repair", path))?;
-    file.sync_all().map_err(WalError::io("sync", path))?;
-    Ok(segment)
+        .map_err(WalError::io("repair", &path))?;
+    file.sync_all().map_err(WalError::io("sync", &path))?;
+    Ok(Segment::resume(number, path, file, &kept[..end], bytes))
 }

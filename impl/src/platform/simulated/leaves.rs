@@ -133,6 +133,11 @@ pub(crate) fn preallocated(bytes: u64) -> u64 {
     bytes.min(PREALLOCATED_BYTES_MAX)
 }
 
+/// The simulated disk has no blocks.
+pub(crate) fn bypass_page_cache(_: &fs::File, _block_bytes: u64) -> bool {
+    false
+}
+
 pub(crate) async fn disk_latency() {
     tokio::time::sleep(Machine::sample_disk_latency()).await;
 }

@@ -1,0 +1,118 @@
+//! Writes a segment in whole blocks, past the page cache (`O_DIRECT`).
+//!
+//! The log is read only at a start, so its pages would only push others out of the cache. And to fill them and write them
+//! back takes more processor time than to give the bytes to the disk.
+//!
+//! Such a write covers whole blocks, from memory that is aligned to a block. So it repeats the beginning of its first
+//! block, and ends with zeros. The disk gets the same bytes as it would from the page cache.
+//!
+//! ```text
+//!   the file    | earlier records | earlier | new records ... | ... |0000000|000000000000000|
+//!   one write                     |<--------------------------------------->|
+//! ```
+
+use std::io;
+use std::os::unix::fs::FileExt;
+
+use crate::platform::{self, fs::File};
+
+/// The size of a block of most file systems.
+const BLOCK_BYTES: usize = 4 << 10;
+
+/// How many zeros one write has. A sync of the current segment may have to wait for it.
+const ZEROS_BYTES: usize = 1 << 20;
+
+/// Appends to a file that is zero from its end on.
+#[derive(Debug)]
+pub(super) struct BlockWriter {
+    pub(super) file: File,
+    /// 1 if the file is written through the page cache.
+    block_bytes: usize,
+    /// Where the last block begins that is not full.
+    offset: u64,
+    /// What that block has.
+    partial: Vec<u8>,
+    /// Has room for one write, wherever the aligned part begins.
+    memory: Vec<u8>,
+}
+
+impl BlockWriter {
+    /// Appends to `file`, which has `written` and then zeros, `bytes` in all. It uses the page cache if the file system
+    /// has no other way, or if the file does not consist of whole blocks.
+    pub(super) fn new(file: File, written: &[u8], bytes: u64) -> BlockWriter {
+        let block = BLOCK_BYTES as u64;
+        let is_direct = bytes.is_multiple_of(block) && platform::bypass_page_cache(&file, block);
+        let block_bytes = if is_direct { BLOCK_BYTES } else { 1 };
+        let (full, partial) = written.split_at(written.len() - written.len() % block_bytes);
+        BlockWriter {
+            file,
+            block_bytes,
+            offset: full.len() as u64,
+            partial: partial.to_vec(),
+            memory: Vec::new(),
+        }
+    }
+
+    /// Where the next bytes go.
+    pub(super) fn end(&self) -> u64 {
+        self.offset + self.partial.len() as u64
+    }
+
+    /// Appends `bytes` with one write.
+    pub(super) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let used = self.partial.len() + bytes.len();
+        let blocks = aligned(&mut self.memory, used.next_multiple_of(self.block_bytes));
+        blocks[..self.partial.len()].copy_from_slice(&self.partial);
+        blocks[self.partial.len()..used].copy_from_slice(bytes);
+        blocks[used..].fill(0);
+        self.file.write_all_at(blocks, self.offset)?;
+        let full = used - used % self.block_bytes;
+        self.offset += full as u64;
+        blocks[full..used].clone_into(&mut self.partial);
+        Ok(())
+    }
+
+    /// Writes the first so many bytes of a new file, as zeros.
+    pub(super) fn fill_with_zeros(&self, bytes: u64) -> io::Result<()> {
+        let mut memory = Vec::new();
+        for offset in (0..bytes).step_by(ZEROS_BYTES) {
+            let length = (bytes - offset).min(ZEROS_BYTES as u64) as usize;
+            self.file.write_all_at(aligned(&mut memory, length), offset)?;
+        }
+        Ok(())
+    }
+}
+
+/// So many bytes of `memory` that begin at a block. What it has to add are zeros.
+fn aligned(memory: &mut Vec<u8>, bytes: usize) -> &mut [u8] {
+    memory.resize(memory.len().max(bytes + BLOCK_BYTES), 0);
+    let address = memory.as_ptr().addr();
+    &mut memory[address.next_multiple_of(BLOCK_BYTES) - address..][..bytes]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_file_has_what_was_appended_and_then_zeros() {
+        // The second one does not consist of whole blocks.
+        for file_bytes in [ZEROS_BYTES + 8 * BLOCK_BYTES, 8 * BLOCK_BYTES + 1] {
+            let named = tempfile::NamedTempFile::new().unwrap();
+            let file = named.reopen().unwrap();
+            let (mut writer, mut written) = (BlockWriter::new(file, &[], file_bytes as u64), Vec::new());
+            writer.fill_with_zeros(file_bytes as u64).unwrap();
+            for (byte, count) in (1..).zip([1, BLOCK_BYTES - 1, 3 * BLOCK_BYTES + 7, 5, 9, BLOCK_BYTES]) {
+                if byte == 5 {
+                    writer = BlockWriter::new(named.reopen().unwrap(), &written, file_bytes as u64);
+                }
+                writer.append(&vec![byte; count]).unwrap();
+                written.extend(vec![byte; count]);
+                assert_eq!(writer.end(), written.len() as u64);
+                let mut expected = written.clone();
+                expected.resize(file_bytes, 0);
+                assert!(std::fs::read(named.path()).unwrap() == expected, "after {byte}");
+            }
+        }
+    }
+}
