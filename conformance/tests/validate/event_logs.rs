@@ -101,7 +101,7 @@ impl EventLogs {
     /// A step of the model, from `before` on.
     fn add(&mut self, system: &System, before: &State, action: &Action, transition: &Transition, name: u64) {
         let node = action.node();
-        match &transition.input {
+        match transition.input.as_deref() {
             Some(input) => self.input(node, system, before, input.clone(), name),
             None if matches!(action, Action::Crash { .. } | Action::Lose { .. }) => {
                 self.restart(node, &transition.state);

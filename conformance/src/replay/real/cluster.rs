@@ -99,7 +99,11 @@ impl RealCluster {
             // The clocks are the model's. A node learns the time when it is to expire keys.
             Action::Tick { .. } => Vec::new(),
             _ => {
-                let input = expected.input.clone().expect("every other step is an input");
+                let input = expected
+                    .input
+                    .as_deref()
+                    .cloned()
+                    .expect("every other step is an input");
                 self.input(id, input)?
             }
         };

@@ -55,7 +55,7 @@ impl TransitionCounts {
         for scope in scopes {
             Graph::walk(&System::new(*scope, &Sound), |state, action, transition| {
                 let status = |state: &State| ReplicaStatus::of(state.replica(action.node()).node());
-                let (mut cause, effects) = match &transition.input {
+                let (mut cause, effects) = match transition.input.as_deref() {
                     Some(input) => (Cause::of_input(input), &transition.effects[..]),
                     None => (Cause::of_crash(action), &[][..]),
                 };

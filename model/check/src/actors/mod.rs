@@ -103,12 +103,12 @@ impl Actors {
         if self.system.scope.router.is_some() {
             actors = self.relay(actors, action.node());
         }
-        let effects = match &*actors.actor_states[usize::from(action.node().0)] {
-            ProcessState::Replica(step) if event.is_some() => Arc::clone(&step.effects),
-            _ => Arc::default(),
+        let step = match &*actors.actor_states[usize::from(action.node().0)] {
+            ProcessState::Replica(step) if event.is_some() => Some(&**step),
+            _ => None,
         };
         let next = self.view(&actors);
-        let transition = self.system.complete(&state.view, next, action, event, effects);
+        let transition = self.system.complete(&state.view, next, action, step);
         let network = &transition.state.network;
         // The reductions drop messages. A duplicating network remembers its last delivery, on which nothing
         // depends.

@@ -93,7 +93,7 @@ impl SentMessages {
             if let Some(sent) = open.find(|sent| sent.is(*from, *to, msg)) {
                 sent.delivered.push(number);
             }
-        } else if let Some(Input::Requests(requests)) = &step.transition.input {
+        } else if let Some(Input::Requests(requests)) = step.transition.input.as_deref() {
             let requests = requests.iter().cloned().map(Msg::Request).collect();
             self.send(number, CLIENT, node, requests, true);
         }

@@ -52,7 +52,9 @@ impl Model for System {
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
-        let transition = self.perform(state, &action)?;
+        let drains = self.observed.drains.as_ref();
+        let noted = drains.and_then(|drains| drains.take_noted(state, &action));
+        let transition = noted.or_else(|| self.perform(state, &action))?;
         let step = Step {
             before: state,
             action: &action,

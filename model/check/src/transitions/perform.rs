@@ -15,6 +15,7 @@
 use crate::properties;
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
+use crate::transitions::step_cache::ReplicaStep;
 use crate::transitions::system::System;
 use crate::world::client::{CLIENT, FIRST_READ};
 use crate::world::network::{Envelope, Msg, NetworkKind};
@@ -30,7 +31,7 @@ pub struct Transition {
     pub state: State,
     /// The input of the replica, if the action gives it one. A crash does not: the replica recovers instead.
     /// On disks that sync at once, `Synced` inputs follow until every record is synced.
-    pub input: Option<Input>,
+    pub input: Option<Arc<Input>>,
     /// The effects of the replica's step, in order.
     pub effects: Arc<[Effect]>,
 }
@@ -40,7 +41,7 @@ impl System {
     #[inline]
     pub fn perform(&self, before: &State, action: &Action) -> Option<Transition> {
         let replica = || before.replica(action.node());
-        let (mut next, event, step);
+        let (mut next, step);
         if let Action::Deliver { from, to, msg } = action {
             let place = before.network.find(*from, *to, msg)?;
             let input = || Event::Input(msg.input(*from).expect("only the client gets replies"));
@@ -53,28 +54,24 @@ impl System {
             {
                 return None;
             }
-            event = self.event(before, action);
             next = before.clone();
             next.network.take(place);
         } else {
-            event = self.event(before, action);
-            step = event.as_ref().map(|event| self.step(replica(), event));
+            step = self
+                .event(before, action)
+                .map(|event| self.step(replica(), &event));
             next = before.clone();
         }
-        let effects = match step {
+        match &step {
             Some(step) => {
                 for envelope in &step.sent {
                     next.network.send(Arc::clone(envelope));
                 }
                 next.replicas[usize::from(action.node().0)] = Arc::clone(&step.replica);
-                Arc::clone(&step.effects)
             }
-            None => {
-                self.perform_at_client(&mut next, action);
-                Arc::default()
-            }
-        };
-        Some(self.complete(before, next, action, event, effects))
+            None => self.perform_at_client(&mut next, action),
+        }
+        Some(self.complete(before, next, action, step.as_deref()))
     }
 
     /// Whether the client actor has sent the request. It sends reads, and the writes if it has any.
@@ -115,9 +112,9 @@ impl System {
         before: &State,
         mut next: State,
         action: &Action,
-        event: Option<Event>,
-        effects: Arc<[Effect]>,
+        step: Option<&ReplicaStep>,
     ) -> Transition {
+        let effects = step.map_or_else(Arc::default, |step| Arc::clone(&step.effects));
         self.record(before, &mut next, action, &effects);
         if let Action::Crash { node, .. } | Action::Lose { node, .. } = action {
             if next.network.kind() == NetworkKind::Ordered {
@@ -136,10 +133,7 @@ impl System {
         }
         let mut transition = Transition {
             state: next,
-            input: match event {
-                Some(Event::Input(input)) => Some(input),
-                _ => None,
-            },
+            input: step.and_then(|step| step.input.clone()),
             effects,
         };
         let step = Step {

@@ -26,6 +26,8 @@ const SHARD_ENTRIES_MAX: usize = 1 << 12;
 #[derive(Clone, Debug)]
 pub struct ReplicaStep {
     pub(crate) replica: Arc<Replica>,
+    /// What it got, unless that was no input.
+    pub(crate) input: Option<Arc<Input>>,
     pub(crate) effects: Arc<[Effect]>,
     /// The messages among them.
     pub(crate) sent: Vec<Arc<Envelope>>,
@@ -38,6 +40,7 @@ impl ReplicaStep {
     pub(crate) fn none(replica: Replica) -> ReplicaStep {
         ReplicaStep {
             replica: Arc::new(replica),
+            input: None,
             effects: Arc::default(),
             sent: Vec::new(),
             has_no_effect: true,
@@ -113,6 +116,10 @@ impl System {
             sent: self.messages(replica.node().id(), &effects),
             has_no_effect: after.digests() == replica.digests() && !effects.iter().any(is_message),
             replica: Arc::new(after),
+            input: match event {
+                Event::Input(input) => Some(Arc::new(input.clone())),
+                _ => None,
+            },
             effects: effects.into(),
         }
     }

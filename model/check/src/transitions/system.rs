@@ -9,6 +9,7 @@ use crate::search::coverage::Coverage;
 use crate::search::observed::Observed;
 use crate::show::banner::Banner;
 use crate::transitions::action::{Action, Loss};
+use crate::transitions::perform::Transition;
 use crate::transitions::step_cache::StepCache;
 use crate::world::client::Client;
 use crate::world::history::History;
@@ -222,7 +223,7 @@ impl System {
         let mut actions = Vec::new();
         self.enabled(state, &mut actions);
         let (action, next) = self.drain_step_among(state, &actions)?;
-        Some((action.clone(), next))
+        Some((action.clone(), next.state))
     }
 
     /// The same among the `actions` that are possible.
@@ -230,11 +231,11 @@ impl System {
         &self,
         state: &State,
         actions: &'a [Action],
-    ) -> Option<(&'a Action, State)> {
+    ) -> Option<(&'a Action, Transition)> {
         actions
             .iter()
             .filter(|action| matches!(action, Action::Sync { .. } | Action::Deliver { .. }))
-            .filter_map(|action| Some((action, self.perform(state, action)?.state)))
-            .find(|(_, next)| next.digest() != state.digest())
+            .filter_map(|action| Some((action, self.perform(state, action)?)))
+            .find(|(_, next)| next.state.digest() != state.digest())
     }
 }

@@ -4,7 +4,7 @@
 //! every property is about replicas and disks, not about what is in flight.
 
 use crate::world::digest::{digest, mix};
-use katakv_core::{Input, Message, NodeId, Refusal, Reply, Request, RequestId};
+use katakv_core::{Input, Message, NodeId, REPLICAS, Refusal, Reply, Request, RequestId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -88,11 +88,23 @@ pub enum NetworkKind {
 }
 
 /// The messages in flight.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub struct Network {
     kind: NetworkKind,
     /// Sorted by channel, and within a channel by age if the network is ordered, else by content.
     envelopes: Vec<Arc<Envelope>>,
+}
+
+impl Clone for Network {
+    /// A step works on a clone, and mostly sends something. So there is room for that.
+    fn clone(&self) -> Network {
+        let mut envelopes = Vec::with_capacity(self.envelopes.len() + REPLICAS);
+        envelopes.extend_from_slice(&self.envelopes);
+        Network {
+            kind: self.kind,
+            envelopes,
+        }
+    }
 }
 
 impl Network {

@@ -146,7 +146,7 @@ impl Coverage {
         {
             self.mark(Section::Received, MessageKind::of(message) as usize);
         }
-        if let Some(Input::Requests(requests)) = &step.transition.input {
+        if let Some(Input::Requests(requests)) = step.transition.input.as_deref() {
             for request in requests {
                 self.mark(Section::Requests, RequestKind::of(&request.body) as usize);
             }

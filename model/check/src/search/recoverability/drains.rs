@@ -7,9 +7,11 @@
 use super::Recoverability;
 use super::repair::Repair;
 use crate::transitions::action::Action;
+use crate::transitions::perform::Transition;
 use crate::transitions::system::System;
 use crate::world::digest::Digest;
 use crate::world::state::State;
+use std::cell::RefCell;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 use std::sync::{Mutex, MutexGuard};
@@ -17,6 +19,12 @@ use std::sync::{Mutex, MutexGuard};
 /// Shared by the threads of one search.
 #[derive(Default)]
 pub(crate) struct Drains(Mutex<Noted>);
+
+thread_local! {
+    /// The step that this thread has noted last, with the digest of the state before it. A search asks for the actions of
+    /// a state, and then takes each of them on the same thread. It need not compute this one again.
+    static LAST_STEP: RefCell<Option<(u64, Action, Transition)>> = const { RefCell::new(None) };
+}
 
 #[derive(Default)]
 struct Noted {
@@ -28,10 +36,20 @@ struct Noted {
 impl Drains {
     /// The search has reached `state`, in which `actions` are possible.
     pub(crate) fn note(&self, system: &System, state: &State, actions: &[Action]) {
-        match system.drain_step_among(state, actions) {
-            Some((_, next)) => self.lock().steps.push((state.digest(), next.digest())),
+        let step = system.drain_step_among(state, actions);
+        match &step {
+            Some((_, next)) => self.lock().steps.push((state.digest(), next.state.digest())),
             None => self.lock().drained.push(state.clone()),
         }
+        LAST_STEP.set(step.map(|(action, next)| (state.digest(), action.clone(), next)));
+    }
+
+    /// The transition by `action` from `state`, if [`Drains::note`] has just computed it.
+    pub(crate) fn take_noted(&self, state: &State, action: &Action) -> Option<Transition> {
+        LAST_STEP.with_borrow_mut(|last| {
+            let noted = last.take_if(|(from, by, _)| *from == state.digest() && by == action);
+            noted.map(|(.., transition)| transition)
+        })
     }
 
     /// The result, if the noted steps show that every state recovers. The search must have been exhaustive.
