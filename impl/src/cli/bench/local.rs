@@ -24,8 +24,8 @@ impl LocalCluster<'_> {
     pub(super) async fn start(args: &Args, nodes: u8) -> Result<LocalCluster<'_>, CliError> {
         let dir = TemporaryDir::create(&args.data)?;
         let layout = Layout::prepare(dir.path().to_owned(), args.port, nodes, args.tls)?;
-        let children = Children::start(&layout, &args.of_nodes())?;
-        wait_for_leaders(&layout).await;
+        let mut children = Children::start(&layout, &args.of_nodes())?;
+        children.unless_one_ends(wait_for_leaders(&layout)).await?;
         Ok(LocalCluster {
             children,
             layout,
@@ -49,25 +49,29 @@ impl LocalCluster<'_> {
         self.children.kill();
         let began = Instant::now();
         self.children = Children::start(&self.layout, &self.args.of_nodes())?;
-        self.wait_for_replicas().await;
+        self.wait_for_replicas().await?;
         Ok(began.elapsed())
     }
 
     /// Waits until every node answers, and each of its replicas is a voter that knows its leader.
-    pub(super) async fn wait_for_replicas(&self) {
-        let client = self.layout.client();
-        let serves = |replica: &PartitionStatus| replica.leader.is_some() && replica.counts();
-        loop {
-            let nodes = client.status().await.unwrap_or_default().nodes;
-            let serving = nodes
-                .iter()
-                .flatten()
-                .filter(|node| node.partitions.iter().all(serves));
-            if serving.count() == self.layout.nodes.len() {
-                return;
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
+    pub(super) async fn wait_for_replicas(&mut self) -> Result<(), CliError> {
+        self.children.unless_one_ends(all_serve(&self.layout)).await
+    }
+}
+
+async fn all_serve(layout: &Layout) {
+    let client = layout.client();
+    let serves = |replica: &PartitionStatus| replica.leader.is_some() && replica.counts();
+    loop {
+        let nodes = client.status().await.unwrap_or_default().nodes;
+        let serving = nodes
+            .iter()
+            .flatten()
+            .filter(|node| node.partitions.iter().all(serves));
+        if serving.count() == layout.nodes.len() {
+            return;
         }
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

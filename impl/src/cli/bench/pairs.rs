@@ -134,6 +134,6 @@ async fn rebuild(cluster: &mut LocalCluster<'_>, config: &ServerConfig) -> Resul
     };
     cluster.children.restart(config.id.0.into(), lose_data)?;
     let began = Instant::now();
-    cluster.wait_for_replicas().await;
+    cluster.wait_for_replicas().await?;
     Ok(began.elapsed())
 }

@@ -67,3 +67,17 @@ async fn a_benchmark_starts_as_many_nodes_as_it_was_asked_for_and_restarts_them(
     }
     assert!(!data.exists());
 }
+
+/// Otherwise it would wait for ever for a leader.
+#[tokio::test]
+async fn a_benchmark_whose_nodes_do_not_start_says_why() {
+    let dir = tempfile::tempdir().unwrap();
+    let (port, data) = (free_ports(6), dir.path().join("bench"));
+    let local = Cli::new(&format!("--local --port {port} --data {}", data.display()));
+    let output = local.run("bench --record /dev/null/events", 1).await;
+    assert!(
+        output.stderr.contains("has ended") && output.stderr.contains("cannot record"),
+        "{}",
+        output.stderr
+    );
+}

@@ -144,6 +144,26 @@ impl Children {
         }
     }
 
+    /// Waits for `work`, unless a child ends before. The error has the last line of that child's log.
+    pub(crate) async fn unless_one_ends<T>(&mut self, work: impl Future<Output = T>) -> Result<T, CliError> {
+        let ended = async {
+            loop {
+                for child in &mut self.0 {
+                    if let Ok(Some(status)) = child.process.try_wait() {
+                        let log = fs::read_to_string(&child.log).unwrap_or_default();
+                        let why = log.lines().last().unwrap_or("its log is empty");
+                        return CliError::failed(format!("{} has ended ({status}): {why}", child.name));
+                    }
+                }
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            done = work => Ok(done),
+            error = ended => Err(error),
+        }
+    }
+
     /// Kills all children, as `kill -9` does.
     pub(crate) fn kill(&mut self) {
         self.0.drain(..).for_each(|mut child| child.kill());
