@@ -38,7 +38,8 @@ pub(crate) const CLIENT_FRAME_BYTES_MAX: usize = 2 * limits::VALUE_BYTES_MAX;
 /// Requests are read in parts of this size. Memory for each part but the first is taken from the budget when
 /// the part before it has arrived. So small requests never wait, and an announced length takes no memory.
 pub(crate) const FRAME_PART_BYTES: usize = 64 << 10;
-/// A reply up to this size takes no memory from the budget, if no other reply of its connection waits.
+/// A reply up to this size takes no memory from the budget, if no other reply of its connection waits
+/// or is being written.
 pub(crate) const SMALL_REPLY_BYTES_MAX: usize = 4 << 10;
 /// How often a request looks again whether there is memory for its next part.
 pub(crate) const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(20);

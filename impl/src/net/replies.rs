@@ -2,7 +2,7 @@
 //!
 //! A request reserves a place in the queue when it is read. So a reply never waits for room, and a client
 //! that does not read its replies is not read from. Replies with values also take memory from a budget that
-//! all connections share, except a small one that finds the queue empty.
+//! all connections share, except a small one that finds the writer idle.
 
 use super::bounds::SMALL_REPLY_BYTES_MAX;
 use super::capacity::budget::{Budget, Share};
@@ -38,6 +38,8 @@ struct State {
     unanswered: usize,
     reader: Waiter,
     writer: Waiter,
+    /// Whether a reply was queued since the writer last had nothing to do.
+    is_writer_busy: bool,
     has_reader_ended: bool,
     has_writer_ended: bool,
 }
@@ -98,7 +100,10 @@ impl Replies {
         poll_fn(|context| {
             let mut state = self.0.state.lock();
             match state.pop() {
-                None if !state.has_reader_ended || state.unanswered > 0 => state.writer.wait(context),
+                None if !state.has_reader_ended || state.unanswered > 0 => {
+                    state.is_writer_busy = false;
+                    state.writer.wait(context)
+                }
                 next => Poll::Ready(next),
             }
         })
@@ -154,7 +159,7 @@ impl ReplyPermit {
             // The number of places bounds these.
             0 => (reply, None),
             // The number of connections bounds these.
-            ..=SMALL_REPLY_BYTES_MAX if state.replies.is_empty() => (reply, None),
+            ..=SMALL_REPLY_BYTES_MAX if !state.is_writer_busy => (reply, None),
             bytes => match queue.budget.take(&queue.connection, bytes) {
                 Some(memory) => (reply, Some(memory)),
                 None => (busy(), None),
@@ -163,6 +168,7 @@ impl ReplyPermit {
         state.unanswered -= 1;
         if !state.has_writer_ended {
             let frame = ServerFrame { id: self.id, reply };
+            state.is_writer_busy = true;
             state.replies.push_back(QueuedReply { frame, memory });
             state.writer.wake();
         }

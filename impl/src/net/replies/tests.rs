@@ -83,6 +83,19 @@ fn only_one_small_reply_goes_without_memory_from_the_budget() {
     assert_eq!(are_sent(&[SMALL_REPLY_BYTES_MAX + 1]), [false]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_next_small_reply_goes_without_memory_once_the_last_one_is_written() {
+    let (mut permits, mut replies) = queue_of(9, 0);
+    let mut is_sent = |replies: &mut Replies| {
+        permits.take(1).send(value(1), busy);
+        replies.try_next().unwrap().frame.reply != busy()
+    };
+    assert!(is_sent(&mut replies));
+    assert!(!is_sent(&mut replies), "the writer has not come back");
+    assert!(timeout(Duration::from_secs(1), replies.next()).await.is_err());
+    assert!(is_sent(&mut replies));
+}
+
 /// A request may wait for long after its connection has ended.
 #[test]
 fn replies_to_a_connection_that_has_ended_take_no_memory() {
