@@ -5,9 +5,9 @@ use crate::span::ParentSpan;
 use katakv_core::{Bytes, EntryId, Epoch, InvalidRequest, NodeId, PARTITIONS, Partition, RequestBody};
 use serde::{Deserialize, Serialize};
 
-/// What a client sends. To encode it, a reference to the request is enough.
+/// What a client sends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClientFrame<R = ClientRequest> {
+pub struct ClientFrame {
     /// The client's number for the request. The reply carries the same.
     pub id: u64,
     /// The cluster that the request is for, if the client knows: a session names it. Any other cluster
@@ -16,7 +16,7 @@ pub struct ClientFrame<R = ClientRequest> {
     /// The client's access token, if it has one. A router passes it on, and the node decides.
     pub token: Option<AccessToken>,
     /// The request.
-    pub request: R,
+    pub request: ClientRequest,
     /// The span that it belongs to.
     pub span: Option<ParentSpan>,
 }

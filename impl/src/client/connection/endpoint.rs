@@ -84,7 +84,7 @@ impl Endpoint {
             Err(_) => return Err(CallError::TimedOut { sent: false, within }),
         };
         let left = within.saturating_sub(began.elapsed());
-        let result = super::send(call, (cluster, token), &request, left).await;
+        let result = super::send(call, (cluster, token), request, left).await;
         if let Err(CallError::TimedOut { .. }) = result {
             self.discard(&connection);
         }

@@ -88,7 +88,7 @@ impl Connection {
         request: ClientRequest,
         within: Duration,
     ) -> Result<ClientReply, CallError> {
-        send(self.calls.begin(), (cluster, None), &request, within).await
+        send(self.calls.begin(), (cluster, None), request, within).await
     }
 
     /// Whether it can still be used.
@@ -109,7 +109,7 @@ impl Drop for Connection {
 async fn send(
     call: Call,
     (cluster, token): (Option<ClusterId>, Option<AccessToken>),
-    request: &ClientRequest,
+    request: ClientRequest,
     within: Duration,
 ) -> Result<ClientReply, CallError> {
     let span = match request {
