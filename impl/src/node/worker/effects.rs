@@ -48,7 +48,7 @@ impl Worker {
                     });
                 }
                 Output::Arm { partition, timer } => {
-                    self.timers.arm(partition, timer, now);
+                    self.arm(partition, timer, now);
                     self.recorder.armed(partition, timer);
                 }
             }

@@ -31,6 +31,7 @@ impl Worker {
                 permit: _permit,
             } => self.handle_message(from, frame, &connection),
             Event::Connected(peer) => {
+                self.note_activity();
                 let asks = |partition: &Partition| self.driver.node(*partition).asks(peer);
                 let asking: Vec<Partition> = self.driver.partitions().filter(asks).collect();
                 asking

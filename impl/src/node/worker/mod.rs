@@ -24,6 +24,7 @@ mod compaction;
 pub(crate) mod deferred;
 mod effects;
 mod events;
+mod idle;
 mod leaders;
 mod repeated_acks;
 mod scans;
@@ -52,6 +53,7 @@ use balance::Balance;
 use batches::Batches;
 use compaction::CompactionProgress;
 use deferred::{DeferredRequest, DeferredRequests};
+use idle::Activity;
 use katakv_core::{EntryId, Input, PARTITIONS, Partition, Refusal, Request, RequestId, Role};
 use leaders::{ReportedLeader, Watchers};
 use repeated_acks::RepeatedAcks;
@@ -84,6 +86,7 @@ struct Worker {
     peer_connections: Vec<Arc<PeerConnection>>,
     repeated_acks: RepeatedAcks,
     timers: Timers,
+    activity: [Activity; PARTITIONS as usize],
     /// Wakes the worker at the next deadline. It stays registered: a new timer for each iteration would wake
     /// the runtime each time.
     alarm: Pin<Box<Sleep>>,
@@ -168,6 +171,7 @@ impl Worker {
         self.transfer_leadership()?;
         self.balance_leaders()?;
         self.execute_effects()?;
+        self.end_idleness();
         self.release_applied();
 
         self.disk_space.check();

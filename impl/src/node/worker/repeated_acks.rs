@@ -2,7 +2,7 @@
 //!
 //! A leader sends each new commit index to its followers, as an append without entries. A follower answers it as it has
 //! answered the entries a moment before. That tells the leader nothing, and costs both nodes a system call and a wake-up.
-//! To the protocol the second answer is a lost message. The leader's next heartbeat gets an answer again.
+//! To the protocol the second answer is a lost message. Of two heartbeats, at least one is answered.
 
 use katakv_core::{Epoch, Index, Message, PARTITIONS, Partition};
 use std::time::Duration;

@@ -1,9 +1,10 @@
 //! Starts the workers: opens the node, and divides its partitions among several tasks.
 
 use super::compaction::{CompactionProgress, WalUsage};
+use super::timers::Pace;
 use super::{
-    Balance, Batches, DeferredRequests, LogSpans, RepeatedAcks, ReportedLeader, Timers, Watchers, Worker,
-    scans,
+    Activity, Balance, Batches, DeferredRequests, LogSpans, RepeatedAcks, ReportedLeader, Timers, Watchers,
+    Worker, scans,
 };
 use crate::node::config::ServerConfig;
 use crate::node::disk_space::DiskSpace;
@@ -144,7 +145,7 @@ pub(super) fn open(
         let Output::Arm { partition, timer } = output else {
             unreachable!("recovery only arms timers");
         };
-        timers[inbox.worker_of(partition)].arm(partition, timer, now);
+        timers[inbox.worker_of(partition)].arm(partition, timer, Pace::Normal, now);
         recorder.armed(partition, timer);
     }
     recorder.effects_executed();
@@ -180,6 +181,7 @@ pub(super) fn open(
         events,
         peer_connections: peer_connections.clone(),
         repeated_acks: RepeatedAcks::new(config.timing.heartbeat),
+        activity: [Activity::new(Instant::now()); PARTITIONS as usize],
         timers,
         alarm: Box::pin(sleep_until(now)),
         batches: Batches::default(),

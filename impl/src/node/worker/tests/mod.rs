@@ -1,20 +1,25 @@
 //! One worker without sockets. A test gives it events, plays its followers, and moves its clock.
 
+mod idle;
 mod leadership;
 mod maintenance;
 mod requests;
 
 use super::start::{WorkerContext, open};
 use super::*;
+use crate::net::handle::ConnectionHandle;
 use crate::net::replies::ReplyPermit;
 use crate::node::config::ServerConfig;
 use crate::node::inbox::Inbox;
 use crate::node::snapshots;
 use crate::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame};
-use katakv_core::{AckLevel, Bytes, Log, Message, NodeId, Op, Reply, RequestBody, Timer};
+use katakv_core::{
+    AckLevel, Bytes, Entry, Epoch, Index, Log, Message, NodeId, Op, Payload, Reply, RequestBody, Timer,
+};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tempfile::TempDir;
+use tokio::sync::Semaphore;
 use tokio::time::advance;
 
 const P: Partition = Partition(3);
@@ -109,6 +114,30 @@ impl SingleWorker {
         self.iterate([event]);
         self.acknowledge(partition, &FOLLOWERS).await;
         assert!(matches!(reply(&mut answer), Some(Reply::Written { .. })));
+    }
+
+    /// n1 leads `partition`, and sends these changes as committed entries.
+    async fn append(&mut self, partition: Partition, ops: Vec<Op>) {
+        let (epoch, prev) = (Epoch(1), self.worker.driver.node(partition).log().last());
+        let entries = (1..).zip(ops).map(|(place, op)| Entry {
+            id: EntryId::new(epoch, prev.index.plus(place)),
+            payload: Payload::Op(op),
+        });
+        let entries: Vec<Entry> = entries.collect();
+        let message = Message::Append {
+            epoch,
+            prev,
+            commit: prev.index.plus(entries.len()),
+            entries: entries.into(),
+            durable: Index::ZERO,
+        };
+        self.iterate([Event::Peer {
+            from: FOLLOWERS[0],
+            frame: PeerFrame::new(partition, message),
+            connection: Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into())),
+            permit: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
+        }]);
+        self.sync(partition).await;
     }
 
     /// What it has sent to the first follower since the last call.
