@@ -131,6 +131,11 @@ impl Memtable {
         entries.map(|(id, payload)| (*id, payload.clone())).collect()
     }
 
+    /// About how much memory its changes take.
+    pub(super) fn bytes(&self) -> usize {
+        self.lock().bytes
+    }
+
     /// Whether it has as many changes as it may have. Then somebody has to flush before more are added.
     pub(super) fn is_full(&self) -> bool {
         let state = self.lock();

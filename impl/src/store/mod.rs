@@ -18,7 +18,7 @@
 //!
 //! # Bounds
 //! The memtable holds at most [`MEMTABLE_BYTES_MAX`]. When it is full, `apply` flushes it itself and logs a
-//! warning. Then writes are as fast as the engine. Each partition also keeps 2 MiB of values that it has read lately.
+//! warning. A node slows its writes down before that. Each partition also keeps 2 MiB of values that it has read lately.
 //!
 //! # Failure
 //! When the engine fails, [`Stores::failure`] returns the error from then on, and the node has to end. Until
@@ -208,6 +208,24 @@ impl Stores {
             let _ = self.shared.garbage.send(Garbage::DeletedKeys { bytes_max });
         }
         is_new
+    }
+
+    /// How much of [`MEMTABLE_BYTES_MAX`] waits for the engine.
+    pub fn memtable_bytes(&self) -> usize {
+        self.shared.memtable.bytes()
+    }
+
+    /// Stalls the engine for as long as the result exists.
+    #[cfg(test)]
+    pub(crate) fn stall(&self) -> impl Sized + use<> {
+        let (shared, (resume, resumed)) = (Arc::clone(&self.shared), std::sync::mpsc::sync_channel(0));
+        std::thread::spawn(move || {
+            let _flushing = shared.flushing.lock();
+            resumed.iter().for_each(drop);
+        });
+        // Returns once that thread has the lock.
+        resume.send(()).unwrap();
+        resume
     }
 
     /// The engine's failure, if it has failed.

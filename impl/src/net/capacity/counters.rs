@@ -21,16 +21,19 @@ pub(crate) enum Bound {
     Requests,
     /// The free space on the disk.
     DiskSpace,
+    /// The memory for changes that wait for the storage engine.
+    Memtable,
 }
 
 impl Bound {
-    const ALL: [Bound; 6] = [
+    const ALL: [Bound; 7] = [
         Bound::Connections,
         Bound::HttpConnections,
         Bound::IncompleteRequests,
         Bound::UnreadReplies,
         Bound::Requests,
         Bound::DiskSpace,
+        Bound::Memtable,
     ];
 
     fn name(self) -> &'static str {
@@ -41,6 +44,7 @@ impl Bound {
             Bound::UnreadReplies => "unread_replies",
             Bound::Requests => "requests",
             Bound::DiskSpace => "disk_space",
+            Bound::Memtable => "memtable",
         }
     }
 }

@@ -79,7 +79,7 @@ impl Worker {
     ) -> Result<(), ServeError> {
         let must_drop = |frame: &PeerFrame| {
             let epoch = self.driver.node(frame.partition).epoch();
-            self.disk_space.must_drop(&frame.message, epoch)
+            self.disk_space.must_drop(&frame.message, epoch) || self.store_drops(&frame.message)
         };
         if connection.is_closed() || must_drop(&frame) {
             self.discard_snapshot(&frame);
@@ -151,6 +151,9 @@ impl Worker {
     ) {
         if !self.has_room_for_ttl_keys(partition, &body) {
             return reply_slot.reply(Refusal::TooManyTtlKeys);
+        }
+        if self.store_refuses(&body) {
+            return reply_slot.reply(Refusal::Busy);
         }
         stamp_ttls(&mut body);
         let since = Instant::now();

@@ -16,8 +16,10 @@
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
-//! `repeated_acks.rs` drops acknowledgements that say nothing new.
+//! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
+//! partitions, and `backpressure.rs` slows down writes that the store cannot keep up with.
 
+mod backpressure;
 mod balance;
 pub(crate) mod batches;
 mod compaction;

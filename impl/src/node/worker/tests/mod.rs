@@ -1,5 +1,6 @@
 //! One worker without sockets. A test gives it events, plays its followers, and moves its clock.
 
+mod backpressure;
 mod idle;
 mod leadership;
 mod maintenance;
