@@ -58,6 +58,8 @@ mod directory;
 mod hex;
 #[cfg(all(feature = "server", not(simulated)))]
 pub mod loopback;
+#[cfg(feature = "server")]
+mod merge;
 mod mutex;
 #[cfg(feature = "server")]
 mod net;

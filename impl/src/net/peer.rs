@@ -9,7 +9,7 @@ use crate::node::snapshots::IncomingPart;
 use crate::stream::WriteHalf;
 use crate::wire::limits::{self, LimitError, kib};
 use crate::wire::{NodeFrame, SnapshotPart, frame};
-use katakv_core::{Bytes, Entry, EntryId, Message, NodeId, PARTITIONS};
+use katakv_core::{Entry, EntryId, Message, NodeId, PARTITIONS};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::io::AsyncWriteExt;
@@ -101,12 +101,11 @@ fn is_incoming(part: &SnapshotPart) -> bool {
 /// A bound on the memory that a part takes.
 fn snapshot_part_bytes(part: &SnapshotPart) -> usize {
     const OVERHEAD: usize = 64;
-    let item = |(key, found): &(Bytes, Bytes)| OVERHEAD + key.len() + found.len();
     OVERHEAD
         + match part {
             // Of each epoch it has the last entry.
             SnapshotPart::Begin { epoch_history, .. } => epoch_history.runs() * size_of::<EntryId>(),
-            SnapshotPart::Page { items, .. } => items.iter().map(item).sum(),
+            SnapshotPart::Page { items, .. } => items.memory_bytes(),
             SnapshotPart::Stored { .. } | SnapshotPart::Rejected => 0,
         }
 }
@@ -124,7 +123,7 @@ pub(crate) fn message_bytes(message: &Message) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{Epoch, EpochHistory, Index};
+    use katakv_core::{Bytes, Epoch, EpochHistory, Index};
 
     #[test]
     fn a_page_of_a_snapshot_takes_memory_for_each_of_its_rows() {
@@ -132,7 +131,7 @@ mod tests {
             let row = (Bytes::from(vec![0; 100]), Bytes::from(vec![0; value]));
             snapshot_part_bytes(&SnapshotPart::Page {
                 number: 1,
-                items: vec![row; rows],
+                items: vec![row; rows].into_iter().collect(),
                 is_last: false,
             })
         };
@@ -172,7 +171,7 @@ mod tests {
     fn acknowledgements_of_a_snapshot_are_not_to_be_stored() {
         let page = SnapshotPart::Page {
             number: 1,
-            items: Vec::new(),
+            items: Default::default(),
             is_last: false,
         };
         assert!(is_incoming(&page));

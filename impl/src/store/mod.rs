@@ -28,8 +28,8 @@
 //! # Where things are
 //! `partition.rs` is the store of one partition, and `recent_reads.rs` its cache. `changes.rs` and `memtable.rs` hold what is not
 //! in the engine yet, `flusher.rs` moves it there. `engine.rs` wraps the tree, and `layout.rs` has the format of its
-//! rows. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it; `merge.rs` joins memtable and engine for
-//! them. `staging.rs` takes in a snapshot of another node. `garbage_collector.rs` removes the data that it replaces,
+//! rows. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it.
+//! `staging.rs` takes in a snapshot of another node. `garbage_collector.rs` removes the data that it replaces,
 //! and compacts the tables.
 
 mod changes;
@@ -39,7 +39,6 @@ mod flusher;
 mod garbage_collector;
 mod layout;
 mod memtable;
-mod merge;
 mod partition;
 mod recent_reads;
 mod scan;
@@ -53,7 +52,7 @@ pub use layout::KEY_BYTES_MAX;
 pub use memtable::SyncTicket;
 pub use partition::PartitionStore;
 pub use scan::ScanView;
-pub use snapshot::{Item, Page, SnapshotCheck, StoreSnapshot};
+pub use snapshot::{Page, SnapshotCheck, StoreSnapshot};
 pub use staging::Staging;
 
 use crate::mutex::Mutex;

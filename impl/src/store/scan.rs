@@ -7,8 +7,8 @@
 
 use super::changes::{Changes, PartitionChanges};
 use super::error::StoreError;
-use super::merge::merge;
 use super::{Shared, StoreSnapshot};
+use crate::merge::merge;
 use crate::platform::tree::Slice;
 use katakv_core::{Bytes, Partition, Scan, ScanPage, Versioned};
 use std::convert::Infallible;
@@ -59,7 +59,10 @@ fn first_key(scan: &Scan) -> Bound<&[u8]> {
 fn for_page(changes: &PartitionChanges, scan: &Scan) -> PartitionChanges {
     let older = changes.older().into_iter().flat_map(|older| in_scan(older, scan));
     let (mut copy, mut keys) = (Changes::at(changes.waiting.position), 0);
-    for Ok((key, value)) in merge(in_scan(&changes.waiting, scan), older.map(Ok::<_, Infallible>)) {
+    for Ok((key, value)) in merge(
+        in_scan(&changes.waiting, scan).map(Ok),
+        older.map(Ok::<_, Infallible>),
+    ) {
         copy.values.insert(key.clone(), value.clone());
         keys += u32::from(value.is_some());
         // A page has at least one key. The key after its last one shows that there are more.

@@ -8,11 +8,12 @@ use super::layout::{
     CLIENT, CLOCK, DEADLINE, GENERATION_PREFIX_BYTES, KEY_BYTES_MAX, KINDS, ROW_PREFIX_BYTES, VALUE,
     check_item, decode_id, decode_number, decode_value, row_key,
 };
-use super::merge::merge;
 use super::{ScanView, Shared};
 use crate::codec;
+use crate::merge::merge;
 use crate::mutex::Mutex;
 use crate::platform::tree::{Slice, Version};
+use crate::wire::Items;
 use katakv_core::{Bytes, ClientTable, Deadlines, EntryId, Partition, StoreData, Versioned};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -23,15 +24,24 @@ use std::{fmt, iter, mem};
 /// these, they are flushed, so that a client cannot have them copied again and again.
 pub(super) const COPIED_CHANGES_MAX: usize = 8192;
 
-/// A row of a snapshot as key and value. Only stores know their format (`layout.rs`); everybody else passes
-/// them on.
-pub type Item = (Bytes, Bytes);
+/// An item of a snapshot, as the engine has it.
+pub(crate) struct Item {
+    whole_key: Slice,
+    row: Slice,
+}
+
+impl Item {
+    /// Its key and its row.
+    pub(crate) fn parts(&self) -> (&[u8], &[u8]) {
+        (&self.whole_key[GENERATION_PREFIX_BYTES..], &self.row)
+    }
+}
 
 /// Some items of a snapshot, in order.
 #[derive(Clone, Debug)]
 pub struct Page {
     /// The items.
-    pub items: Vec<Item>,
+    pub items: Items,
     /// Whether there are no more.
     pub is_last: bool,
 }
@@ -166,7 +176,11 @@ impl StoreSnapshot {
             .older()
             .map(|older| older.encoded(self.partition, kind, from));
         let waiting = self.changes.waiting.encoded(self.partition, kind, from);
-        merge(waiting, merge(flushing.into_iter().flatten(), flushed)).filter_map(|row| match row {
+        merge(
+            merge(waiting.map(Ok), flushing.into_iter().flatten().map(Ok)),
+            flushed,
+        )
+        .filter_map(|row| match row {
             Ok((key, row)) => Some(Ok((key, row?))),
             Err(error) => Some(Err(self.shared.engine.failed("read")(error))),
         })
@@ -183,7 +197,7 @@ impl StoreSnapshot {
         };
         let rows = (first_kind..KINDS.end)
             .flat_map(move |kind| self.encoded(kind, mem::replace(&mut from, Bound::Unbounded)));
-        rows.map(|row| row.map(|(key, row)| (key[GENERATION_PREFIX_BYTES..].into(), row[..].into())))
+        rows.map(|row| row.map(|(whole_key, row)| Item { whole_key, row }))
     }
 
     /// Reads every item, and counts those whose entry `is_in_history` rejects.
@@ -193,8 +207,9 @@ impl StoreSnapshot {
     pub fn check(&self, is_in_history: impl Fn(EntryId) -> bool) -> Result<SnapshotCheck, StoreError> {
         let mut checked = SnapshotCheck::default();
         for item in self.items(None) {
-            let (key, row) = item?;
-            let entry = check_item(&key, &row).ok_or_else(|| self.shared.engine.damaged(self.partition))?;
+            let item = item?;
+            let (key, row) = item.parts();
+            let entry = check_item(key, row).ok_or_else(|| self.shared.engine.damaged(self.partition))?;
             checked.keys += 1;
             checked.bytes += (key.len() + row.len()) as u64;
             checked.foreign += u64::from(entry.is_some_and(|entry| !is_in_history(entry)));
@@ -229,12 +244,12 @@ fn next_page(
     from: &mut impl Iterator<Item = Result<Item, StoreError>>,
     bytes_max: usize,
 ) -> Result<Page, StoreError> {
-    let (mut items, mut bytes) = (Vec::new(), 0);
+    let mut items = Items::default();
     for item in from {
-        let (key, row) = item?;
-        bytes += key.len() + row.len();
-        items.push((key, row));
-        if bytes > bytes_max {
+        let item = item?;
+        let (key, row) = item.parts();
+        items.push(key, row);
+        if items.bytes() > bytes_max {
             let is_last = false;
             return Ok(Page { items, is_last });
         }

@@ -13,9 +13,9 @@ use super::Shared;
 use super::error::StoreError;
 use super::garbage_collector::Garbage;
 use super::layout::check_item;
-use super::snapshot::Item;
 use crate::mutex::Mutex;
 use crate::platform::STAGED_TABLE_BYTES;
+use crate::wire::Items;
 use katakv_core::Partition;
 use std::collections::BTreeMap;
 use std::mem;
@@ -29,33 +29,7 @@ pub struct Staging(pub(super) Arc<Shared>);
 /// Items that are not on the disk yet, by the generation to which they belong. They go there as tables of
 /// their own, so the memtable has no part in it.
 #[derive(Debug, Default)]
-pub(super) struct Gathering(Mutex<BTreeMap<(Partition, u64), Gathered>>);
-
-/// Items in one piece of memory. Millions of small pieces would take longer to free than to write.
-#[derive(Debug, Default)]
-struct Gathered {
-    bytes: Vec<u8>,
-    /// Where the key of each item begins, where its row begins, and where that ends.
-    places: Vec<[usize; 3]>,
-}
-
-impl Gathered {
-    fn push(&mut self, (key, row): &Item) {
-        let begin = self.bytes.len();
-        self.bytes.extend_from_slice(key);
-        self.bytes.extend_from_slice(row);
-        self.places.push([begin, begin + key.len(), self.bytes.len()]);
-    }
-
-    fn items(&self) -> impl DoubleEndedIterator<Item = (&[u8], &[u8])> {
-        let item = |&[key, row, end]: &[usize; 3]| (&self.bytes[key..row], &self.bytes[row..end]);
-        self.places.iter().map(item)
-    }
-
-    fn memory_bytes(&self) -> usize {
-        self.bytes.len() + size_of_val(&self.places[..])
-    }
-}
+pub(super) struct Gathering(Mutex<BTreeMap<(Partition, u64), Items>>);
 
 impl Staging {
     /// Begins a generation and returns its number.
@@ -68,24 +42,24 @@ impl Staging {
     /// # Errors
     /// `Item` if a store cannot hold one of them: the sender is not a KataKV node. Otherwise the engine's
     /// failure.
-    pub fn put(&self, partition: Partition, generation: u64, items: &[Item]) -> Result<(), StoreError> {
+    pub fn put(&self, partition: Partition, generation: u64, items: &Items) -> Result<(), StoreError> {
         let table = {
             let mut gathering = self.0.gathering.0.lock();
             let gathered = gathering.entry((partition, generation)).or_default();
-            for item @ (key, row) in items {
+            for (key, row) in items.iter() {
                 let bytes = key.len() + row.len();
-                let is_next = gathered.items().next_back().is_none_or(|(last, _)| *last < **key);
+                let is_next = gathered.last_key().is_none_or(|last| last < key);
                 check_item(key, row)
                     .filter(|_| is_next)
                     .ok_or(StoreError::Item { bytes })?;
-                gathered.push(item);
+                gathered.push(key, row);
             }
             if gathered.memory_bytes() < STAGED_TABLE_BYTES {
                 return Ok(());
             }
             mem::take(gathered)
         };
-        self.0.engine.stage(partition, generation, table.items())
+        self.0.engine.stage(partition, generation, table.iter())
     }
 
     /// The generation has all its items: makes them durable.
@@ -95,7 +69,7 @@ impl Staging {
     pub fn finish(&self, partition: Partition, generation: u64) -> Result<(), StoreError> {
         let rest = self.0.gathering.0.lock().remove(&(partition, generation));
         match rest {
-            Some(table) => self.0.engine.stage(partition, generation, table.items()),
+            Some(table) => self.0.engine.stage(partition, generation, table.iter()),
             None => Ok(()),
         }
     }

@@ -7,13 +7,14 @@
 //! Requests to a partition and their replies are the core's own types: `request.rs` and `reply.rs` only wrap
 //! them, beside the few requests that concern a node. Each needs a role (`role.rs`), which an access token
 //! can give (`access_token.rs`). `error.rs` says why an operation failed, `status.rs` how a node is.
-//! `limits.rs` bounds messages and records, `frame.rs` the frames.
+//! `items.rs` are the rows of a snapshot. `limits.rs` bounds messages and records, `frame.rs` the frames.
 
 mod access_token;
 mod cluster_id;
 mod error;
 pub mod frame;
 mod hello;
+mod items;
 #[cfg(feature = "server")]
 pub mod limits;
 mod peer;
@@ -26,6 +27,7 @@ pub use access_token::AccessToken;
 pub use cluster_id::{ClusterId, InvalidClusterId, WrongCluster};
 pub use error::Error;
 pub use hello::Hello;
+pub use items::Items;
 pub use peer::{NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 pub use reply::{ClientReply, Elections, QuarantinePage, Response, ServerFrame};
 pub use request::{ClientFrame, ClientRequest};

@@ -1,11 +1,9 @@
 //! What nodes send to each other.
 
+use super::Items;
 use crate::span::{PARENTS_MAX, ParentSpan};
-use katakv_core::{Bytes, Epoch, EpochHistory, Message, Partition, bounded_list};
+use katakv_core::{Epoch, EpochHistory, Message, Partition, bounded_list};
 use serde::{Deserialize, Deserializer, Serialize};
-
-/// How many rows a page of a snapshot may have. A node sends fewer.
-const ROWS_MAX: usize = 1 << 15;
 
 /// A protocol message of one partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,8 +67,7 @@ pub enum SnapshotPart {
         /// The number of the page, from 1.
         number: u64,
         /// Keys and values.
-        #[serde(deserialize_with = "rows")]
-        items: Vec<(Bytes, Bytes)>,
+        items: Items,
         /// Whether it is the last page.
         is_last: bool,
     },
@@ -84,10 +81,6 @@ pub enum SnapshotPart {
     Rejected,
 }
 
-fn rows<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<(Bytes, Bytes)>, D::Error> {
-    bounded_list(deserializer, ROWS_MAX)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -96,7 +89,7 @@ mod tests {
 
     /// Each takes a few bytes on the way, and much more in memory.
     #[test]
-    fn very_many_entries_or_rows_are_not_read_to_their_end() {
+    fn very_many_entries_are_not_read_to_their_end() {
         let entry = Entry {
             id: EntryId::new(Epoch(1), Index(1)),
             payload: Payload::Barrier,
@@ -106,15 +99,6 @@ mod tests {
             codec::decode::<Entries>(&codec::encode(&entries)).is_ok()
         };
         assert!(reads_entries(1 << 16) && !reads_entries(1 + (1 << 16)));
-        let reads_rows = |count: usize| {
-            let page = SnapshotPart::Page {
-                number: 1,
-                items: vec![Default::default(); count],
-                is_last: false,
-            };
-            codec::decode::<SnapshotPart>(&codec::encode(&page)).is_ok()
-        };
-        assert!(reads_rows(ROWS_MAX) && !reads_rows(ROWS_MAX + 1));
     }
 
     /// They take no share of the memory for messages, and a leader passes them on.

@@ -1,7 +1,8 @@
 //! What a client is answered.
 
+use super::Items;
 use super::{ClusterId, ClusterStatus, Error, Status};
-use katakv_core::{Bytes, Entry, EntryId, Epoch, EpochHistory, NodeId, Partition, Refusal, Reply};
+use katakv_core::{Entry, EntryId, Epoch, EpochHistory, NodeId, Partition, Refusal, Reply};
 use serde::{Deserialize, Serialize};
 
 /// What a node or a router sends back.
@@ -33,7 +34,7 @@ pub enum ClientReply {
         /// With the first page: the epoch history up to the snapshot's last entry.
         epoch_history: Option<EpochHistory>,
         /// Keys, with what the engine keeps under them.
-        items: Vec<(Bytes, Bytes)>,
+        items: Items,
         /// Whether it is the last page.
         is_last: bool,
     },
@@ -50,9 +51,7 @@ impl ClientReply {
         match self {
             ClientReply::Partition(response) => response.reply.bytes(),
             ClientReply::Quarantine(page) => page.entries.iter().map(Entry::bytes).sum(),
-            ClientReply::SnapshotPage { items, .. } => {
-                items.iter().map(|(key, found)| key.len() + found.len()).sum()
-            }
+            ClientReply::SnapshotPage { items, .. } => items.bytes(),
             ClientReply::Status(status) => status.bytes(),
             ClientReply::ClusterStatus(cluster) => cluster.nodes.iter().flatten().map(Status::bytes).sum(),
             _ => 0,
@@ -113,7 +112,7 @@ mod tests {
 
     #[test]
     fn what_takes_memory_in_a_reply_is_counted() {
-        let items = vec![(vec![0; 10].into(), vec![0; 100].into()); 2];
+        let items = Items::from_iter(vec![(vec![0; 10].into(), vec![0; 100].into()); 2]);
         let page = ClientReply::SnapshotPage {
             snapshot: 1,
             epoch_history: None,

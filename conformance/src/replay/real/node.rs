@@ -4,9 +4,10 @@ use super::crash::{CrashPoint, Tail};
 use super::records::Records;
 use katakv::node::driver::{Driver, DriverConfig, HandleError, OpenError, Output};
 use katakv::placement::Placement;
-use katakv::store::{Item, StoreError, Stores};
+use katakv::store::{StoreError, Stores};
 use katakv::wal::{Lsn, Wal, WalConfig, WalError};
 use katakv::wire::ClusterId;
+use katakv::wire::Items;
 use katakv_core::{
     Entry, EntryId, Epoch, Input, Limits, MemLog, MemStore, Message, Node, NodeId, PARTITIONS, Partition,
     Promise, SnapshotData, Store, StoreData, Timer,
@@ -51,12 +52,12 @@ pub struct RealNode {
     /// What each store had on its disk when the log was last compacted.
     flushed: BTreeMap<Partition, Flushed>,
     /// The snapshots that were received, by the names that the store has for them. They are on its disk.
-    staged: BTreeMap<(Partition, u64), (Vec<Item>, StoreData)>,
+    staged: BTreeMap<(Partition, u64), (Vec<Items>, StoreData)>,
 }
 
 struct Flushed {
     applied: EntryId,
-    items: Vec<Item>,
+    items: Items,
     quarantine: Vec<Entry>,
 }
 
@@ -152,7 +153,7 @@ impl RealNode {
     }
 
     /// Stores a snapshot page by page. Returns the name that the store has for it.
-    pub fn stage(&mut self, partition: Partition, pages: Vec<Vec<Item>>) -> Result<u64, NodeError> {
+    pub fn stage(&mut self, partition: Partition, pages: Vec<Items>) -> Result<u64, NodeError> {
         let staging = self.driver().stores().staging();
         let name = staging.begin();
         for items in &pages {
@@ -160,7 +161,7 @@ impl RealNode {
         }
         staging.finish(partition, name).map_err(Arc::new)?;
         let data = self.driver().stores().dump_staged(partition, name)?;
-        self.staged.insert((partition, name), (pages.concat(), data));
+        self.staged.insert((partition, name), (pages, data));
         Ok(name)
     }
 
@@ -184,8 +185,10 @@ impl RealNode {
         }
         let (stores, mut partitions) = Stores::open(&dir, self.config.identity()).map_err(Arc::new)?;
         let staging = stores.staging();
-        for ((partition, name), (items, _)) in &self.staged {
-            staging.put(*partition, *name, items).map_err(Arc::new)?;
+        for ((partition, name), (pages, _)) in &self.staged {
+            for items in pages {
+                staging.put(*partition, *name, items).map_err(Arc::new)?;
+            }
             staging.finish(*partition, *name).map_err(Arc::new)?;
         }
         for (partition, flushed) in &self.flushed {

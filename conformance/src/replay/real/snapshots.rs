@@ -1,8 +1,8 @@
 //! How a snapshot travels: page by page, in frames of its own.
 
 use super::node::NodeError;
-use katakv::store::{Item, StoreSnapshot};
-use katakv::wire::{NodeFrame, SnapshotFrame, SnapshotPart};
+use katakv::store::StoreSnapshot;
+use katakv::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, EpochHistory, Partition};
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub fn encode(
     let (mut after, mut is_last) = (None, false);
     while !is_last {
         let page = snapshot.page(after.as_ref(), PAGE_BYTES).map_err(Arc::new)?;
-        after = page.items.last().map(|(key, _)| key.clone()).or(after);
+        after = page.items.last_key().map(Into::into).or(after);
         is_last = page.is_last;
         parts.push(SnapshotPart::Page {
             number: parts.len() as _,
@@ -40,7 +40,7 @@ pub fn encode(
 }
 
 /// What the receiver decodes: the sender's epoch, the epoch history, and the pages.
-pub fn decode(frames: Vec<NodeFrame>) -> (Epoch, EpochHistory, Vec<Vec<Item>>) {
+pub fn decode(frames: Vec<NodeFrame>) -> (Epoch, EpochHistory, Vec<Items>) {
     let (mut begin, mut pages) = (None, Vec::new());
     for frame in frames {
         match frame {

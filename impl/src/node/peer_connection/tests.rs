@@ -1,5 +1,6 @@
 use super::*;
 use katakv_core::{Entries, Entry, EntryId, Epoch, Index, Message, Op, Partition, Payload};
+use std::task::{Context, Poll, Waker};
 use tokio::net::UnixStream;
 
 impl PeerConnection {
@@ -15,12 +16,14 @@ impl PeerConnection {
     pub(crate) fn take_messages(&self) -> Vec<PeerFrame> {
         let (frames, mut messages) = (mem::take(&mut self.queue.lock().frames), Vec::new());
         let mut rest = &frames[..];
-        while let Some((length, after)) = rest.split_first_chunk() {
-            let (frame, after) = after.split_at(u32::from_le_bytes(*length) as usize);
-            if let NodeFrame::Message(message) = crate::codec::decode(&frame[1..]).unwrap() {
+        // Reading from memory never waits.
+        let mut context = Context::from_waker(Waker::noop());
+        while let Poll::Ready(frame) = pin!(frame::read(&mut rest)).poll(&mut context)
+            && let Some(frame) = frame.unwrap()
+        {
+            if let NodeFrame::Message(message) = frame {
                 messages.push(message);
             }
-            rest = after;
         }
         messages
     }
@@ -43,21 +46,22 @@ fn messages_to_a_peer_that_does_not_keep_up_are_dropped() {
         entries: Entries::from(vec![entry]),
         durable: Index::ZERO,
     };
-    let send = |connection: &PeerConnection, count| {
-        let frames = (0..count).map(|_| PeerFrame::new(Partition(0), message.clone()));
-        connection.send(frames);
-        connection.take_messages().len()
-    };
     let connection = PeerConnection::new(NodeId(1));
-    assert_eq!(send(&connection, 1), 0, "it is not connected");
+    let send = |count| {
+        (0..count).for_each(|_| connection.send([PeerFrame::new(Partition(0), message.clone())].into_iter()))
+    };
+    send(1);
+    assert_eq!(connection.take_messages().len(), 0, "it is not connected");
     connection.set_connected(true);
-    assert_eq!(send(&connection, 3), 3);
     let fits = bounds::PEER_QUEUE_BYTES_MAX / VALUE_BYTES;
+    send(2 * fits);
     assert_eq!(
-        send(&connection, 2 * fits),
+        connection.take_messages().len(),
         fits - 1,
         "a message has more than its value"
     );
+    send(3);
+    assert_eq!(connection.take_messages().len(), 3, "there is room again");
 }
 
 /// Otherwise each burst of writes would begin the snapshots to a distant peer again.
@@ -74,7 +78,7 @@ async fn a_peer_behind_a_slow_link_stays_connected() {
             transfer: 1,
             part: crate::wire::SnapshotPart::Page {
                 number,
-                items: vec![("k".into(), row)],
+                items: [("k".into(), row)].into_iter().collect(),
                 is_last: false,
             },
         }));

@@ -150,7 +150,7 @@ mod tests {
         loop {
             match ask(snapshots, PageRequest::Next { snapshot, after }).await {
                 ClientReply::SnapshotPage { is_last: true, .. } => return Ok(()),
-                ClientReply::SnapshotPage { items, .. } => after = items.last().map(|(key, _)| key.clone()),
+                ClientReply::SnapshotPage { items, .. } => after = items.last_key().map(Bytes::from),
                 ClientReply::Failed(error) => return Err(error),
                 other => panic!("{other:?}"),
             }

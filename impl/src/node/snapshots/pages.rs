@@ -39,6 +39,11 @@ impl Pages {
         Pages { reader, ready }
     }
 
+    /// How many pages were taken.
+    pub(super) fn taken(&self) -> u64 {
+        self.reader.number - self.ready.len() as u64
+    }
+
     /// The next page, and whether it is the last one.
     pub(super) async fn next(&mut self) -> Result<(EncodedPart, bool), StoreError> {
         if self.ready.is_empty() {
@@ -61,7 +66,7 @@ impl Reader {
         {
             let Page { items, is_last } = page?;
             self.number += 1;
-            self.after = items.last().map(|(key, _)| key.clone());
+            self.after = items.last_key().map(Bytes::from);
             let frame = SnapshotFrame {
                 partition: self.partition,
                 transfer: self.transfer,

@@ -6,8 +6,8 @@ use crate::net::handle::{CloseReason, ConnectionHandle};
 use crate::node::inbox::Inbox;
 use crate::node::peer_connection::{EncodedPart, PeerConnection};
 use crate::platform::{TRANSFER_PAGE_TIMEOUT, blocking};
-use crate::store::{Item, Staging, StoreError};
-use crate::wire::{PeerFrame, SnapshotFrame, SnapshotPart};
+use crate::store::{Staging, StoreError};
+use crate::wire::{Items, PeerFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, EpochHistory, Message, NodeId, Partition, Snapshot, SnapshotData};
 use std::collections::BTreeMap;
 use std::mem;
@@ -152,7 +152,7 @@ impl SnapshotReceiver {
         (from, partition): (NodeId, Partition),
         id: u64,
         number: u64,
-        items: Vec<Item>,
+        items: Items,
         is_last: bool,
     ) -> Result<bool, StoreError> {
         let transfer = self.transfers.get_mut(&(from, partition));
@@ -235,7 +235,7 @@ mod tests {
         let mut generations = Vec::new();
         for id in 1..=2 {
             receiver.begin(from, partition, id, Epoch(1), EpochHistory::default());
-            let items = vec![(vec![0, b'k'].into(), vec![0; 16].into())];
+            let items = Items::from_iter([(vec![0, b'k'].into(), vec![0; 16].into())]);
             let staged = receiver.stage((from, partition), id, 1, items, false).await;
             assert!(staged.unwrap());
             generations.push(receiver.transfers[&(from, partition)].generation);
@@ -259,7 +259,7 @@ mod tests {
         let from = (NodeId(1), Partition(3));
         receiver.begin(from.0, from.1, 7, Epoch(1), EpochHistory::default());
         for (id, number, is_staged) in [(7, 1, true), (6, 2, false), (7, 3, false)] {
-            let staged = receiver.stage(from, id, number, Vec::new(), false).await;
+            let staged = receiver.stage(from, id, number, Items::default(), false).await;
             assert_eq!(staged.unwrap(), is_staged, "page {number} of transfer {id}");
         }
         assert!(receiver.transfers.is_empty(), "it has to begin again");
@@ -288,7 +288,7 @@ mod tests {
         for number in 1..=3 {
             tokio::time::advance(TRANSFER_PAGE_TIMEOUT).await;
             receiver.drop_stalled();
-            let staged = receiver.stage(from, 1, number, Vec::new(), false).await;
+            let staged = receiver.stage(from, 1, number, Items::default(), false).await;
             assert!(staged.unwrap(), "page {number}");
         }
     }

@@ -10,7 +10,7 @@ use crate::node::peer_connection::{EncodedPart, PeerConnection};
 use crate::node::reply_slot::ReplySlot;
 use crate::platform;
 use crate::wire::{SnapshotFrame, SnapshotPart};
-use katakv_core::{Index, NodeId, Partition};
+use katakv_core::{Epoch, Index, NodeId, Partition};
 use rand::Rng;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -51,15 +51,17 @@ pub(super) struct SnapshotSender {
 }
 
 struct Transfer {
-    outgoing: OutgoingSnapshot,
+    partition: Partition,
+    epoch: Epoch,
+    /// The last entry of the snapshot.
+    last: Index,
     peer: Arc<PeerConnection>,
     /// How many connections there were when it began. A later one ends it: pages may be lost, and the receiver may have
     /// restarted.
     connections: u64,
     id: u64,
     pages: Pages,
-    /// How many pages were sent, and how many of them the receiver has stored.
-    sent: u64,
+    /// How many of them the receiver has stored.
     stored: u64,
     /// The last page was sent.
     is_sent: bool,
@@ -101,46 +103,46 @@ impl SnapshotSender {
             }
             self.transfers.retain(Transfer::is_active);
             self.client_snapshots.drop_unused();
-            let active = self.transfers.iter().map(|transfer| {
-                let outgoing = &transfer.outgoing;
-                (
-                    (outgoing.partition, outgoing.to),
-                    outgoing.epoch_history.last().index,
-                )
-            });
+            let transfers = self.transfers.iter();
+            let active = transfers.map(|transfer| ((transfer.partition, transfer.to()), transfer.last));
             *self.active_transfers.0.lock() = active.collect();
         }
     }
 
     /// Starts a transfer. The protocol repeats itself, so a transfer of the same epoch continues instead.
     async fn start(&mut self, outgoing: OutgoingSnapshot) {
-        let (to, partition, epoch) = (outgoing.to, outgoing.partition, outgoing.epoch);
+        let OutgoingSnapshot {
+            to,
+            partition,
+            epoch,
+            epoch_history,
+            snapshot,
+        } = outgoing;
         let Some(peer) = connection_to(&self.peer_connections, to).cloned() else {
             return;
         };
         self.transfers.retain(Transfer::is_active);
-        let is_same =
-            |transfer: &Transfer| (transfer.outgoing.to, transfer.outgoing.partition) == (to, partition);
+        let is_same = |transfer: &Transfer| (transfer.to(), transfer.partition) == (to, partition);
         let mut transfers = self.transfers.iter();
-        if transfers.any(|transfer| is_same(transfer) && transfer.outgoing.epoch == epoch) {
+        if transfers.any(|transfer| is_same(transfer) && transfer.epoch == epoch) {
             return;
         }
         self.transfers.retain(|transfer| !is_same(transfer));
-        let to_same_node = |transfer: &&Transfer| transfer.outgoing.to == to && !transfer.is_complete;
+        let to_same_node = |transfer: &&Transfer| transfer.to() == to && !transfer.is_complete;
         if self.transfers.iter().filter(to_same_node).count() >= TRANSFERS_MAX {
             // The protocol will ask again.
             return;
         }
         self.last_transfer = self.last_transfer.wrapping_add(1);
-        let epoch_history = outgoing.epoch_history.clone();
         tracing::info!(%to, %partition, last = %epoch_history.last(), "sending a snapshot");
         let transfer = Transfer {
-            pages: Pages::new(outgoing.snapshot.clone(), partition, self.last_transfer),
-            outgoing,
+            pages: Pages::new(snapshot, partition, self.last_transfer),
+            partition,
+            epoch,
+            last: epoch_history.last().index,
             connections: peer.connections(),
             peer,
             id: self.last_transfer,
-            sent: 0,
             stored: 0,
             is_sent: false,
             is_complete: false,
@@ -158,19 +160,19 @@ impl SnapshotSender {
     }
 
     async fn acknowledged(&mut self, from: NodeId, id: u64, stored: Option<u64>) {
-        let is_it = |transfer: &Transfer| (transfer.outgoing.to, transfer.id) == (from, id);
+        let is_it = |transfer: &Transfer| (transfer.to(), transfer.id) == (from, id);
         let Some(index) = self.transfers.iter().position(is_it) else {
             return;
         };
         let transfer = &mut self.transfers[index];
         match stored {
-            Some(stored) if transfer.stored <= stored && stored <= transfer.sent => {
+            Some(stored) if transfer.stored <= stored && stored <= transfer.pages.taken() => {
                 transfer.stored = stored;
                 transfer.last_heard = Instant::now();
                 self.send_more(index).await;
             }
             _ => {
-                let partition = transfer.outgoing.partition;
+                let partition = transfer.partition;
                 tracing::info!(to = %from, %partition, "a snapshot was rejected");
                 self.transfers.swap_remove(index);
             }
@@ -180,27 +182,31 @@ impl SnapshotSender {
     /// Sends as many pages as may be in flight. Ends the transfer if it cannot continue.
     async fn send_more(&mut self, index: usize) {
         let transfer = &mut self.transfers[index];
-        while !transfer.is_sent && transfer.sent - transfer.stored < PAGES_IN_FLIGHT_MAX {
+        while !transfer.is_sent && transfer.pages.taken() - transfer.stored < PAGES_IN_FLIGHT_MAX {
             if !transfer.send_page().await {
                 self.transfers.swap_remove(index);
                 return;
             }
         }
-        if transfer.is_sent && transfer.sent == transfer.stored {
+        if transfer.is_sent && transfer.pages.taken() == transfer.stored {
             transfer.is_complete = true;
-            let OutgoingSnapshot { to, partition, .. } = &transfer.outgoing;
-            tracing::info!(%to, %partition, pages = transfer.sent, "a snapshot was sent");
+            let (to, partition) = (transfer.to(), transfer.partition);
+            tracing::info!(%to, %partition, pages = transfer.pages.taken(), "a snapshot was sent");
         }
     }
 }
 
 impl Transfer {
+    fn to(&self) -> NodeId {
+        self.peer.peer
+    }
+
     /// Whether the transfer continues. Logs if it has timed out.
     fn is_active(&self) -> bool {
         if self.connections != self.peer.connections() {
             return false;
         }
-        let OutgoingSnapshot { to, partition, .. } = &self.outgoing;
+        let (to, partition) = (self.to(), self.partition);
         let silent_for = self.last_heard.elapsed();
         if self.is_complete {
             return silent_for <= CHECK_INTERVAL;
@@ -216,7 +222,6 @@ impl Transfer {
     async fn send_page(&mut self) -> bool {
         match self.pages.next().await {
             Ok((page, is_last)) => {
-                self.sent += 1;
                 self.is_sent = is_last;
                 self.peer.send_snapshot_part(&page)
             }
@@ -260,13 +265,10 @@ mod tests {
             };
             sender.start(outgoing).await;
         }
-        let transfers = sender.transfers.iter().map(|transfer| {
-            let OutgoingSnapshot {
-                to, partition, epoch, ..
-            } = &transfer.outgoing;
-            (to.0, partition.0, epoch.0)
-        });
-        transfers.collect()
+        let transfers = sender.transfers.iter();
+        transfers
+            .map(|transfer| (transfer.to().0, transfer.partition.0, transfer.epoch.0))
+            .collect()
     }
 
     #[tokio::test]

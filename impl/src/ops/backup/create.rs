@@ -158,7 +158,7 @@ async fn copy(
             None => writer.insert(Writer::create(dir, partition, epoch_history.unwrap_or_default())?),
         };
         writer.page(&items)?;
-        after = items.last().map(|(key, _)| key.clone()).or(after);
+        after = items.last_key().map(Into::into).or(after);
         if is_last {
             break;
         }

@@ -3,7 +3,7 @@
 use super::{BackupError, PartitionManifest};
 use crate::blocks;
 use crate::codec;
-use crate::store::Item;
+use crate::wire::Items;
 use katakv_core::{EpochHistory, Partition};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -56,7 +56,7 @@ impl Writer {
         Ok(writer)
     }
 
-    pub(super) fn page(&mut self, items: &Vec<Item>) -> Result<(), BackupError> {
+    pub(super) fn page(&mut self, items: &Items) -> Result<(), BackupError> {
         items.iter().for_each(|item| self.manifest.add(item));
         self.block(items)
     }
@@ -80,7 +80,7 @@ impl Writer {
 pub(super) fn read(
     dir: &Path,
     expected: &PartitionManifest,
-    mut take: impl FnMut(&[Item]) -> Result<(), BackupError>,
+    mut take: impl FnMut(&Items) -> Result<(), BackupError>,
 ) -> Result<EpochHistory, BackupError> {
     let path = path(dir, expected.partition);
     let file = File::open(&path).map_err(BackupError::io("read", &path))?;
@@ -94,7 +94,7 @@ pub(super) fn read(
     } = codec::decode(&header).map_err(undecodable)?;
     let mut found = PartitionManifest::new(partition, epoch_history.last());
     while let Some(page) = block()? {
-        let items: Vec<Item> = codec::decode(&page).map_err(undecodable)?;
+        let items: Items = codec::decode(&page).map_err(undecodable)?;
         items.iter().for_each(|item| found.add(item));
         take(&items)?;
     }
@@ -115,7 +115,9 @@ mod tests {
         let write = |pages| {
             let mut writer = Writer::create(dir.path(), Partition(3), EpochHistory::default()).unwrap();
             for _ in 0..pages {
-                writer.page(&vec![("k".into(), "v".into())]).unwrap();
+                writer
+                    .page(&Items::from_iter([("k".into(), "v".into())]))
+                    .unwrap();
             }
             writer.finish().unwrap()
         };

@@ -2,7 +2,6 @@
 
 use super::BackupError;
 use crate::platform::sync_directory;
-use crate::store::Item;
 use crate::wire::ClusterId;
 use katakv_core::{EntryId, Epoch, Index, Partition};
 use std::fmt::Write;
@@ -48,7 +47,7 @@ impl PartitionManifest {
     }
 
     /// Counts an item. The result does not depend on the size of the pages.
-    pub(super) fn add(&mut self, (key, row): &Item) {
+    pub(super) fn add(&mut self, (key, row): (&[u8], &[u8])) {
         for part in [key, row] {
             self.items_crc = crc32c::crc32c_append(self.items_crc, &(part.len() as u64).to_le_bytes());
             self.items_crc = crc32c::crc32c_append(self.items_crc, part);

@@ -92,7 +92,7 @@ fn compare(manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), 
         let snapshot = driver.stores().snapshot(partition);
         let mut found = PartitionManifest::new(partition, snapshot.applied());
         for item in snapshot.items(None) {
-            found.add(&item?);
+            found.add(item?.parts());
         }
         if found != *expected {
             return Err(BackupError::Mismatch { partition });
@@ -131,7 +131,7 @@ mod tests {
             partitions: Partition::all().map(empty).collect(),
         };
         compare(&manifest, dir.path(), config).unwrap();
-        manifest.partitions[3].add(&("k".into(), "v".into()));
+        manifest.partitions[3].add((b"k", b"v"));
         assert_eq!(
             (manifest.partitions[3].items, manifest.partitions[3].bytes),
             (1, 2)

@@ -189,3 +189,29 @@ fn the_first_key_in_the_tables_may_be_a_removed_one() {
         [Some(2), Some(4), Some(6), Some(8), None]
     );
 }
+
+#[test]
+fn a_range_has_the_newest_rows_wherever_it_begins_and_ends_in_the_tables_of_a_run() {
+    let dir = tempfile::tempdir().unwrap();
+    let (tree, mut expected) = (Tree::open(dir.path()).unwrap(), BTreeMap::new());
+    let tables = [[1, 3], [5, 6], [8, 10], [2, 5], [6, 9], [3, 9]];
+    for (row, keys) in (0..).zip(tables) {
+        let rows = keys.map(|key| (key, (row < 5).then_some(row)));
+        write(&tree, rows);
+        expected.extend(rows);
+    }
+    let version = tree.version();
+    assert!(1 < version.runs() && version.runs() < tables.len());
+    let bounds = (0..12).flat_map(|key| [Bound::Included(key), Bound::Excluded(key)]);
+    for (from, end) in bounds.flat_map(|from| (0..12).map(move |end| (from, end))) {
+        let rows = version
+            .range(from.map(|key| vec![key]), vec![end])
+            .map(Result::unwrap);
+        let found: Vec<_> = rows.map(|(key, row)| (key[0], row[0])).collect();
+        let in_range = expected
+            .range((from, Bound::Unbounded))
+            .filter(|(key, _)| **key < end);
+        let present: Vec<_> = in_range.filter_map(|(key, row)| Some((*key, (*row)?))).collect();
+        assert_eq!(found, present, "{from:?} to {end}");
+    }
+}

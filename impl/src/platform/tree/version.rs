@@ -1,25 +1,23 @@
 //! A version of the tree: its tables at one moment. Their files stay on the disk for as long as it exists.
 
 use super::io_error;
+use crate::merge::merge;
 use lsm_tree::table::filter::standard_bloom;
-use lsm_tree::{AbstractTree, AnyTree, InternalValue, SeqNo, Slice, Table};
+use lsm_tree::{AbstractTree, AnyTree, SeqNo, Slice, Table};
 use std::io;
+use std::iter;
 use std::ops::Bound;
 use std::sync::Arc;
 
-type Range = (Bound<Vec<u8>>, Bound<Vec<u8>>);
-type Rows = Box<dyn Iterator<Item = lsm_tree::Result<InternalValue>>>;
+/// Keys with their rows, in order. `None` if the key is removed.
+type Rows = Box<dyn Iterator<Item = io::Result<(Slice, Option<Slice>)>>>;
 
-/// The rows of one moment. It is cheap to clone.
+/// Tables that are in order, and have no keys in common.
+type Run = Vec<Table>;
+
+/// The rows of one moment: its runs, the newest first. It is cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Version(Arc<Tables>);
-
-struct Tables {
-    /// The newest first. The tables of a run are in order, and have no keys in common.
-    runs: Vec<Vec<Table>>,
-    /// Merges the runs. It is a closure because the crate does not export the type that it holds.
-    range: Box<dyn Fn(Range) -> Rows + Send + Sync>,
-}
+pub(crate) struct Version(Arc<[Run]>);
 
 /// Rows that are being read.
 struct Reading {
@@ -32,34 +30,16 @@ impl Iterator for Reading {
     type Item = io::Result<(Slice, Slice)>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let row = self.rows.next()?;
-        Some(row.map(|row| (row.key.user_key, row.value)).map_err(io_error))
+        self.rows
+            .find_map(|row| row.map(|(key, row)| Some((key, row?))).transpose())
     }
 }
 
 impl Version {
     pub(super) fn newest(tree: &AnyTree) -> Version {
-        // The crate gives out the two parts one by one, and another thread may change the tables in between.
-        let (version, merged) = loop {
-            let version = tree.current_version();
-            let merged = tree.get_version_history_lock().latest_version();
-            if tree.current_version().id() == version.id() {
-                break (version, merged);
-            }
-        };
+        let version = tree.current_version();
         let runs = version.iter_levels().flat_map(|level| level.iter());
-        let range = move |range: Range| -> Rows {
-            Box::new(lsm_tree::Tree::create_internal_range(
-                merged.clone(),
-                &range,
-                SeqNo::MAX,
-                None,
-            ))
-        };
-        Version(Arc::new(Tables {
-            runs: runs.map(|run| run.to_vec()).collect(),
-            range: Box::new(range),
-        }))
+        Version(runs.map(|run| run.to_vec()).collect())
     }
 
     /// Whether it has a clone.
@@ -69,7 +49,7 @@ impl Version {
 
     pub(crate) fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
         let hash = standard_bloom::Builder::get_hash(key);
-        for table in self.tables_from(key) {
+        for table in self.first_tables(key) {
             if let Some(row) = table.get(key, SeqNo::MAX, hash).map_err(io_error)? {
                 return Ok((!row.is_tombstone()).then_some(row.value));
             }
@@ -83,9 +63,12 @@ impl Version {
         from: Bound<Vec<u8>>,
         end: Vec<u8>,
     ) -> impl Iterator<Item = io::Result<(Slice, Slice)>> + use<> {
-        let rows = (self.0.range)((from, Bound::Excluded(end)));
+        let (from, end) = (from.map(Slice::from), Slice::from(end));
+        // The oldest runs are the largest. They are merged last, so that most rows take a single comparison.
+        let runs = self.0.iter().filter_map(|run| rows_of(run, &from, &end));
+        let rows = runs.reduce(|newer, older| Box::new(merge(newer, older)));
         Reading {
-            rows,
+            rows: rows.unwrap_or_else(|| Box::new(iter::empty())),
             _version: self.clone(),
         }
     }
@@ -94,7 +77,7 @@ impl Version {
     /// read its way through millions of removed keys.
     pub(crate) fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>> {
         let mut first_keys = Vec::new();
-        for table in self.tables_from(from) {
+        for table in self.first_tables(from) {
             let row = table.range(Slice::from(from)..).next().transpose();
             first_keys.extend(row.map_err(io_error)?.map(|row| row.key.user_key));
         }
@@ -102,24 +85,47 @@ impl Version {
     }
 
     /// Of each run the first table that does not end before `key`, the newest first.
-    fn tables_from(&self, key: &[u8]) -> impl Iterator<Item = &Table> {
-        let ends_before = move |table: &Table| **table.metadata.key_range.max() < *key;
-        let runs = self.0.runs.iter();
-        runs.filter_map(move |run| run.get(run.partition_point(ends_before)))
+    fn first_tables(&self, key: &[u8]) -> impl Iterator<Item = &Table> {
+        self.0.iter().filter_map(move |run| tables_from(run, key).first())
     }
 
     /// How many sorted runs there are. A read may have to look into one table of each.
     pub(crate) fn runs(&self) -> usize {
-        self.0.runs.len()
+        self.0.len()
     }
 
     /// What the tables take on the disk.
     pub(crate) fn bytes(&self) -> u64 {
         self.0
-            .runs
             .iter()
             .flatten()
             .map(|table| table.metadata.file_size)
             .sum()
     }
+}
+
+/// The tables of a run that do not end before `key`.
+fn tables_from<'a>(run: &'a [Table], key: &[u8]) -> &'a [Table] {
+    &run[run.partition_point(|table| **table.metadata.key_range.max() < *key)..]
+}
+
+/// The rows of a run from `from` on and before `end`. `None` if none of its tables reaches into that range.
+fn rows_of(run: &[Table], from: &Bound<Slice>, end: &Slice) -> Option<Rows> {
+    let tables = match from {
+        Bound::Included(key) | Bound::Excluded(key) => tables_from(run, key),
+        Bound::Unbounded => run,
+    };
+    let tables = tables[..tables.partition_point(|table| table.metadata.key_range.min() < end)].to_vec();
+    if tables.is_empty() {
+        return None;
+    }
+    let range = (from.clone(), Bound::Excluded(end.clone()));
+    let rows = tables
+        .into_iter()
+        .flat_map(move |table| table.range(range.clone()));
+    Some(Box::new(rows.map(|row| {
+        let row = row.map_err(io_error)?;
+        let is_removed = row.is_tombstone();
+        Ok((row.key.user_key, (!is_removed).then_some(row.value)))
+    })))
 }

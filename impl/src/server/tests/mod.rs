@@ -3,6 +3,7 @@
 
 mod backup;
 mod client;
+mod closing;
 mod compaction;
 mod connections;
 mod disk;

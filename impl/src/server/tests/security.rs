@@ -90,7 +90,7 @@ fn empty_snapshot(partition: Partition) -> Vec<u8> {
     for index in 1..=100 {
         epoch_history.append(EntryId::new(LATER, Index(index)));
     }
-    let (number, items, is_last) = (1, Vec::new(), true);
+    let (number, items, is_last) = (1, Default::default(), true);
     let parts = [
         SnapshotPart::Begin {
             epoch: LATER,

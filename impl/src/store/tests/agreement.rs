@@ -1,4 +1,4 @@
-use super::snapshots::pages;
+use super::snapshots::{items_of, pages};
 use super::{IDENTITY, P, id, open};
 use crate::store::changes::Changes;
 use crate::store::{PartitionStore, ScanView, Stores};
@@ -161,13 +161,16 @@ fn the_store_answers_like_the_checkers_store() {
     let (others, mut partitions) = Stores::open(&other_dir.path().join("store"), IDENTITY).unwrap();
     let name = others.staging().begin();
     let items = snapshot.page(None, usize::MAX).unwrap().items;
-    assert_eq!(pages(&snapshot), items);
+    assert_eq!(items_of(&pages(&snapshot)), items);
     flush.finish(&stores);
     let checked = snapshot.check(|_| true).unwrap();
     let bytes: usize = items.iter().map(|(key, row)| key.len() + row.len()).sum();
     let contents = memory.contents();
     let of_an_entry = contents.data.len() + contents.clients.iter().count();
-    assert_eq!((checked.keys, checked.bytes), (items.len() as u64, bytes as u64));
+    assert_eq!(
+        (checked.keys, checked.bytes),
+        (items.iter().len() as u64, bytes as u64)
+    );
     assert_eq!(checked.foreign, 0);
     assert_eq!(snapshot.check(|_| false).unwrap().foreign, of_an_entry as u64);
     others.staging().put(P, name, &items).unwrap();

@@ -1,18 +1,26 @@
 use super::{P, delete, get, id, open, put, runs};
 use crate::platform::STAGED_TABLE_BYTES;
 use crate::store::snapshot::COPIED_CHANGES_MAX;
-use crate::store::{Item, KEY_BYTES_MAX, PartitionStore, StoreError, StoreSnapshot};
-use katakv_core::{Change, ClientUpdate, Scan, SnapshotData, Store};
+use crate::store::{KEY_BYTES_MAX, PartitionStore, StoreError, StoreSnapshot};
+use crate::wire::Items;
+use katakv_core::{Bytes, Change, ClientUpdate, Scan, SnapshotData, Store};
 use std::{slice, thread};
+
+/// A key and its row.
+type Item = (Bytes, Bytes);
+
+pub(super) fn items_of(items: &[Item]) -> Items {
+    items.iter().cloned().collect()
+}
 
 /// All items of a snapshot, in pages of one item.
 pub(super) fn pages(snapshot: &StoreSnapshot) -> Vec<Item> {
     let (mut items, mut after) = (Vec::new(), None);
     loop {
         let page = snapshot.page(after.as_ref(), 0).unwrap();
-        assert!(page.items.len() <= 1);
-        after = page.items.last().map(|(key, _)| key.clone()).or(after);
-        items.extend(page.items);
+        assert!(page.items.iter().len() <= 1);
+        after = page.items.last_key().map(Into::into).or(after);
+        items.extend(page.items.iter().map(|(key, row)| (key.into(), row.into())));
         if page.is_last {
             return items;
         }
@@ -51,14 +59,19 @@ fn a_snapshot_is_of_one_moment() {
     assert_eq!(snapshot.dump().unwrap(), expected);
     assert_eq!(pages(&snapshot).len(), 50);
     let at_once = snapshot.page(None, usize::MAX).unwrap();
-    assert!(at_once.is_last && at_once.items == pages(&snapshot));
-    let two = at_once.items[..2].iter().map(|(key, row)| key.len() + row.len());
+    assert!(at_once.is_last && at_once.items == items_of(&pages(&snapshot)));
+    let two = at_once
+        .items
+        .iter()
+        .take(2)
+        .map(|(key, row)| key.len() + row.len());
     let page = snapshot.page(None, two.sum()).unwrap();
-    assert_eq!(page.items.len(), 3, "as many as fit, and one more");
-    let last = snapshot.pages(Some(&at_once.items[47].0), 0).map(Result::unwrap);
+    assert_eq!(page.items.iter().len(), 3, "as many as fit, and one more");
+    let (after, _) = pages(&snapshot).remove(47);
+    let last = snapshot.pages(Some(&after), 0).map(Result::unwrap);
     let last: Vec<_> = last
         .take(9)
-        .map(|page| (page.items.len(), page.is_last))
+        .map(|page| (page.items.iter().len(), page.is_last))
         .collect();
     assert_eq!(last, [(1, false), (1, false), (0, true)]);
 }
@@ -87,9 +100,11 @@ fn a_staged_snapshot_replaces_the_old_data_atomically() {
     store.apply(id(2), &[put("in memory", "old")], None, 0);
     let staging = stores.staging();
     let (unfinished, name) = (staging.begin(), staging.begin());
-    staging.put(P, unfinished, &pages(&snapshot)[..9]).unwrap();
+    staging
+        .put(P, unfinished, &items_of(&pages(&snapshot)[..9]))
+        .unwrap();
     for item in pages(&snapshot) {
-        staging.put(P, name, &[item]).unwrap();
+        staging.put(P, name, &items_of(&[item])).unwrap();
     }
     staging.finish(P, name).unwrap();
     assert_eq!(get(store, "k1").as_deref(), Some("old"), "it is not installed");
@@ -119,7 +134,7 @@ fn a_staged_snapshot_replaces_the_old_data_atomically() {
     let interrupted = staging.begin();
     let row = |n: u16| ([&[0], &n.to_be_bytes()[..]].concat().into(), vec![0; 16].into());
     let rows: Vec<Item> = (0..5000).map(row).collect();
-    staging.put(P, interrupted, &rows).unwrap();
+    staging.put(P, interrupted, &items_of(&rows)).unwrap();
     staging.finish(P, interrupted).unwrap();
     drop((stores, partitions));
 
@@ -134,7 +149,7 @@ fn a_staged_snapshot_replaces_the_old_data_atomically() {
     stores.clean(|_, generation| generation == name).unwrap();
     // Garbage is removed in order. So once this is gone, nothing else is left.
     let last = stores.staging().begin();
-    stores.staging().put(P, last, &rows[..1]).unwrap();
+    stores.staging().put(P, last, &items_of(&rows[..1])).unwrap();
     stores.staging().finish(P, last).unwrap();
     stores.staging().discard(P, last);
     let generations = || stores.generations(P).unwrap();
@@ -177,7 +192,7 @@ fn tables_without_common_keys_do_not_overlap() {
     let generation = staging.begin();
     for key in 0..20 {
         let item: Item = (vec![0, key].into(), vec![0; 16].into());
-        staging.put(P, generation, &[item]).unwrap();
+        staging.put(P, generation, &items_of(&[item])).unwrap();
         staging.finish(P, generation).unwrap();
     }
     let tables = runs(&stores);
@@ -202,12 +217,14 @@ fn an_item_that_no_store_can_hold_is_refused() {
         (vec![3], vec![0; 7]),
         ([&[1], &[0; 16][..]].concat(), vec![255; 3]),
     ] {
-        let error = staging.put(P, name, &[(key.into(), row.into())]).unwrap_err();
+        let error = staging
+            .put(P, name, &items_of(&[(key.into(), row.into())]))
+            .unwrap_err();
         assert!(matches!(error, StoreError::Item { .. }), "{error}");
     }
     let item: Item = (key.into(), version.into());
-    staging.put(P, name, slice::from_ref(&item)).unwrap();
-    let again = staging.put(P, name, &[item]);
+    staging.put(P, name, &items_of(slice::from_ref(&item))).unwrap();
+    let again = staging.put(P, name, &items_of(&[item]));
     assert!(
         matches!(again, Err(StoreError::Item { .. })),
         "they come in order"
@@ -225,7 +242,7 @@ fn a_page_may_begin_after_a_key_of_any_length() {
     for (byte, items) in [(0, 1), (u8::MAX, 0)] {
         let after = vec![byte; 1 << 17].into();
         let page = snapshot.page(Some(&after), usize::MAX).unwrap();
-        assert_eq!(page.items.len(), items, "after {byte}");
+        assert_eq!(page.items.iter().len(), items, "after {byte}");
     }
 }
 
@@ -247,7 +264,7 @@ fn staging_gathers_pages_until_they_fill_a_table() {
     let generation = stores.staging().begin();
     for (key, is_on_disk) in [(0, false), (1, false), (2, true)] {
         let item: Item = (vec![0, 0, 0, key].into(), vec![0; STAGED_TABLE_BYTES / 3].into());
-        stores.staging().put(P, generation, &[item]).unwrap();
+        stores.staging().put(P, generation, &items_of(&[item])).unwrap();
         assert_eq!(stores.generations(P).unwrap() == [generation], is_on_disk);
     }
 }
@@ -259,5 +276,8 @@ fn a_snapshot_may_have_the_longest_key() {
     let (stores, mut partitions) = open(&data_dir);
     partitions[3].apply(id(1), &[put(&"k".repeat(KEY_BYTES_MAX), "v")], None, 0);
     let items = pages(&stores.snapshot(P));
-    stores.staging().put(P, stores.staging().begin(), &items).unwrap();
+    stores
+        .staging()
+        .put(P, stores.staging().begin(), &items_of(&items))
+        .unwrap();
 }

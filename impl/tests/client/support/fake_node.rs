@@ -270,7 +270,7 @@ impl Behaviour {
             ClientRequest::SnapshotPage { .. } => Reaction::Other(ClientReply::SnapshotPage {
                 snapshot: 1,
                 epoch_history: Some(EpochHistory::default()),
-                items: Vec::new(),
+                items: Default::default(),
                 is_last: true,
             }),
             _ => {

@@ -1,7 +1,7 @@
 //! What nodes say to one another, and how a connection begins.
 
 use super::{assert_frame, entries, id, snapshot};
-use crate::wire::{ClusterId, Hello, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
+use crate::wire::{ClusterId, Hello, Items, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Entries, Epoch, Index, Message, NodeId, Partition, Promise};
 
 #[test]
@@ -124,7 +124,7 @@ fn node_frames() {
     );
     let page = SnapshotPart::Page {
         number: 1,
-        items: vec![("k".into(), "v".into())],
+        items: Items::from_iter([("k".into(), "v".into())]),
         is_last: true,
     };
     assert_frame(state(page), "0c0000000c010907010101016b017601");

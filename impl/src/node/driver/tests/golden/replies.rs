@@ -2,7 +2,7 @@
 
 use super::{assert_frame, id};
 use crate::wire::{
-    ClientReply, ClusterId, ClusterStatus, DiskUsage, Elections, Error, FollowerLag, PartitionStatus,
+    ClientReply, ClusterId, ClusterStatus, DiskUsage, Elections, Error, FollowerLag, Items, PartitionStatus,
     QuarantinePage, Response, Role, ServerFrame, Status, WrongCluster,
 };
 use katakv_core::{
@@ -228,7 +228,7 @@ fn replies_of_a_node() {
     let page = ClientReply::SnapshotPage {
         snapshot: 2,
         epoch_history: None,
-        items: vec![("k".into(), "v".into())],
+        items: Items::from_iter([("k".into(), "v".into())]),
         is_last: true,
     };
     assert_reply(page, "0d0000000cfbe80305020001016b017601");
