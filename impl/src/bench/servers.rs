@@ -1,9 +1,11 @@
 //! Three servers of another store, started on this machine for a run.
 
 use crate::loopback::unused_addresses;
+use rustix::process::{Pid, Signal, kill_process_group};
 use std::fs::File;
 use std::io;
 use std::net::SocketAddr;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -110,11 +112,14 @@ impl Servers {
             let log = File::create(data_dir.join(format!("{member}.log")))?;
             let mut command = command(member);
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-            let process = command.spawn().map_err(|source| StartError::Program {
-                program,
-                package,
-                source,
-            })?;
+            let process = command
+                .process_group(0)
+                .spawn()
+                .map_err(|source| StartError::Program {
+                    program,
+                    package,
+                    source,
+                })?;
             servers.processes.push(process);
         }
         Ok(servers)
@@ -124,8 +129,8 @@ impl Servers {
 impl Drop for Servers {
     fn drop(&mut self) {
         for process in &mut self.processes {
-            // An error means that it has ended by itself.
-            let _ = process.kill();
+            // Redis forks to rewrite its log, and that child would go on writing. An error means that all have ended.
+            let _ = kill_process_group(Pid::from_child(process), Signal::KILL);
             let _ = process.wait();
         }
     }
