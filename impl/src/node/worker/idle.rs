@@ -13,7 +13,7 @@
 use super::Worker;
 use super::timers::Pace;
 use crate::node::driver::Replica;
-use katakv_core::{EntryId, Log, Partition, Progress, Role, Timer};
+use katakv_core::{EntryId, Index, Leadership, Log, Partition, Progress, Role, Timer};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -41,28 +41,24 @@ impl Activity {
     /// Notes what `node` does now, and returns the pace of its timer.
     fn pace(&mut self, node: &Replica, now: Instant) -> Pace {
         let last = node.log().last();
-        if last != self.last || !is_at_rest(node) {
+        let is_busy = matches!(node.role(), Role::Leader(leadership) if !is_at_rest(leadership, last.index));
+        if last != self.last || is_busy {
             *self = Activity { at: now, last };
         }
-        let idle_after = match node.role() {
-            Role::Leader(_) => LEADER_IDLE_AFTER,
-            _ => FOLLOWER_IDLE_AFTER,
-        };
-        match now - self.at >= idle_after {
-            true => Pace::Idle,
-            false => Pace::Normal,
+        let idle_for = now - self.at;
+        match node.role() {
+            Role::Leader(_) if idle_for >= LEADER_IDLE_AFTER => Pace::Idle,
+            // Only a new entry is activity of a follower: its leader would not know of any other, and stay slow.
+            Role::Follower { leader: Some(_) } if idle_for >= FOLLOWER_IDLE_AFTER => Pace::Idle,
+            _ => Pace::Normal,
         }
     }
 }
 
-/// Whether the replica knows its leader, or leads and has nothing to repeat or to count with its heartbeats.
-fn is_at_rest(node: &Replica) -> bool {
-    let Role::Leader(leadership) = node.role() else {
-        return node.leader().is_some();
-    };
+/// Whether a leader whose log ends at `last` has nothing to repeat or to count with its heartbeats.
+fn is_at_rest(leadership: &Leadership, last: Index) -> bool {
     // The newest heartbeat counts as missed until it is answered.
-    let is_in_step =
-        |follower: &Progress| follower.matched == node.log().last().index && follower.missed_heartbeats <= 1;
+    let is_in_step = |follower: &Progress| follower.matched == last && follower.missed_heartbeats <= 1;
     leadership.progress.iter().all(is_in_step)
         && leadership.transfer.is_none()
         && leadership.reads.waiting.is_empty()
@@ -85,10 +81,13 @@ impl Worker {
         }
     }
 
-    /// A peer has connected. It may have restarted, and then it does not know that its partitions are idle.
+    /// Ends the idle time of the partitions that this node leads. A peer that has just restarted does not know of it.
     pub(super) fn note_activity(&mut self) {
-        let now = Instant::now();
-        self.activity.iter_mut().for_each(|activity| activity.at = now);
+        for partition in self.driver.partitions() {
+            if let Role::Leader(_) = self.driver.node(partition).role() {
+                self.activity[usize::from(partition.0)].at = Instant::now();
+            }
+        }
     }
 
     fn pace(&mut self, partition: Partition, now: Instant) -> Pace {

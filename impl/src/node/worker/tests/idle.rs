@@ -71,6 +71,7 @@ async fn a_follower_waits_longer_before_its_leader_slows_down_and_until_the_next
         (vec![put(followed, 1)], TIMEOUT),
         (vec![], TIMEOUT),
         (vec![], TIMEOUT + 3 * HEARTBEAT),
+        (vec![], TIMEOUT + 3 * HEARTBEAT),
         (vec![put(followed, 1)], TIMEOUT),
     ] {
         single.append(followed, ops).await;
@@ -83,6 +84,9 @@ async fn a_follower_waits_longer_before_its_leader_slows_down_and_until_the_next
         assert!(due.all(|(partition, _)| partition != followed), "{timeout:?}");
         let mut due = std::iter::from_fn(|| single.worker.timers.pop_due(Instant::now() + timeout));
         assert!(due.any(|due| due == (followed, Timer::Election)), "{timeout:?}");
+        // The leader knows of neither, so it would stay slow.
+        single.input(followed, Input::Timeout(Timer::Election));
+        single.iterate([Event::Connected(FOLLOWERS[1])]);
         advance(SECOND / 2).await;
     }
 }
