@@ -89,6 +89,7 @@ mod role;
 mod rules;
 mod state_machine;
 mod step;
+mod upgrade;
 mod validate;
 mod vocabulary;
 
@@ -120,6 +121,7 @@ pub use crate::state_machine::mem_log::{MemLog, bounded};
 pub use crate::state_machine::mem_store::MemStore;
 pub use crate::state_machine::store::Store;
 pub use crate::step::step;
+pub use crate::upgrade::{UpgradeState, WireVersion, WireVersions};
 pub use crate::validate::Violation;
 pub use crate::vocabulary::bytes::Bytes;
 pub use crate::vocabulary::config::{Config, Limits};
