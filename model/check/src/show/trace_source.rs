@@ -99,8 +99,11 @@ fn of_file(name: &str, place: usize) -> Result<Trace, SourceError> {
         std::fs::read_to_string(name).map_err(|error| SourceError::Unreadable(name.to_owned(), error))?;
     let trace = if text.trim_start().starts_with('{') {
         // One after the other, on one line each or on several.
-        let traces = serde_json::Deserializer::from_str(&text).into_iter::<Trace>();
-        let traces: Result<Vec<Trace>, _> = traces.take(place + 1).collect();
+        let traces = serde_json::Deserializer::from_str(&text).into_iter::<serde_json::Value>();
+        let traces: Result<Vec<Trace>, _> = traces
+            .take(place + 1)
+            .map(|json| Trace::from_json(&json?))
+            .collect();
         let mut traces = traces.map_err(|error| no_trace(&error))?;
         if traces.len() <= place {
             return Err(SourceError::TooFew(traces.len()));

@@ -3,11 +3,13 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `text.rs` | a trace as text that can be replayed |
+//! | `json.rs` | a trace as JSON, also of an older release |
 //! | `records.rs` | entries, logs, records and messages as text |
 //! | `state_table.rs`, `leadership.rs` | the whole state as text |
 //!
 //! As JSON, traces are what the conformance suite replays, and what a counterexample is saved as.
 
+mod json;
 mod leadership;
 pub(crate) mod records;
 pub(crate) mod state_table;

@@ -46,6 +46,7 @@ impl WriteId {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct IdempotentWrite {
     /// Their id.
+    #[serde(alias = "origin")]
     pub write_id: WriteId,
     /// The changes. A single blind one is a transaction without conditions.
     pub transaction: Transaction,

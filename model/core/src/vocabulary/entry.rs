@@ -23,6 +23,7 @@ pub enum Op {
         key: Bytes,
     },
     /// Sets `key` to `value`, which expires after `ttl_ms` unless the key is changed before. See `expiry.rs`.
+    #[serde(alias = "PutFor")]
     PutWithTtl {
         /// The key.
         key: Bytes,
@@ -144,6 +145,7 @@ pub enum Payload {
         forgets: Option<EntryId>,
     },
     /// A transaction that is applied once, however often its client sends it.
+    #[serde(alias = "Once")]
     Idempotent(Arc<IdempotentWrite>),
     /// Removes the keys whose deadline is at or before `time_ms` when this entry is applied. No replica's
     /// clock is asked.

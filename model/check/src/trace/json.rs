@@ -1,0 +1,46 @@
+//! Traces as JSON. Messages have gained fields over the releases, which an older file lacks.
+
+use super::Trace;
+use serde::Deserialize;
+use serde_json::Value;
+
+impl Trace {
+    /// Reads a trace. If its steps lack fields, each stands for the possible action that has all its other fields.
+    pub fn from_json(json: &Value) -> Result<Trace, serde_json::Error> {
+        Trace::deserialize(json).or_else(|error| complete(json).ok_or(error))
+    }
+}
+
+fn complete(json: &Value) -> Option<Trace> {
+    let mut trace = Trace::new(json["scope"].as_str()?, json["mutant"].as_str(), Vec::new());
+    let system = trace.system().ok()?;
+    let mut state = system.initial();
+    for step in json["steps"].as_array()? {
+        let mut enabled = Vec::new();
+        system.enabled(&state, &mut enabled);
+        // Where copies of a message differ only in a new field, the older model had one message: the first will do.
+        let is_meant = |action: &_| serde_json::to_value(action).is_ok_and(|action| includes(&action, step));
+        let action = enabled.into_iter().find(is_meant)?;
+        state = system.perform(&state, &action)?.state;
+        trace.steps.push(action);
+    }
+    Some(trace)
+}
+
+/// Whether `whole` is `part`, perhaps with more fields at any depth.
+fn includes(whole: &Value, part: &Value) -> bool {
+    match (whole, part) {
+        (Value::Object(whole), Value::Object(part)) => {
+            let has = |(key, part)| {
+                whole
+                    .get::<String>(key)
+                    .is_some_and(|whole| includes(whole, part))
+            };
+            !part.is_empty() && part.iter().all(has)
+        }
+        (Value::Array(whole), Value::Array(part)) => {
+            whole.len() == part.len() && whole.iter().zip(part).all(|(whole, part)| includes(whole, part))
+        }
+        _ => whole == part,
+    }
+}
