@@ -77,7 +77,7 @@ spec:
                 matchLabels: {app: katakv, tier: node}
       initContainers:
         - name: data
-          image: &image registry.example/katakv:0.1.0
+          image: &image registry.example/katakv:0.2.0
           securityContext: &unprivileged {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           command: ["/bin/sh", "-c"]
           args:
@@ -187,7 +187,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: router
-          image: registry.example/katakv:0.1.0
+          image: registry.example/katakv:0.2.0
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           args: [router]
           env:

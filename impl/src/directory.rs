@@ -2,7 +2,7 @@
 
 use crate::platform::{create_private_directory, fs, sync_directory};
 use std::ffi::OsString;
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 /// Creates a directory and its missing parents, and makes their names durable. Other users cannot look into it.
@@ -21,6 +21,16 @@ pub(crate) fn create(dir: &Path) -> io::Result<()> {
 /// Makes the name of a file or directory durable.
 pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
     sync_directory(parent(path))
+}
+
+/// Gives a file new content, durably. After a crash it has the old content or the new one.
+pub(crate) fn replace_file(file: &Path, content: &[u8]) -> io::Result<()> {
+    let unfinished = with_suffix(file, ".unfinished");
+    let mut new = fs::File::create(&unfinished)?;
+    new.write_all(content)?;
+    new.sync_all()?;
+    fs::rename(&unfinished, file)?;
+    sync_name(file)
 }
 
 /// Whether there is such a file or directory.

@@ -31,7 +31,7 @@
 //! benchmarks.
 //!
 //! # The client alone
-//! `katakv = { version = "0.1", default-features = false }` builds [`client`], [`session`], [`security`] and what
+//! With `default-features = false`, this crate has [`client`], [`session`], [`security`] and what
 //! they need, with a quarter of the dependencies. The feature `server` has everything else.
 
 #![cfg_attr(

@@ -106,6 +106,9 @@ pub struct SeedSelection {
     pub without: Vec<Part>,
 }
 
+/// How many clusters the simulation tries before a seeded bug survives.
+pub const MATRIX_SEEDS: u64 = 1000;
+
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Run the main job, and write a page with its tables, charts and counterexamples.
@@ -124,7 +127,13 @@ Examples:
         /// Add the seeded bugs that `matrix --json` has written to FILE.
         #[arg(long, value_name = "FILE")]
         matrix: Option<PathBuf>,
+        /// The former way to run `matrix --only TEXT` and `report --matrix` in one.
+        #[arg(long, hide = true, num_args = 0..=1, default_missing_value = "", conflicts_with = "matrix")]
+        with_matrix: Option<String>,
     },
+    /// The former name of `--all`.
+    #[command(hide = true)]
+    All,
     /// Check scopes of the model exhaustively. `katakv-model check` has more options.
     Check {
         /// A set (quick, standard, full, deep) or scopes by name.
@@ -211,7 +220,7 @@ JSON:
         #[arg(long, value_name = "LAYER")]
         layer: Vec<Layer>,
         /// How many clusters the simulation tries before a bug survives.
-        #[arg(long, value_name = "N", default_value = "1000")]
+        #[arg(long, value_name = "N", default_value_t = MATRIX_SEEDS)]
         seeds: u64,
         /// Only share K of N, to divide the bugs among machines.
         #[arg(long, value_name = "K/N")]
@@ -261,6 +270,7 @@ JSON:
     },
     /// Run three real processes through load, kills, a lost disk and a rolling restart, and validate the
     /// recording.
+    #[command(alias = "coverage")]
     Lifecycle {
         /// Compare the recorded steps with these scopes, besides the replayed ones.
         #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED)]

@@ -9,9 +9,11 @@
 //! | `replay.rs` | `generate` and `replay` |
 //! | `simulate.rs` | `simulate`: whole clusters, each from one seed |
 //! | `recorded.rs` | `failover`, `lifecycle` and `validate`, which validate what nodes have recorded |
+//! | `former.rs` | names from before 0.1.0 |
 //! | `visited_edges.rs` | how much of the model real nodes have visited |
 
 mod args;
+mod former;
 mod main_job;
 mod model;
 mod part;
@@ -27,7 +29,7 @@ use crate::seeded_bugs::layers::{self, Layer};
 use crate::seeded_bugs::matrix::Matrix;
 use crate::seeded_bugs::{self, catalog, mutation};
 use anyhow::ensure;
-use args::{Args, Command};
+use args::{Args, Command, MATRIX_SEEDS};
 use clap::{CommandFactory, Parser};
 use katakv_model::process::terminal::{note, say};
 use katakv_model::report::Report;
@@ -46,6 +48,7 @@ pub fn main() -> ExitCode {
         return katakv::cli::main_from(std::env::args_os().skip(1));
     }
     let args = Args::parse();
+    former::hint();
     let result = match args.command {
         None => main_job::run(args.all, None, None),
         Some(command) => run(command),
@@ -68,11 +71,22 @@ fn run(command: Command) -> anyhow::Result<bool> {
             directory,
             all,
             matrix,
+            with_matrix,
         } => {
             // Read first: everything else takes minutes.
-            let matrix = matrix.map(|file| Matrix::read(&file)).transpose()?;
+            let mut matrix = matrix.map(|file| Matrix::read(&file)).transpose()?;
+            if let Some(text) = with_matrix {
+                let data_dir = DataDir::new(None)?;
+                matrix = Some(seeded_bugs::run(
+                    &bugs_named(&[text])?,
+                    &[],
+                    MATRIX_SEEDS,
+                    data_dir.path(),
+                )?);
+            }
             return main_job::run(all, Some(&directory), matrix.as_ref());
         }
+        Command::All => return main_job::run(true, None, None),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Args::command(), "katakv-conformance", &mut script);
@@ -143,10 +157,7 @@ fn run(command: Command) -> anyhow::Result<bool> {
             output,
         } => {
             let data_dir = DataDir::new(output.data)?;
-            let is_chosen =
-                |bug: &&SeededBug| only.is_empty() || only.iter().any(|text| bug.name.contains(text));
-            let mut bugs: Vec<&SeededBug> = catalog::ALL.iter().filter(is_chosen).collect();
-            ensure!(!bugs.is_empty(), "no seeded bug has such a name");
+            let mut bugs = bugs_named(&only)?;
             if let Some(shard) = shard {
                 bugs = shard.of(bugs)?;
             }
@@ -157,4 +168,12 @@ fn run(command: Command) -> anyhow::Result<bool> {
         }
     };
     Ok(part.print(json))
+}
+
+/// The seeded bugs that have one of `texts` in their names. Without a text, all of them.
+fn bugs_named(texts: &[String]) -> anyhow::Result<Vec<&'static SeededBug>> {
+    let is_chosen = |bug: &&SeededBug| texts.is_empty() || texts.iter().any(|text| bug.name.contains(text));
+    let bugs: Vec<&SeededBug> = catalog::ALL.iter().filter(is_chosen).collect();
+    ensure!(!bugs.is_empty(), "no seeded bug has such a name");
+    Ok(bugs)
 }

@@ -1,5 +1,6 @@
 //! The checks that validate what nodes have recorded.
 
+use super::former;
 use super::part::Part;
 use super::visited_edges::VisitedEdges;
 use crate::processes::{failover, lifecycle};
@@ -64,6 +65,7 @@ fn with_coverage(report: &Report, scopes: &[Scope]) -> Part {
     let visited = VisitedEdges::new(&report.transitions, scopes);
     let mut json = visited.json;
     json["validated"] = json!(report);
+    former::add_keys(&mut json, report);
     Part {
         text: format!("{report}\n{}", visited.text),
         summary: format!("{}; {}", validated(report), visited.summary),

@@ -95,7 +95,9 @@ pub fn load(file: &Path) -> anyhow::Result<Vec<Trace>> {
     };
     let lines = BufReader::new(fs::File::open(file).with_context(cannot)?).lines();
     let parse = |(number, line): (usize, std::io::Result<String>)| {
-        serde_json::from_str(&line?).with_context(|| format!("{}:{number}: not a trace", file.display()))
+        let line = line?;
+        let trace = serde_json::from_str(&line).or_else(|_| Trace::from_json(&serde_json::from_str(&line)?));
+        trace.with_context(|| format!("{}:{number}: not a trace", file.display()))
     };
     let traces: Vec<Trace> = (1..).zip(lines).map(parse).collect::<anyhow::Result<_>>()?;
     ensure!(

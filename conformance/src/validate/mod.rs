@@ -32,7 +32,7 @@ pub use error::EventError;
 pub use report::Report;
 
 use group::Group;
-use katakv::node::event_log::EventLogError;
+use katakv::node::event_log::{EventLogError, EventLogReader};
 use katakv::placement::NODES_MAX;
 use katakv::wire::ClusterId;
 use katakv_core::{NodeId, PARTITIONS, Partition};
@@ -110,6 +110,14 @@ pub fn validate(dir: &Path) -> Result<Report, ValidateError> {
     validate_with(dir, KnownFaults::default())
 }
 
+/// The error for a directory without event logs. Before 0.1.0 they had other names, and one of those says its version.
+fn nothing_recorded(dir: &Path) -> ValidateError {
+    match EventLogReader::open(&dir.join("n0-00000001.tap")) {
+        Err(error @ EventLogError::UnknownVersion { .. }) => error.into(),
+        _ => ValidateError::Nothing(dir.to_owned()),
+    }
+}
+
 /// Validates the event logs of nodes with known faults.
 pub fn validate_with(dir: &Path, known_faults: KnownFaults<'_>) -> Result<Report, ValidateError> {
     let started = Instant::now();
@@ -118,7 +126,7 @@ pub fn validate_with(dir: &Path, known_faults: KnownFaults<'_>) -> Result<Report
         nodes.push(NodeReplay::open(dir, id)?);
     }
     let recorded = nodes.iter().rposition(|node| !node.reader.is_absent());
-    nodes.truncate(recorded.ok_or_else(|| ValidateError::Nothing(dir.to_owned()))? + 1);
+    nodes.truncate(recorded.ok_or_else(|| nothing_recorded(dir))? + 1);
     let mut cluster = Cluster {
         dir,
         known_faults,

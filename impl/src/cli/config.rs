@@ -1,9 +1,10 @@
 //! `katakv config`, and how other commands read a configuration file.
 
 use super::exit::{CliError, Code};
-use super::print;
 use super::process::router;
+use super::{former, print};
 use crate::config::{ConfigFile, EXAMPLE};
+use crate::server::ServerConfig;
 use katakv_core::NodeId;
 use std::path::{Path, PathBuf};
 
@@ -40,7 +41,8 @@ fn check(file: &ConfigFile) -> Result<(), CliError> {
         None => file.nodes().placement.nodes().collect(),
     };
     for id in ids {
-        let config = file.server(id, PathBuf::new());
+        let mut config = file.server(id, PathBuf::new());
+        raise_small_reserve(&mut config);
         config.check().map_err(CliError::usage)?;
         // Each node has its own credentials. A file for all of them cannot name them.
         if file.node.id.is_some() {
@@ -57,5 +59,21 @@ fn check(file: &ConfigFile) -> Result<(), CliError> {
 
 /// Reads a configuration file.
 pub(crate) fn load(path: &Path) -> Result<ConfigFile, CliError> {
-    ConfigFile::load(path).map_err(|error| CliError::usage(format!("{}: {error}", path.display())))
+    let file =
+        ConfigFile::load(path).map_err(|error| CliError::usage(format!("{}: {error}", path.display())))?;
+    file.former_keys
+        .iter()
+        .for_each(|(key, today)| former::hint(key, today));
+    Ok(file)
+}
+
+/// Before 0.1.0 any reserve was allowed, and the default was less than the least one of today.
+pub(crate) fn raise_small_reserve(config: &mut ServerConfig) {
+    let (reserve, min) = (config.disk_reserve_bytes, config.disk_reserve_bytes_min());
+    if (1..min).contains(&reserve) {
+        print::note(format_args!(
+            "katakv: reserve_bytes is {reserve}, but a node needs at least {min}, or 0 for no reserve. It uses {min}"
+        ));
+        config.disk_reserve_bytes = min;
+    }
 }

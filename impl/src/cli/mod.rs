@@ -7,6 +7,7 @@
 //! - `admin`: commands for operators
 //! - `process`: commands that run or prepare a node, a router or a local cluster
 //! - `args`: options that several commands share
+//! - `former`: names from before 0.1.0
 //! - `telemetry`: reports how long requests take
 //! - `exit`, `print`: how a command ends and what it prints
 
@@ -17,6 +18,7 @@ mod completions;
 mod config;
 mod data;
 mod exit;
+mod former;
 mod man;
 mod print;
 mod process;
@@ -25,8 +27,8 @@ mod telemetry;
 pub use exit::Code;
 
 use crate::server::workers_by_cores;
-use admin::{backup, check_data, quarantine, status, transfer_leadership};
-use clap::{Parser, Subcommand};
+use admin::{backup, check_data, quarantine, status, transfer_leadership, upgrade};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use data::{await_level, batch, fate, get, scan, session, write};
 use exit::CliError;
 use process::{certs, dev, init, release_memory, router, serve};
@@ -96,6 +98,8 @@ enum Command {
     TransferLeadership(transfer_leadership::Args),
     #[command(subcommand)]
     Quarantine(quarantine::Command),
+    #[command(subcommand)]
+    Upgrade(upgrade::Command),
     Backup(backup::BackupArgs),
     Restore(backup::RestoreArgs),
     CheckData(check_data::Args),
@@ -131,7 +135,10 @@ pub fn main() -> ExitCode {
 
 /// Runs the command in `args`; the first one is the program's name. For programs that include this one.
 pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
-    let args = Args::parse_from(args);
+    let words: Vec<OsString> = args.collect();
+    let matches = former::accept(Args::command()).get_matches_from(&words);
+    let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    former::hint_at_arguments(&words);
     let is_server = matches!(args.command, Command::Serve(_) | Command::Router(_));
     if args.command.keeps_data() {
         // Other users of the machine cannot read them, whatever is around them.
@@ -180,6 +187,7 @@ fn run(command: Command) -> Result<Code, CliError> {
         Command::Status(args) => block_on(1, status::run(args)),
         Command::TransferLeadership(args) => block_on(1, transfer_leadership::run(args)),
         Command::Quarantine(command) => block_on(1, quarantine::run(command)),
+        Command::Upgrade(command) => block_on(1, upgrade::run(command)),
         Command::Backup(args) => block_on(1, backup::backup(args)),
         Command::Restore(args) => backup::restore(args),
         Command::CheckData(args) => check_data::run(args),
@@ -224,12 +232,11 @@ fn block_on(threads: usize, command: impl Future<Output = Result<Code, CliError>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn arguments_are_consistent_and_help_lists_every_exit_code() {
         let mut command = Args::command();
-        command.clone().debug_assert();
+        former::accept(command.clone()).debug_assert();
         let help = command.render_help().to_string();
         for code in 0..=Code::NotReported as u8 {
             assert!(help.contains(&format!("\n  {code}  ")), "{code}");

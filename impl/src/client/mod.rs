@@ -31,10 +31,11 @@
 //!   does the same;
 //! - `connection/`: carries the request, and says whether it can have arrived when there is no reply.
 //!
-//! `admin/` has what operators ask for.
+//! `admin/` has what operators ask for, and `former.rs` the deprecated names.
 
 pub(crate) mod admin;
 mod connection;
+pub(crate) mod former;
 mod operations;
 pub(crate) mod routing;
 
@@ -48,8 +49,9 @@ pub use crate::client::operations::write::{WriteResponse, put_with_ttl};
 pub use crate::client::routing::cluster::{ClientOptions, Cluster};
 pub use crate::client::routing::read_preference::{InvalidReadPreference, NoSuchNode, ReadPreference};
 pub use crate::session::Session;
-pub use crate::wire::{ClusterId, ClusterStatus, Error};
+pub use crate::wire::{ClusterId, ClusterStatus, ClusterVersions, Error, NodeVersions, UpgradeStep};
 pub use connection::{CONNECT_TIMEOUT, Connection, IN_FLIGHT_MAX};
+pub use former::*;
 pub use katakv_core::{
     AckLevel, Bytes, Condition, Entry, EntryId, Epoch, Fate, Index, LostRange, NodeId, Op, Partition,
     Payload, Transaction, Versioned,

@@ -17,6 +17,9 @@
 //! [`EXAMPLE`] explains every key; `katakv config` prints it.
 
 mod unknown_keys;
+mod values;
+
+pub(crate) use values::from_ms;
 
 use crate::address::Address;
 use crate::client::ReadPreference;
@@ -25,13 +28,13 @@ use crate::security::SecuritySettings;
 use crate::server::{ConnectionBounds, ServerConfig};
 use crate::wire::ClusterId;
 use katakv_core::NodeId;
-use serde::{Deserialize, Deserializer};
-use std::fmt::Display;
+use serde::Deserialize;
 use std::io::Read;
 use std::num::{NonZeroU32, NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
+use values::{from_text, one_or_more, unless_empty};
 
 /// A file with every key, its meaning and its default value.
 pub const EXAMPLE: &str = include_str!("example.toml");
@@ -91,6 +94,9 @@ pub struct ConfigFile {
     pub(crate) router: RouterSection,
     #[serde(default)]
     pub(crate) security: SecuritySettings,
+    /// The keys from before 0.1.0 that the file has, each with its name of today.
+    #[serde(skip)]
+    pub(crate) former_keys: Vec<(&'static str, &'static str)>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -102,6 +108,7 @@ pub(crate) struct NodeSection {
     http: Option<Address>,
     #[serde(default, deserialize_with = "unless_empty")]
     redis: Option<Address>,
+    #[serde(alias = "owners")]
     workers: Option<NonZeroUsize>,
 }
 
@@ -121,6 +128,7 @@ struct LimitsSection {
     uncommitted_max: Option<NonZeroU32>,
     reads_waiting_max: Option<NonZeroU32>,
     leader_acks_max: Option<NonZeroU32>,
+    #[serde(alias = "lives_max")]
     ttl_keys_max: Option<u32>,
 }
 
@@ -138,11 +146,13 @@ struct DiskSection {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct RouterSection {
+    #[serde(deserialize_with = "one_or_more")]
     pub(crate) listen: Vec<Address>,
     #[serde(deserialize_with = "unless_empty")]
     pub(crate) redis: Option<Address>,
     #[serde(deserialize_with = "unless_empty")]
     pub(crate) http: Option<Address>,
+    #[serde(alias = "deadline_ms")]
     pub(crate) timeout_ms: Option<NonZeroU32>,
     #[serde(deserialize_with = "from_text")]
     pub(crate) prefer: ReadPreference,
@@ -236,38 +246,12 @@ impl FromStr for ConfigFile {
     type Err = ConfigError;
 
     fn from_str(text: &str) -> Result<ConfigFile, ConfigError> {
-        unknown_keys::check(&text.parse()?)?;
+        let former_keys = unknown_keys::check(&text.parse()?)?;
         // Parsed from the text, not from the table: only then do errors name the line.
         let file: ConfigFile = toml::from_str(text)?;
         file.parse_nodes()?;
-        Ok(file)
+        Ok(ConfigFile { former_keys, ..file })
     }
-}
-
-/// Deserializes a time that is written in milliseconds, and is not zero.
-pub(crate) fn from_ms<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-    NonZeroU32::deserialize(deserializer).map(ms)
-}
-
-/// Deserializes a value that is written as a text.
-fn from_text<'de, D, T>(deserializer: D) -> Result<T, D::Error>
-where
-    D: Deserializer<'de>,
-    T: FromStr<Err: Display>,
-{
-    let text = String::deserialize(deserializer)?;
-    text.parse().map_err(serde::de::Error::custom)
-}
-
-/// The same, where an empty text stands for nothing.
-fn unless_empty<'de, D, T>(deserializer: D) -> Result<Option<T>, D::Error>
-where
-    D: Deserializer<'de>,
-    T: FromStr<Err: Display>,
-{
-    let text = String::deserialize(deserializer)?;
-    let value = (!text.is_empty()).then(|| text.parse());
-    value.transpose().map_err(serde::de::Error::custom)
 }
 
 #[cfg(test)]

@@ -7,12 +7,25 @@ use toml::{Table, Value};
 /// How similar a key must be to be suggested: Jaro-Winkler, from 0 to 1.
 const SIMILARITY_MIN: f64 = 0.75;
 
-/// Checks that every key of `table` exists.
-pub(super) fn check(table: &Table) -> Result<(), ConfigError> {
+/// The keys from before 0.1.0, each with its name of today.
+const FORMER: [(&str, &str); 3] = [
+    ("limits.lives_max", "limits.ttl_keys_max"),
+    ("node.owners", "node.workers"),
+    ("router.deadline_ms", "router.timeout_ms"),
+];
+
+/// Checks that every key of `table` exists. Returns those that have a former name.
+pub(super) fn check(table: &Table) -> Result<Vec<(&'static str, &'static str)>, ConfigError> {
     let example: Table = EXAMPLE.parse().expect("the example is TOML");
     let known = paths(&example);
-    let Some(key) = paths(table).into_iter().find(|path| !known.contains(path)) else {
-        return Ok(());
+    let found = paths(table);
+    let former = FORMER
+        .into_iter()
+        .filter(|(key, _)| found.iter().any(|path| path == key));
+    let former: Vec<_> = former.collect();
+    let exists = |path: &String| known.contains(path) || former.iter().any(|(key, _)| key == path);
+    let Some(key) = found.into_iter().find(|path| !exists(path)) else {
+        return Ok(former);
     };
     // The last part is compared by itself, too: the key may be right, but in the wrong section.
     let name = |path: &str| path.rsplit('.').next().unwrap_or_default().to_owned();

@@ -6,7 +6,7 @@ use crate::wire::limits;
 use crate::wire::limits::kib;
 use katakv_core::AckLevel;
 use std::sync::Arc;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
 /// The budgets. A permit is a share of one; dropping it returns the share.
 #[derive(Debug)]
@@ -21,6 +21,8 @@ pub(crate) struct Admission {
     writes_at_all: Arc<Semaphore>,
     /// Messages from peers that wait to be handled, in KiB.
     pub(crate) messages: Arc<Semaphore>,
+    /// A router answers one request about upgrades at a time: each opens a connection to every node.
+    pub(crate) upgrades: Mutex<()>,
 }
 
 impl Admission {
@@ -32,6 +34,7 @@ impl Admission {
             writes: budget(bounds::REQUESTS_KIB_MAX),
             writes_at_all: budget(bounds::REQUESTS_KIB_MAX),
             messages: budget(bounds::PEER_MESSAGES_KIB_MAX),
+            upgrades: Mutex::default(),
         }
     }
 

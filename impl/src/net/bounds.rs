@@ -21,8 +21,8 @@ pub(crate) const MEMORY_KEPT_FOR: Duration = Duration::from_millis(250);
 
 /// How long a new connection may take to send its hello.
 pub(crate) const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a hello may be.
-pub(crate) const HELLO_BYTES_MAX: usize = 64;
+/// How long a program of an unknown version has to read the greeting, before its connection is closed.
+pub(crate) const LAST_WORDS_TIMEOUT: Duration = Duration::from_millis(200);
 /// How long a client may take to complete a request that it has begun to send.
 pub(crate) const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a connection may take to accept what is sent to it.

@@ -8,7 +8,7 @@ use super::replies::ReplyPermit;
 use crate::node::bounds;
 use crate::node::disk_space::need_room;
 use crate::node::peer_connection::have_room;
-use crate::node::reply_slot::{ReplySlot, Responder};
+use crate::node::reply_slot::ReplySlot;
 use crate::security::Holder;
 use crate::span::Span;
 use crate::wire::{
@@ -47,7 +47,11 @@ impl Service for NodeService<'_> {
                 shared.responder().response(Refusal::Busy)
             })
         };
-        let rejected = deny(shared, self.holder, token, &request)
+        let denied = request
+            .role_needed()
+            .and_then(|needed| deny(shared, self.holder, token, needed));
+        let rejected = denied
+            .map(ClientReply::Failed)
             .or_else(|| reject(shared, cluster, &request))
             .or_else(busy);
         let reply_slot = ReplySlot {
@@ -69,32 +73,31 @@ impl Service for NodeService<'_> {
 }
 
 /// The error for a request that neither the certificate of the connection nor the access token allows.
-fn deny(
+pub(super) fn deny(
     shared: &Shared,
     holder: Option<Holder>,
     token: Option<AccessToken>,
-    request: &ClientRequest,
-) -> Option<ClientReply> {
+    needed: Role,
+) -> Option<Error> {
     let credentials = shared.credentials.as_ref()?;
-    let needed = request.role_needed()?;
     let allows = |role: Option<Role>| role >= Some(needed);
     let is_allowed =
         allows(holder.and_then(Holder::role)) || allows(token.and_then(|token| credentials.role(&token)));
-    (!is_allowed).then_some(ClientReply::Failed(Error::PermissionDenied { needed }))
+    (!is_allowed).then_some(Error::PermissionDenied { needed })
+}
+
+/// The error for a request that is for another cluster.
+pub(super) fn wrong_cluster(shared: &Shared, cluster: Option<ClusterId>) -> Option<Error> {
+    let other = shared.config.cluster;
+    let own = cluster.filter(|cluster| *cluster != other)?;
+    Some(WrongCluster { own, other }.into())
 }
 
 /// Why the node does not execute a request, if it does not: first what will never change, busy or not.
 fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) -> Option<ClientReply> {
-    let Responder {
-        cluster: own,
-        node: id,
-    } = shared.responder();
-    if let Some(cluster) = cluster.filter(|cluster| *cluster != own) {
-        let error = WrongCluster {
-            own: cluster,
-            other: own,
-        };
-        return Some(ClientReply::Failed(error.into()));
+    let id = shared.config.id;
+    if let Some(error) = wrong_cluster(shared, cluster) {
+        return Some(ClientReply::Failed(error));
     }
     if let Err(error) = request.check() {
         return Some(ClientReply::Failed(error.into()));

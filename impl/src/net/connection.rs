@@ -4,9 +4,10 @@ use super::admission::{Admission, try_acquire};
 use super::capacity::{Capacity, Place};
 use super::client::NodeService;
 use super::closing::Closing;
-use super::exchange::{self, Opened};
 use super::handle::ConnectionHandle;
+use super::opening::{self, Opened, Purpose};
 use super::peer::{self, InboundPeers};
+use super::{exchange, upgrade};
 use crate::node::config::ServerConfig;
 use crate::node::disk_space::DiskSpace;
 use crate::node::error::ConnectionError;
@@ -14,10 +15,11 @@ use crate::node::inbox::Inbox;
 use crate::node::peer_connection::PeerConnection;
 use crate::node::reply_slot::Responder;
 use crate::node::snapshots::SnapshotChannels;
+use crate::node::upgrade::Upgrade;
 use crate::security::{Credentials, Holder};
 use crate::stream::Socket;
 use crate::wait::seldom;
-use crate::wire::Hello;
+use crate::wire::{Hello, UpgradeReply};
 use std::sync::Arc;
 
 /// What all connections share.
@@ -36,6 +38,8 @@ pub(crate) struct Shared {
     pub(crate) peers: InboundPeers,
     /// The outgoing connections to peers.
     pub(crate) peer_connections: Vec<Arc<PeerConnection>>,
+    /// The version that the node uses.
+    pub(crate) upgrade: Arc<Upgrade>,
     /// Given when the node stops.
     pub(crate) closing: Closing,
 }
@@ -58,7 +62,7 @@ pub(crate) async fn serve(
 ) -> Result<(), ConnectionError> {
     let opened = tokio::select! {
         biased;
-        opened = exchange::open(socket, shared.credentials.as_ref(), &connection) => opened?,
+        opened = opening::open(socket, shared.credentials.as_ref(), &connection) => opened?,
         () = shared.closing.begun() => return Ok(()),
     };
     // A port check sends nothing.
@@ -66,10 +70,23 @@ pub(crate) async fn serve(
         reader,
         writer,
         holder,
-        hello,
+        greeting,
+        purpose,
     }) = opened
     else {
         return Ok(());
+    };
+    let hello = match purpose {
+        Purpose::Hello(hello) => hello,
+        Purpose::Upgrade(frame) => {
+            let executed = upgrade::execute(&shared, holder, frame);
+            let reply = async {
+                executed
+                    .await
+                    .map_or_else(UpgradeReply::Failed, UpgradeReply::Node)
+            };
+            return opening::answer(writer, &connection, reply).await;
+        }
     };
     let own = shared.config.cluster;
     match hello {
@@ -91,9 +108,13 @@ pub(crate) async fn serve(
                 .peer_connections
                 .iter()
                 .find(|peer_connection| peer_connection.peer == from);
-            peer_connection
-                .ok_or(ConnectionError::NotAPeer(from))?
-                .notify_reachable();
+            let peer_connection = peer_connection.ok_or(ConnectionError::NotAPeer(from))?;
+            let version = shared.upgrade.greeting().agree(greeting)?;
+            // A peer offers nothing older than what it uses.
+            let used = greeting.speaks.oldest;
+            let adopted = shared.upgrade.change(move |state| state.adopt(used)).await;
+            adopted.map_err(std::io::Error::other)?;
+            peer_connection.notify_reachable();
             let _permit =
                 try_acquire(&shared.admission.peers, 1).ok_or(ConnectionError::TooManyConnections)?;
             // Clients cannot take the places of peers.
@@ -103,6 +124,7 @@ pub(crate) async fn serve(
                 closed = seldom(connection.closing()) => Err(closed),
                 read = peer::read((reader, writer), from, &connection, &shared) => read,
                 () = seldom(shared.closing.begun()) => Ok(()),
+                () = seldom(shared.upgrade.outgrows(version)) => Ok(()),
             }
         }
         Hello::Client => {

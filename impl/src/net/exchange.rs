@@ -1,4 +1,4 @@
-//! A client's connection, to a node or a router: a hello, then requests one way and replies the other, in any
+//! A client's connection, to a node or a router: after its hello, requests one way and replies the other, in any
 //! order.
 
 use super::bounds;
@@ -8,11 +8,10 @@ use super::handle::ConnectionHandle;
 use super::replies::{self, Permits, Replies, ReplyPermit};
 use crate::codec;
 use crate::node::error::ConnectionError;
-use crate::security::{Credentials, Holder};
-use crate::stream::{self, ReadHalf, Socket, WriteHalf};
+use crate::stream::{ReadHalf, WriteHalf};
 use crate::wait::{self, seldom};
 use crate::wire::frame::{self, FrameError};
-use crate::wire::{ClientFrame, ClientReply, Hello, ServerFrame};
+use crate::wire::{ClientFrame, ClientReply, ServerFrame};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,41 +41,6 @@ pub(crate) trait Service: Sync {
 
     /// Resolves when connections have to end.
     fn closing(&self) -> impl Future<Output = ()> + Send;
-}
-
-/// An accepted connection whose first frame has been read.
-pub(crate) struct Opened {
-    pub(crate) reader: Reader,
-    pub(crate) writer: WriteHalf,
-    /// Whose certificate the other end has shown. `None` without credentials.
-    pub(crate) holder: Option<Holder>,
-    pub(crate) hello: Hello,
-}
-
-/// Accepts a connection and reads its first frame. `None` if it ends before.
-pub(crate) async fn open(
-    socket: Socket,
-    credentials: Option<&Credentials>,
-    connection: &ConnectionHandle,
-) -> Result<Option<Opened>, ConnectionError> {
-    let open = async {
-        let Some((reader, writer, holder)) = stream::accept(socket, credentials).await? else {
-            return Ok(None);
-        };
-        let mut reader = BufReader::with_capacity(READ_BYTES, reader);
-        let hello = frame::read_bounded(&mut reader, bounds::HELLO_BYTES_MAX).await?;
-        Ok(hello.map(|hello| Opened {
-            reader,
-            writer,
-            holder,
-            hello,
-        }))
-    };
-    tokio::select! {
-        biased;
-        opened = timeout(bounds::HELLO_TIMEOUT, open) => opened.map_err(|_| ConnectionError::HelloTimeout)?,
-        closed = connection.closing() => Err(closed),
-    }
 }
 
 /// Serves a client until it closes the connection, or sends something that ends it.

@@ -181,7 +181,7 @@ impl ServerConfig {
 
     /// Each quarter of the reserve has room for what the node may write before it looks at the disk again:
     /// all that waits for the store, once as new tables and once when they are merged, and a segment of the log.
-    fn disk_reserve_bytes_min(&self) -> u64 {
+    pub(crate) fn disk_reserve_bytes_min(&self) -> u64 {
         let store_bytes = 2 * MEMTABLE_BYTES_MAX as u64;
         let quarter = self.wal.segment_bytes.saturating_add(store_bytes);
         quarter.saturating_mul(4)

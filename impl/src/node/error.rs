@@ -11,6 +11,7 @@ use crate::store::StoreError;
 use crate::wal::WalError;
 use crate::wire::ClusterId;
 use crate::wire::frame::FrameError;
+use crate::wire::greeting::VersionMismatch;
 use crate::wire::limits::LimitError;
 use katakv_core::{NodeId, Partition};
 use std::io;
@@ -147,4 +148,10 @@ pub enum ConnectionError {
     /// The node is stopping.
     #[error("the node stops")]
     Stopping,
+}
+
+impl From<VersionMismatch> for ConnectionError {
+    fn from(error: VersionMismatch) -> ConnectionError {
+        io::Error::new(io::ErrorKind::Unsupported, error).into()
+    }
 }

@@ -62,6 +62,14 @@ const GAUGES: [PartitionGauge; 7] = [
     }),
 ];
 
+/// The names that gauges had before 0.1.0, each with its name of today.
+const FORMER_GAUGES: [(&str, &str); 4] = [
+    ("last", "last_index"),
+    ("durable", "durable_index"),
+    ("committed", "commit_index"),
+    ("applied", "applied_index"),
+];
+
 /// The metrics of a node.
 pub(crate) struct Metrics {
     /// How often each bound was reached.
@@ -94,6 +102,8 @@ impl Default for Metrics {
             "no_leader",
             "How long this node knew no leader of a partition, which is how long an election takes",
         );
+        let help = "Deprecated: use katakv_no_leader_seconds";
+        registry.register_with_unit("leaderless", help, Unit::Seconds, no_leader.clone());
         let requests = Family::new_with_constructor(histogram as fn() -> Histogram);
         registry.register_with_unit(
             "request",
@@ -104,6 +114,9 @@ impl Default for Metrics {
         let gauges = GAUGES.map(|(name, help, _)| {
             let gauge = Family::default();
             registry.register(name, help, Family::clone(&gauge));
+            if let Some((former, _)) = FORMER_GAUGES.iter().find(|(_, today)| *today == name) {
+                registry.register(*former, format!("Deprecated: use katakv_{name}"), gauge.clone());
+            }
             gauge
         });
         let bounds = BoundCounters::default();

@@ -4,6 +4,7 @@
 //! - `inbox` brings events to the workers; `peer_connection` and `reply_slot` take messages and replies away.
 //! - `snapshots` sends and receives snapshots page by page.
 //! - `event_log` records what the node does; `metrics`, `worker_progress` and `gather` are for operators.
+//! - `upgrade` has the version that the node uses.
 //! - `config`, `bounds` and `disk_space` are its limits, `error` says why it ends.
 
 pub(crate) mod bounds;
@@ -18,5 +19,6 @@ pub(crate) mod metrics;
 pub(crate) mod peer_connection;
 pub(crate) mod reply_slot;
 pub(crate) mod snapshots;
+pub(crate) mod upgrade;
 pub(crate) mod worker;
 pub(crate) mod worker_progress;

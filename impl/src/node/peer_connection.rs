@@ -6,6 +6,7 @@
 use super::bounds;
 use super::error::ConnectionError;
 use super::inbox::Inbox;
+use super::upgrade::Upgrade;
 use crate::address::Address;
 use crate::mutex::Mutex;
 use crate::net;
@@ -14,8 +15,9 @@ use crate::platform;
 use crate::security::{Credentials, Holder};
 use crate::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
 use crate::wait::{self, seldom};
+use crate::wire::greeting::{FIRST, Greeting};
 use crate::wire::{ClusterId, Hello, NodeFrame, PeerFrame, SnapshotFrame, frame};
-use katakv_core::NodeId;
+use katakv_core::{NodeId, WireVersion};
 use rand::Rng;
 use std::io;
 use std::mem;
@@ -115,9 +117,9 @@ impl PeerConnection {
     pub(crate) async fn run(
         self: Arc<Self>,
         addr: Address,
-        cluster: ClusterId,
-        own: NodeId,
+        (cluster, own): (ClusterId, NodeId),
         credentials: Option<Credentials>,
+        upgrade: Arc<Upgrade>,
         inbox: Inbox,
     ) {
         let security = credentials.map(|credentials| (credentials, Holder::Node(self.peer)));
@@ -129,13 +131,20 @@ impl PeerConnection {
         let lookup = Lookup::default();
         let mut pause = bounds::RECONNECT_DELAY_MIN;
         loop {
-            match Socket::connect(&addr, &lookup, bounds::CONNECT_TIMEOUT).await {
+            let connect = || Socket::connect(&addr, &lookup, bounds::CONNECT_TIMEOUT);
+            match connect().await {
                 Ok(socket) => {
                     tracing::info!(peer = %self.peer, %addr, "connected");
                     let started = Instant::now();
                     self.set_connected(true);
                     inbox.connected(self.peer);
-                    let ended = self.serve(socket, security.as_ref(), &hello).await;
+                    let ended = self
+                        .serve(
+                            open(socket, connect, security.as_ref(), &upgrade),
+                            &upgrade,
+                            &hello,
+                        )
+                        .await;
                     self.set_connected(false);
                     let reason = ended.err().map(tracing::field::display);
                     tracing::info!(peer = %self.peer, %addr, reason, "disconnected");
@@ -165,18 +174,18 @@ impl PeerConnection {
     /// Sends until the connection ends.
     async fn serve(
         &self,
-        socket: Socket,
-        security: Option<&(Credentials, Holder)>,
+        open: impl Future<Output = Result<Opened, ConnectionError>>,
+        upgrade: &Upgrade,
         hello: &Hello,
     ) -> Result<(), ConnectionError> {
-        let (reader, writer) = timeout(bounds::CONNECT_TIMEOUT, stream::connect(socket, security))
-            .await
-            .map_err(io::Error::from)??;
+        let (reader, writer, version) = open.await?;
+        tracing::debug!(peer = %self.peer, %version, "agreed on a version");
         tokio::select! {
             biased;
             written = self.write(writer, hello) => written,
             read = seldom(self.read(reader)) => read,
             () = seldom(self.peer_restarted()) => Err(ConnectionError::Replaced),
+            () = seldom(upgrade.outgrows(version)) => Ok(()),
         }
     }
 
@@ -240,6 +249,38 @@ impl PeerConnection {
     /// How many connections there were. What was sent on an earlier one may be lost.
     pub(crate) fn connections(&self) -> u64 {
         self.queue.lock().connections
+    }
+}
+
+/// A connection to a peer, and its version.
+type Opened = (ReadHalf, WriteHalf, WireVersion);
+
+/// Agrees on a version with the peer at the other end of `socket`. 0.1.0 closes a connection that begins with a
+/// greeting. So if the peer does that, and this node may still use that version, it connects `again`.
+async fn open<F: Future<Output = io::Result<Socket>>>(
+    socket: Socket,
+    again: impl FnOnce() -> F,
+    security: Option<&(Credentials, Holder)>,
+    upgrade: &Upgrade,
+) -> Result<Opened, ConnectionError> {
+    let secure =
+        |socket| async move { timeout(bounds::CONNECT_TIMEOUT, stream::connect(socket, security)).await? };
+    let (mut reader, mut writer) = secure(socket).await?;
+    let own = upgrade.greeting();
+    let greeted = timeout(net::bounds::HELLO_TIMEOUT, own.exchange(&mut reader, &mut writer)).await;
+    match greeted.map_err(|_| ConnectionError::HelloTimeout)?? {
+        Some(other) => Ok((reader, writer, own.agree(other)?)),
+        None if own.speaks.oldest == FIRST => {
+            let (reader, writer) = secure(again().await?).await?;
+            Ok((reader, writer, FIRST))
+        }
+        None => {
+            let why = format!(
+                "it did not greet: it is stopping, or {}",
+                own.mismatch(Greeting::SILENT)
+            );
+            Err(io::Error::other(why).into())
+        }
     }
 }
 

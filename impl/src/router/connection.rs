@@ -5,14 +5,15 @@ use crate::net::admission::Admission;
 use crate::net::capacity::budget::Share;
 use crate::net::capacity::counters::{Bound, BoundCounters};
 use crate::net::capacity::{Capacity, Place};
-use crate::net::exchange::{self, Opened, Service};
+use crate::net::exchange::{self, Service};
 use crate::net::handle::ConnectionHandle;
+use crate::net::opening::{self, Opened, Purpose};
 use crate::net::replies::ReplyPermit;
 use crate::node::error::ConnectionError;
 use crate::security::Credentials;
 use crate::span::Span;
 use crate::stream::Socket;
-use crate::wire::{ClientFrame, ClientReply, Error, Hello};
+use crate::wire::{ClientFrame, ClientReply, Error, Hello, UpgradeReply};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
@@ -30,18 +31,32 @@ pub(super) async fn serve(
     (capacity, admission): (Arc<Capacity>, Arc<Admission>),
 ) -> Result<(), ConnectionError> {
     // A port check sends nothing.
-    let Some(opened) = exchange::open(socket, credentials.as_ref(), &connection).await? else {
+    let Some(opened) = opening::open(socket, credentials.as_ref(), &connection).await? else {
         return Ok(());
     };
     let Opened {
         reader,
         writer,
-        hello,
+        purpose,
         ..
     } = opened;
-    match hello {
-        Hello::Peer { .. } => Err(ConnectionError::NotAClient),
-        Hello::Client => {
+    match purpose {
+        Purpose::Upgrade(frame) => {
+            let reply = async {
+                let _turn = admission.upgrades.lock().await;
+                let nodes = cluster.for_client(frame.token);
+                nodes.expect(frame.cluster).await?;
+                nodes.answer_upgrade(frame.request).await
+            };
+            let reply = async {
+                reply
+                    .await
+                    .map_or_else(UpgradeReply::Failed, UpgradeReply::Cluster)
+            };
+            opening::answer(writer, &connection, reply).await
+        }
+        Purpose::Hello(Hello::Peer { .. }) => Err(ConnectionError::NotAClient),
+        Purpose::Hello(Hello::Client) => {
             let counters = capacity.counters.clone();
             let service = RouterService {
                 cluster,

@@ -48,9 +48,11 @@ use crate::net::connection::{self, Shared};
 use crate::net::listener::Listener;
 use crate::net::peer::InboundPeers;
 use crate::node::disk_space::{self, DiskSpace};
+use crate::node::driver::version_file;
 use crate::node::inbox::Inbox;
 use crate::node::metrics::Metrics;
 use crate::node::peer_connection::PeerConnection;
+use crate::node::upgrade::Upgrade;
 use crate::node::worker::{self, WorkerContext};
 use crate::node::{bounds, snapshots};
 use crate::ops::http::{self, HttpState, NodeProbe};
@@ -157,13 +159,16 @@ async fn run(
         let ended = workers.join_next().await.expect("there is one task");
         return ended.map_err(|_| ServeError::Panicked)?;
     }
+    let state = version_file::read(&config.data)?;
+    let upgrade = Upgrade::new(config.data.clone(), config.driver().identity(), state);
+    tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
     for (connection, (_, address)) in peer_connections.iter().zip(config.peers()) {
         let connection = Arc::clone(connection);
         tasks.spawn(connection.run(
             address.clone(),
-            config.cluster,
-            config.id,
+            (config.cluster, config.id),
             credentials.clone(),
+            Arc::clone(&upgrade),
             inbox.clone(),
         ));
     }
@@ -198,6 +203,7 @@ async fn run(
         admission: Admission::new(),
         peers: InboundPeers::default(),
         peer_connections,
+        upgrade,
         closing: closing.clone(),
     });
     for listener in listeners {

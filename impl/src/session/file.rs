@@ -3,7 +3,9 @@
 //! If two commands use one file at the same time, the later one wins, and the file lacks what the other one
 //! saw. So give each concurrent client its own session.
 
+use super::token::{VERSION, later_version};
 use super::{Session, TOKEN_BYTES_MAX, TokenError};
+use crate::wire::greeting::Release;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -58,6 +60,14 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
         }
     }
     let text = String::from_utf8_lossy(&bytes);
+    if let Some(found) = later_version(&text) {
+        let why = format!(
+            "its token has version {found}, and katakv {} reads {VERSION}. Use the version of the program that wrote it",
+            Release::OWN
+        );
+        let (path, why) = (path.to_owned(), io::Error::new(io::ErrorKind::Unsupported, why));
+        return Err(SessionFileError::Read { path, why });
+    }
     let session = text.strip_suffix('\n').unwrap_or(&text).parse();
     session.map_err(|why| SessionFileError::Damaged {
         path: path.to_owned(),

@@ -42,6 +42,8 @@ mod merge;
 mod tests;
 mod token;
 
+#[allow(deprecated, reason = "former names stay")]
+pub use crate::client::former::elsewhere::{OtherCluster, TEXT_BYTES_MAX};
 pub use crate::wire::WrongCluster;
 pub use file::{SessionFileError, load, store};
 pub use merge::MergeError;

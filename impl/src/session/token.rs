@@ -15,7 +15,14 @@ use std::str::FromStr;
 /// The longest text of a token.
 pub const TOKEN_BYTES_MAX: usize = 1024;
 
-const VERSION: &str = "kv1";
+pub(super) const VERSION: &str = "kv1";
+
+/// The version of a token that a later program has written, such as `kv2`.
+pub(super) fn later_version(text: &str) -> Option<&str> {
+    let (version, _) = text.split_once(':')?;
+    let number: u8 = version.strip_prefix("kv")?.parse().ok()?;
+    (number > 1).then_some(version)
+}
 
 /// Why a text is not a token. Use the token as it was printed, or start a new session without one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

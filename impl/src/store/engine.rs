@@ -67,8 +67,12 @@ impl Engine {
                 .write(iter::once(Ok((IDENTITY.into(), Some(row.into())))));
             return written.map_err(self.failed("create the store"));
         };
-        let Some((&FORMAT, found)) = found.split_first() else {
-            return Err(StoreError::UnknownFormat { dir });
+        let found = match found.split_first() {
+            Some((&FORMAT, found)) => found,
+            Some((&newer, found)) if newer > FORMAT && found.len() >= expected.0.len() => {
+                return Err(StoreError::newer_format(&dir, newer));
+            }
+            _ => return Err(StoreError::UnknownFormat { dir }),
         };
         match found.try_into().map(Identity) {
             Ok(found) if found == expected => Ok(()),

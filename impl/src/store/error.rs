@@ -1,6 +1,8 @@
 //! The errors of the store, and what to do about each.
 
+use super::layout::FORMAT;
 use crate::wal::Identity;
+use crate::wire::greeting::Release;
 use katakv_core::Partition;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,11 +13,14 @@ use std::path::{Path, PathBuf};
 #[allow(missing_docs, reason = "each message explains its fields")]
 pub enum StoreError {
     /// The engine refused an operation. Check the disk and its free space. If the store does not open after a
-    /// crash, rebuild the replica from its peers.
+    /// crash, rebuild the replica from its peers. The kind `Unsupported` means that a later program wrote the store.
     #[error(
-        "cannot {action} in {}: {source}. Check the disk and its free space; if it does not open, \
-         rebuild this replica from its peers",
-        dir.display()
+        "cannot {action} in {}: {source}. {}",
+        dir.display(),
+        match source.kind() {
+            io::ErrorKind::Unsupported => "Start the version of the program that wrote it",
+            _ => "Check the disk and its free space; if it does not open, rebuild this replica from its peers",
+        }
     )]
     Engine {
         action: &'static str,
@@ -76,6 +81,22 @@ impl StoreError {
             StoreError::Engine { source, .. } => source.kind() == io::ErrorKind::InvalidData,
             other => matches!(other, StoreError::Damaged { .. }),
         }
+    }
+
+    /// Whether it is the format of the store that this program cannot read.
+    pub(crate) fn is_other_format(&self) -> bool {
+        match self {
+            StoreError::Engine { source, .. } => source.kind() == io::ErrorKind::Unsupported,
+            other => matches!(other, StoreError::UnknownFormat { .. }),
+        }
+    }
+
+    pub(super) fn newer_format(dir: &Path, found: u8) -> StoreError {
+        let why = format!(
+            "it has format version {found}, and katakv {} reads version {FORMAT}",
+            Release::OWN
+        );
+        StoreError::engine("open the store", dir)(io::Error::new(io::ErrorKind::Unsupported, why))
     }
 
     /// For `map_err`: the engine in `dir` could not do `action`, a verb.

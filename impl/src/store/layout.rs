@@ -119,6 +119,24 @@ pub(super) fn decode_version(bytes: &[u8]) -> Option<EntryId> {
     decode_id(bytes.get(..16)?)
 }
 
+/// What an item of a snapshot is about.
+pub(crate) enum ItemKind<'a> {
+    /// The value or the deadline of this key.
+    OfKey(&'a [u8]),
+    Clock,
+    Other,
+}
+
+impl ItemKind<'_> {
+    pub(crate) fn of(item_key: &[u8]) -> ItemKind<'_> {
+        match item_key {
+            [VALUE | DEADLINE, key @ ..] => ItemKind::OfKey(key),
+            [CLOCK] => ItemKind::Clock,
+            _ => ItemKind::Other,
+        }
+    }
+}
+
 /// Checks an item of a snapshot: a row without the prefix of its generation. Returns the entry that it
 /// belongs to, if it names one; `None` if no store can hold the item.
 pub(super) fn check_item(key: &[u8], row: &[u8]) -> Option<Option<EntryId>> {

@@ -28,7 +28,7 @@
 //! # Where things are
 //! `partition.rs` is the store of one partition, and `recent_reads.rs` its cache. `changes.rs` and `memtable.rs` hold what is not
 //! in the engine yet, `flusher.rs` moves it there. `engine.rs` wraps the tree, and `layout.rs` has the format of its
-//! rows. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it.
+//! rows, `format_3.rs` an earlier one. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it.
 //! `staging.rs` takes in a snapshot of another node. `garbage_collector.rs` removes the data that it replaces,
 //! and compacts the tables.
 
@@ -36,6 +36,7 @@ mod changes;
 mod engine;
 mod error;
 mod flusher;
+mod format_3;
 mod garbage_collector;
 mod layout;
 mod memtable;
@@ -48,6 +49,9 @@ mod staging;
 pub(crate) mod tests;
 
 pub use error::StoreError;
+pub(crate) use format_3::FIRST_EPOCH_MIN;
+pub use format_3::row_of_format_3;
+pub(crate) use layout::ItemKind;
 pub use layout::KEY_BYTES_MAX;
 pub use memtable::SyncTicket;
 pub use partition::PartitionStore;

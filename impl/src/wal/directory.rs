@@ -4,6 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::error::WalError;
+use super::format::VERSION;
+use super::versions::FENCE;
 use crate::directory;
 use crate::platform::{LockedDirectory, create_private_directory, fs, sync_directory};
 
@@ -11,6 +13,8 @@ use crate::platform::{LockedDirectory, create_private_directory, fs, sync_direct
 #[derive(Debug)]
 pub(super) struct Directory {
     path: PathBuf,
+    /// The format that its segments must have.
+    pub(super) format: u32,
     _lock: LockedDirectory,
 }
 
@@ -30,8 +34,14 @@ impl Directory {
         let lock = LockedDirectory::open(path).map_err(WalError::io("lock", path))?;
         Ok(Directory {
             path: path.to_owned(),
+            format: VERSION,
             _lock: lock.ok_or_else(|| WalError::InUse { dir: path.to_owned() })?,
         })
+    }
+
+    /// The same, to read segments of an older format.
+    pub(super) fn of_format(self, format: u32) -> Directory {
+        Directory { format, ..self }
     }
 
     /// Makes created and removed names durable.
@@ -40,24 +50,34 @@ impl Directory {
     }
 
     pub(super) fn segment_path(&self, segment: u64) -> PathBuf {
-        self.path.join(format!("wal-{segment:08}.seg"))
+        segment_path(&self.path, segment)
     }
 
-    /// The numbers of the segments, ascending. Files with other names are ignored.
     pub(super) fn segments(&self) -> Result<Vec<u64>, WalError> {
-        let mut segments = Vec::new();
-        for entry in fs::read_dir(&self.path).map_err(WalError::io("list", &self.path))? {
-            let name = entry.map_err(WalError::io("list", &self.path))?.file_name();
-            let digits = name
-                .to_str()
-                .and_then(|name| name.strip_prefix("wal-")?.strip_suffix(".seg"));
-            let number = digits.and_then(|digits| digits.parse::<u64>().ok());
-            // Only names that `segment_path` makes: "wal-1.seg" is not the file "wal-00000001.seg".
-            segments.extend(number.filter(|number| self.segment_path(*number).file_name() == Some(&name)));
-        }
-        segments.sort_unstable();
-        Ok(segments)
+        segments(&self.path)
     }
+}
+
+pub(super) fn segment_path(dir: &Path, segment: u64) -> PathBuf {
+    dir.join(format!("wal-{segment:08}.seg"))
+}
+
+/// The numbers of the segments in `dir`, ascending. The fence and files with other names are ignored.
+pub(super) fn segments(dir: &Path) -> Result<Vec<u64>, WalError> {
+    let mut segments = Vec::new();
+    for entry in fs::read_dir(dir).map_err(WalError::io("list", dir))? {
+        let name = entry.map_err(WalError::io("list", dir))?.file_name();
+        let digits = name
+            .to_str()
+            .and_then(|name| name.strip_prefix("wal-")?.strip_suffix(".seg"));
+        let number = digits.and_then(|digits| digits.parse::<u64>().ok());
+        // Only names that `segment_path` makes: "wal-1.seg" is not the file "wal-00000001.seg".
+        let is_segment =
+            |number: &u64| *number != FENCE && segment_path(dir, *number).file_name() == Some(&name);
+        segments.extend(number.filter(is_segment));
+    }
+    segments.sort_unstable();
+    Ok(segments)
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::format::{Identity, Lsn};
+use crate::wire::greeting::Release;
 
 /// Why the caller of [`Wal::open`](super::Wal::open) does not accept a record.
 pub type ReplayError = Box<dyn std::error::Error + Send + Sync>;
@@ -81,11 +82,16 @@ pub enum WalError {
         found: Identity,
     },
 
-    /// Another version of the program wrote this log. Start that version.
+    /// Another version of the program wrote this. If it is a later one, start that. Convert a log of format 1.
     #[error(
-        "{}: offset {offset}: format version {found} is not {known}, which this version reads. \
-         Start the version of the program that wrote it",
-        file.display()
+        "{}: offset {offset}: it has format version {found}, and katakv {} reads version {known}. Nothing was \
+         changed. {}",
+        file.display(),
+        Release::OWN,
+        match found {
+            1 => "Convert the data of the cluster with `katakv-convert`: see specs/upgrades.md",
+            _ => "Start the version of the program that wrote it",
+        }
     )]
     UnknownVersion {
         file: PathBuf,
@@ -119,7 +125,7 @@ pub enum WalError {
 
 impl WalError {
     /// For `map_err`: `action`, a verb, failed on `file`.
-    pub(super) fn io(action: &'static str, file: &Path) -> impl FnOnce(io::Error) -> WalError {
+    pub(crate) fn io(action: &'static str, file: &Path) -> impl FnOnce(io::Error) -> WalError {
         move |source| WalError::Io {
             action,
             file: file.to_owned(),

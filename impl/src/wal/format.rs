@@ -76,9 +76,13 @@ pub(super) struct Header {
 
 impl Header {
     pub(super) fn encode(&self) -> [u8; HEADER_BYTES] {
+        self.encode_as(VERSION)
+    }
+
+    pub(super) fn encode_as(&self, version: u32) -> [u8; HEADER_BYTES] {
         let mut bytes = [0; HEADER_BYTES];
         bytes[..VERSION_AT].copy_from_slice(&MAGIC);
-        bytes[VERSION_AT..SEGMENT_AT].copy_from_slice(&VERSION.to_le_bytes());
+        bytes[VERSION_AT..SEGMENT_AT].copy_from_slice(&version.to_le_bytes());
         bytes[SEGMENT_AT..IDENTITY_AT].copy_from_slice(&self.segment.to_le_bytes());
         bytes[IDENTITY_AT..FIRST_LSN_AT].copy_from_slice(&self.identity.0);
         bytes[FIRST_LSN_AT..HEADER_CRC_AT].copy_from_slice(&self.first_lsn.0.to_le_bytes());

@@ -5,9 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::directory::Directory;
 use super::error::WalError;
-use super::format::{
-    HEADER_BYTES, Header, IDENTITY_AT, Identity, Lsn, Record, SEGMENT_AT, VERSION, VERSION_AT,
-};
+use super::format::{HEADER_BYTES, Header, IDENTITY_AT, Identity, Lsn, Record, SEGMENT_AT, VERSION_AT};
 use crate::platform::fs::{self, File};
 
 /// The headers of all segments, in order, and the number of the last segment if it has no header. From the
@@ -27,7 +25,7 @@ pub(super) fn read_all(
             return Err(missing(expected));
         }
         let file = directory.segment_path(number);
-        match read(&file)? {
+        match read(&file, directory.format)? {
             Some(header) => headers.push(check(file, header, number, identity)?),
             // The next segment was created after this one's header had been synced.
             None if numbers.last() != Some(&number) => return Err(WalError::damaged_header(file)),
@@ -45,22 +43,22 @@ pub(super) fn read_all(
 pub(super) fn identity(directory: &Directory) -> Result<Identity, WalError> {
     let first = directory.segments()?.first().copied().unwrap_or(1);
     let file = directory.segment_path(first);
-    let header = read(&file)?.ok_or_else(|| WalError::damaged_header(file))?;
+    let header = read(&file, directory.format)?.ok_or_else(|| WalError::damaged_header(file))?;
     Ok(header.identity)
 }
 
-/// The header of a segment, if it has an intact one.
-fn read(file: &Path) -> Result<Option<Header>, WalError> {
+/// The header of a segment, if it has an intact one. It must be of the format `known`.
+pub(super) fn read(file: &Path, known: u32) -> Result<Option<Header>, WalError> {
     let mut bytes = Vec::with_capacity(HEADER_BYTES);
     File::open(file)
         .and_then(|file| file.take(HEADER_BYTES as u64).read_to_end(&mut bytes))
         .map_err(WalError::io("read", file))?;
     match Header::decode(&bytes) {
-        Some((found, _)) if found != VERSION => Err(WalError::UnknownVersion {
+        Some((found, _)) if found != known => Err(WalError::UnknownVersion {
             file: file.to_owned(),
             offset: VERSION_AT as u64,
             found,
-            known: VERSION,
+            known,
         }),
         decoded => Ok(decoded.map(|(_, header)| header)),
     }

@@ -113,6 +113,7 @@ mod repair;
 mod segment;
 #[cfg(test)]
 mod tests;
+mod versions;
 
 pub use error::{DamagedPart, ReplayError, WalError};
 pub use format::{Identity, Lsn, PAYLOAD_BYTES_MAX};

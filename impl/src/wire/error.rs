@@ -1,5 +1,6 @@
 //! Why an operation failed: one type for the client's caller, and for a router that passes it on.
 
+use super::greeting::VersionMismatch;
 use super::{Role, WrongCluster};
 use katakv_core::{EntryId, InvalidRequest, LostRange, NodeId, Partition};
 use serde::{Deserialize, Serialize};
@@ -108,6 +109,12 @@ impl Error {
             true => Error::OutcomeUnknown { attempts, at: None },
             false => Error::Unavailable { attempts },
         }
+    }
+}
+
+impl From<VersionMismatch> for Error {
+    fn from(error: VersionMismatch) -> Error {
+        Error::Invalid(error.to_string())
     }
 }
 

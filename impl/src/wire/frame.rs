@@ -3,12 +3,15 @@
 //! The length is checked before memory is allocated, the version before anything is decoded. An invalid frame
 //! ends its connection and nothing else.
 
+use super::greeting::{FIRST, Release, SPOKEN};
 use crate::codec::{self, DecodeError};
+use katakv_core::WireVersion;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
-/// The version of all types in `wire`. It rises when the encoding of any of them changes.
+/// The version of the frames that 0.1.0 has. Their bytes never change: what is new gets a frame of its own, with a
+/// later version. See [`greeting`](super::greeting).
 pub const VERSION: u8 = 12;
 
 /// How long a frame may be, including the version.
@@ -41,7 +44,7 @@ pub enum FrameError {
     #[error("the other end speaks TLS: this one needs credentials (--credentials)")]
     Tls,
     /// A version that this build does not speak.
-    #[error("wire version {found}, where this build speaks {VERSION}")]
+    #[error("wire version {found}, where katakv {} speaks {SPOKEN}", Release::OWN)]
     UnknownVersion {
         /// The version found.
         found: u8,
@@ -53,11 +56,16 @@ pub enum FrameError {
 
 /// Appends the frame of `value` to `buffer`.
 pub fn encode<T: Serialize>(buffer: &mut Vec<u8>, value: &T) {
+    encode_as(FIRST, buffer, value);
+}
+
+/// As [`encode`], for a value that `version` has introduced.
+pub(crate) fn encode_as<T: Serialize>(version: WireVersion, buffer: &mut Vec<u8>, value: &T) {
     // The length is filled in when the value is encoded.
     let begin = buffer.len();
     let counted = begin + size_of::<u32>();
     buffer.extend_from_slice(&[0; size_of::<u32>()]);
-    buffer.push(VERSION);
+    buffer.push(version.0);
     codec::encode_into(buffer, value);
     let length = u32::try_from(buffer.len() - counted).expect("values are bounded before they are sent");
     buffer[begin..counted].copy_from_slice(&length.to_le_bytes());
@@ -83,9 +91,43 @@ pub async fn read_bounded<T: DeserializeOwned>(
     let Some(length) = read_length(from, bytes_max).await? else {
         return Ok(None);
     };
+    Ok(Some(codec::decode(&read_value(from, length).await?)?))
+}
+
+/// A frame of any version.
+pub(crate) struct AnyFrame {
+    pub(crate) version: WireVersion,
+    value: Vec<u8>,
+}
+
+impl AnyFrame {
+    /// Its value, which must be one that `version` has introduced.
+    pub(crate) fn decode_as<T: DeserializeOwned>(&self, version: WireVersion) -> Result<T, FrameError> {
+        match self.version == version {
+            true => Ok(codec::decode(&self.value)?),
+            false => Err(FrameError::UnknownVersion {
+                found: self.version.0,
+            }),
+        }
+    }
+}
+
+/// As [`read_bounded`], where frames of several versions may come.
+pub(crate) async fn read_any(
+    from: &mut (impl AsyncRead + Unpin),
+    bytes_max: usize,
+) -> Result<Option<AnyFrame>, FrameError> {
+    let Some((version, length)) = read_header(from, bytes_max).await? else {
+        return Ok(None);
+    };
+    let value = read_value(from, length).await?;
+    Ok(Some(AnyFrame { version, value }))
+}
+
+async fn read_value(from: &mut (impl AsyncRead + Unpin), length: usize) -> Result<Vec<u8>, FrameError> {
     let mut value = Vec::with_capacity(length.min(PREALLOCATED_BYTES_MAX));
     read_part(from, &mut value, length).await?;
-    Ok(Some(codec::decode(&value)?))
+    Ok(value)
 }
 
 /// As [`read`], through a buffer. It mostly has the whole frame, which is decoded there.
@@ -123,6 +165,18 @@ pub(crate) async fn read_length(
     from: &mut (impl AsyncRead + Unpin),
     bytes_max: usize,
 ) -> Result<Option<usize>, FrameError> {
+    match read_header(from, bytes_max).await? {
+        None => Ok(None),
+        Some((FIRST, length)) => Ok(Some(length)),
+        Some((WireVersion(found), _)) => Err(FrameError::UnknownVersion { found }),
+    }
+}
+
+/// The version of the next frame, and the length of its value.
+async fn read_header(
+    from: &mut (impl AsyncRead + Unpin),
+    bytes_max: usize,
+) -> Result<Option<(WireVersion, usize)>, FrameError> {
     let mut length = [0; 4];
     if from.read(&mut length[..1]).await? == 0 {
         return Ok(None);
@@ -141,10 +195,11 @@ pub(crate) async fn read_length(
             max: bytes_max,
         });
     }
-    match from.read_u8().await? {
-        VERSION => Ok(Some(length - 1)),
-        _ if is_tls(length) => Err(FrameError::Tls),
-        found => Err(FrameError::UnknownVersion { found }),
+    let version = WireVersion(from.read_u8().await?);
+    // Where the version is, TLS has the low byte of a length.
+    match is_tls(length) && version != FIRST {
+        true => Err(FrameError::Tls),
+        false => Ok(Some((version, length - 1))),
     }
 }
 

@@ -8,11 +8,13 @@
 //! them, beside the few requests that concern a node. Each needs a role (`role.rs`), which an access token
 //! can give (`access_token.rs`). `error.rs` says why an operation failed, `status.rs` how a node is.
 //! `items.rs` are the rows of a snapshot. `limits.rs` bounds messages and records, `frame.rs` the frames.
+//! [`greeting`] says how two programs agree on a version, and `upgrade.rs` what an operator asks about that.
 
 mod access_token;
 mod cluster_id;
 mod error;
 pub mod frame;
+pub mod greeting;
 mod hello;
 mod items;
 #[cfg(feature = "server")]
@@ -22,7 +24,10 @@ mod reply;
 mod request;
 mod role;
 mod status;
+mod upgrade;
 
+#[allow(deprecated, reason = "former names stay")]
+pub use crate::client::former::elsewhere::{NotAClusterId, Quarantined};
 pub use access_token::AccessToken;
 pub use cluster_id::{ClusterId, InvalidClusterId, WrongCluster};
 pub use error::Error;
@@ -33,3 +38,5 @@ pub use reply::{ClientReply, Elections, QuarantinePage, Response, ServerFrame};
 pub use request::{ClientFrame, ClientRequest};
 pub use role::{InvalidRole, Role};
 pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
+pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
+pub(crate) use upgrade::{UpgradeFrame, UpgradeReply, UpgradeRequest};

@@ -11,7 +11,7 @@ pub enum Role {
     Read,
     /// Write.
     Write,
-    /// Transfer leadership, read the quarantine, make backups.
+    /// Transfer leadership, read the quarantine, make backups, finish an upgrade.
     Admin,
 }
 

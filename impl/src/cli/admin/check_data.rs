@@ -42,8 +42,8 @@ fn failure(error: OpenError) -> CliError {
         OpenError::NoSuchDirectory { .. }
             | OpenError::Directory { .. }
             | OpenError::Wal(WalError::Io { .. } | WalError::InUse { .. } | WalError::UnknownVersion { .. })
-            | OpenError::Store(StoreError::Thread(_) | StoreError::UnknownFormat { .. })
-    );
+            | OpenError::Store(StoreError::Thread(_))
+    ) || matches!(&error, OpenError::Store(error) if error.is_other_format());
     let code = if cannot_check { Code::Failed } else { Code::Damaged };
     CliError::new(code, error)
 }

@@ -2,6 +2,7 @@
 
 use super::write::{Expected, WriteArgs, expected, put_op};
 use crate::cli::exit::{CliError, Code};
+use crate::cli::former;
 use katakv_core::{Condition, Op, Transaction};
 use std::io::Read;
 use std::path::PathBuf;
@@ -63,6 +64,13 @@ fn parse(text: &str) -> Result<Transaction, CliError> {
 
 fn parse_line(line: &str, transaction: &mut Transaction) -> Result<(), String> {
     let (command, rest) = line.split_once(' ').unwrap_or((line, ""));
+    let command = match command {
+        "put-for" => {
+            former::hint(command, "put-with-ttl");
+            "put-with-ttl"
+        }
+        command => command,
+    };
     let (ttl, rest) = match (command, rest.split_once(' ')) {
         ("put-with-ttl", Some((time, rest))) => (Some(time.parse()?), rest),
         _ => (None, rest),

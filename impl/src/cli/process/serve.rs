@@ -5,6 +5,7 @@ use crate::cli::args::node::NodeArgs;
 use crate::cli::args::security::ServerSecurityArgs;
 use crate::cli::args::target::with_addresses;
 use crate::cli::block_on;
+use crate::cli::config::raise_small_reserve;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::process::shutdown;
 use crate::net::listener::Listener;
@@ -105,6 +106,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     if let Some(mib) = args.disk_reserve_mib {
         config.disk_reserve_bytes = u64::from(mib) << 20;
     }
+    raise_small_reserve(&mut config);
     config.security = args.security.settings(config.security);
     let rebuild = format!(
         "katakv rebuild --id {} --data {} --cluster {}{}",

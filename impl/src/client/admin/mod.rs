@@ -3,3 +3,4 @@
 pub(crate) mod quarantine;
 pub(crate) mod status;
 pub(crate) mod transfer_leadership;
+mod upgrade;

@@ -73,6 +73,8 @@ struct State {
     sent: BTreeMap<u64, ReplySender>,
     writer: Waiter,
     broken: Option<String>,
+    /// Whether the other end has shown that it speaks this version, or is being asked about that.
+    is_version_checked: bool,
 }
 
 impl State {
@@ -148,6 +150,7 @@ impl PendingCalls {
         if frame.id >= state.next {
             return Err(format!("a reply to request {}, which was never made", frame.id));
         }
+        state.is_version_checked = true;
         let sender = state.finish(frame.id);
         drop(state);
         if let Some(sender) = sender {
@@ -176,6 +179,11 @@ impl PendingCalls {
             let why = why.clone();
             let _ = sender.send(Err(CallError::Broken { sent, why }));
         }
+    }
+
+    /// Whether no reply has ever come. It says so once: then the caller finds out why.
+    pub(crate) fn take_doubt_about_version(&self) -> bool {
+        !mem::replace(&mut self.state.lock().is_version_checked, true)
     }
 
     /// Whether the connection still works.

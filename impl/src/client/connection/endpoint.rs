@@ -3,17 +3,18 @@
 //! the node to wait use only a part of the connections.
 
 use super::calls::{Call, CallError};
+use super::versions::{self, Answer, PROBE_TIMEOUT};
 use crate::address::Address;
 use crate::client::connection::Connection;
 use crate::security::{Credentials, Holder};
-use crate::stream::Lookup;
+use crate::stream::{Lookup, ReadHalf, WriteHalf};
 use crate::wait;
-use crate::wire::{AccessToken, ClientReply, ClientRequest, ClusterId};
+use crate::wire::{AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeRequest};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// How long a failure to connect also fails further calls. Without it, calls to a node that does not even
 /// refuse would run into the connection's timeout one after the other.
@@ -85,10 +86,42 @@ impl Endpoint {
         };
         let left = within.saturating_sub(began.elapsed());
         let result = super::send(call, (cluster, token), request, left).await;
-        if let Err(CallError::TimedOut { .. }) = result {
-            self.discard(&connection);
+        match result {
+            Err(CallError::TimedOut { .. }) => self.discard(&connection),
+            // A program that cannot read the hello closes the connection, and has executed nothing.
+            Err(CallError::Broken { sent: true, .. }) if connection.calls.take_doubt_about_version() => {
+                let left = within.saturating_sub(began.elapsed()).min(PROBE_TIMEOUT);
+                let probe = async { versions::probe(self.connect().await.ok()?).await };
+                if let Ok(Some(mismatch)) = Box::pin(timeout(left, probe)).await {
+                    return Ok(ClientReply::Failed(mismatch.into()));
+                }
+            }
+            _ => {}
         }
         result
+    }
+
+    /// Sends a request about upgrades on a connection of its own, and waits for the answer, `within` at most.
+    pub(crate) async fn ask_about_upgrades(
+        &self,
+        (cluster, token): (Option<ClusterId>, Option<AccessToken>),
+        request: UpgradeRequest,
+        within: Duration,
+    ) -> Result<Answer, CallError> {
+        let frame = UpgradeFrame {
+            cluster,
+            token,
+            request,
+        };
+        let answer = timeout(within, async {
+            versions::ask(self.connect().await?, &frame).await
+        })
+        .await;
+        answer.unwrap_or(Err(CallError::TimedOut { sent: true, within }))
+    }
+
+    async fn connect(&self) -> Result<(ReadHalf, WriteHalf), CallError> {
+        super::connect(&self.address, &self.lookup, self.security.as_ref()).await
     }
 
     /// Begins a call on a connection with room for `request`. If too many requests wait at the node already, this one no

@@ -8,6 +8,7 @@ pub(crate) mod attempts;
 pub(crate) mod backoff;
 pub(crate) mod calls;
 pub(crate) mod endpoint;
+pub(crate) mod versions;
 
 use crate::address::Address;
 use crate::client::connection::calls::{Call, CallError, PendingCalls};
@@ -54,14 +55,7 @@ impl Connection {
         lookup: &Lookup,
         security: Option<&(Credentials, Holder)>,
     ) -> Result<Connection, CallError> {
-        let unreachable = |why: io::Error| CallError::Unreachable(why.to_string());
-        let socket = Socket::connect(address, lookup, CONNECT_TIMEOUT).await;
-        let connect = stream::connect(socket.map_err(unreachable)?, security);
-        let (from, to) = timeout(CONNECT_TIMEOUT, connect)
-            .await
-            .map_err(io::Error::from)
-            .flatten()
-            .map_err(unreachable)?;
+        let (from, to) = connect(address, lookup, security).await?;
         let mut hello = Vec::new();
         frame::encode(&mut hello, &Hello::Client);
         let calls = Arc::new(PendingCalls::default());
@@ -103,6 +97,22 @@ impl Drop for Connection {
         self.tasks.iter().for_each(AbortHandle::abort);
         self.calls.fail("closed by this end");
     }
+}
+
+/// Connects to `address`, and sends nothing yet.
+async fn connect(
+    address: &Address,
+    lookup: &Lookup,
+    security: Option<&(Credentials, Holder)>,
+) -> Result<(ReadHalf, WriteHalf), CallError> {
+    let unreachable = |why: io::Error| CallError::Unreachable(why.to_string());
+    let socket = Socket::connect(address, lookup, CONNECT_TIMEOUT).await;
+    let connect = stream::connect(socket.map_err(unreachable)?, security);
+    timeout(CONNECT_TIMEOUT, connect)
+        .await
+        .map_err(io::Error::from)
+        .flatten()
+        .map_err(unreachable)
 }
 
 /// Sends `request` with `call`, for a cluster and with an access token. Waits for the reply, `within` at most.

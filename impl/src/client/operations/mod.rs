@@ -23,7 +23,7 @@ use crate::placement::Nodes;
 use crate::security::Credentials;
 #[cfg(feature = "server")]
 use crate::wire::AccessToken;
-use crate::wire::{ClientReply, ClientRequest, ClusterId, Error, Response};
+use crate::wire::{ClientReply, ClientRequest, ClusterId, ClusterVersions, Error, Response, UpgradeRequest};
 use katakv_core::{AckLevel, Partition, Reply, RequestBody};
 use std::sync::Arc;
 use std::time::Duration;
@@ -135,6 +135,14 @@ impl Client {
         match &self.route {
             Route::Nodes(nodes) => nodes.send(cluster, request).await,
             Route::Router(router) => router.send(cluster, request).await,
+        }
+    }
+
+    /// Has the nodes, or the router, answer a request about upgrades.
+    pub(super) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<ClusterVersions, Error> {
+        match &self.route {
+            Route::Nodes(nodes) => nodes.answer_upgrade(request).await,
+            Route::Router(router) => router.ask_about_upgrades(request).await,
         }
     }
 

@@ -216,8 +216,10 @@ impl Cluster {
                 if let Some(id) = self.id() {
                     return Ok(id);
                 }
-                if let Err(error) = self.status(node).await {
-                    attempts.record(node, error);
+                match self.status(node).await {
+                    Ok(_) => {}
+                    Err(AttemptError::Rejected(error)) => return Err(error),
+                    Err(error) => attempts.record(node, error),
                 }
             }
             if backoff.remaining().is_none() {
@@ -235,6 +237,7 @@ impl Cluster {
                 self.check_cluster(status.cluster)?;
                 Ok(status)
             }
+            ClientReply::Failed(error @ Error::Invalid(_)) => Err(AttemptError::Rejected(error)),
             _ => Err(AttemptError::UnexpectedReply),
         }
     }
@@ -269,12 +272,18 @@ impl Cluster {
         within: Duration,
     ) -> Result<ClientReply, AttemptError> {
         let endpoint = self.endpoint(node)?;
-        let token = match self.caller {
+        let reply = endpoint
+            .call(self.id(), self.token(endpoint), request, within)
+            .await;
+        reply.map_err(AttemptError::Failed)
+    }
+
+    /// The access token that goes with a request.
+    pub(crate) fn token(&self, endpoint: &Endpoint) -> Option<AccessToken> {
+        match self.caller {
             Caller::Own => endpoint.own_token(),
             Caller::Client(token) => token,
-        };
-        let reply = endpoint.call(self.id(), token, request, within).await;
-        reply.map_err(AttemptError::Failed)
+        }
     }
 
     /// Has the replica of `partition` at `node` answer.

@@ -4,9 +4,15 @@ use crate::address::Address;
 use crate::client::connection::attempts::AttemptError;
 use crate::client::connection::backoff::Backoff;
 use crate::client::connection::endpoint::Endpoint;
+use crate::client::connection::versions::{Answer, NEEDED};
+use crate::placement::NODES_MAX;
 use crate::security::{Credentials, Holder};
-use crate::wire::{ClientReply, ClientRequest, ClusterId, Error, Response};
+use crate::wire::greeting::Greeting;
+use crate::wire::{
+    ClientReply, ClientRequest, ClusterId, ClusterVersions, Error, Response, UpgradeReply, UpgradeRequest,
+};
 use katakv_core::Reply;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -43,6 +49,37 @@ impl RouterClient {
 
     pub(crate) fn address(&self) -> &Address {
         self.endpoint.address()
+    }
+
+    /// Has the router answer a request about upgrades. It is sent once.
+    pub(crate) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<ClusterVersions, Error> {
+        let within = self.timeout.saturating_add(ROUTER_GRACE);
+        let caller = (None, self.endpoint.own_token());
+        let failed = |why: &dyn Display, sent: bool| {
+            let attempts = format!("router {}: {why}", self.address());
+            Error::unanswered(attempts, sent && request == UpgradeRequest::Finish)
+        };
+        match self.endpoint.ask_about_upgrades(caller, request, within).await {
+            Ok(Answer::Reply(router, UpgradeReply::Cluster(versions)))
+                if versions.nodes.len() <= NODES_MAX =>
+            {
+                let router = Some(router);
+                Ok(ClusterVersions { router, ..versions })
+            }
+            Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => Err(error),
+            Ok(Answer::Reply(..)) => Err(failed(&AttemptError::UnexpectedReply, false)),
+            Ok(Answer::Silence) => {
+                // If it answers what 0.1.0 can be asked, it was not about to end.
+                self.send(None, ClientRequest::Status).await?;
+                let mismatch = NEEDED.mismatch(Greeting::SILENT);
+                let why = format!(
+                    "router {}: {mismatch}, or ask the nodes without it",
+                    self.address()
+                );
+                Err(Error::Invalid(why))
+            }
+            Err(error) => Err(failed(&error, error.maybe_applied())),
+        }
     }
 
     /// Sends a request to the router. If the router surely did not get it, it is sent again: a router may be

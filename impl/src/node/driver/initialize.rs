@@ -5,7 +5,7 @@
 //! node serves only from a directory that an operator has initialized once, with [`Driver::init`] or
 //! [`Driver::rebuild`]. It must be whole, and no copy of the directory where the node has run (`origin.rs`).
 
-use super::{Driver, DriverConfig, OpenError, origin};
+use super::{Driver, DriverConfig, OpenError, origin, version_file};
 use crate::codec;
 use crate::directory;
 use crate::platform::fs;
@@ -107,10 +107,10 @@ fn check_parts(dir: &Path) -> Result<(), OpenError> {
     if is_unfinished(dir) || directory::is_empty(dir).map_err(OpenError::directory(dir))? {
         return Err(OpenError::NotInitialized { dir: dir.to_owned() });
     }
+    // First the versions: the directory of another one may have other parts.
+    version_file::read(dir)?;
     let [wal, store] = ["wal", "store"].map(|part| dir.join(part));
-    let has_segment = fs::read_dir(&wal).is_ok_and(|mut files| {
-        files.any(|file| file.is_ok_and(|file| file.path().extension().is_some_and(|end| end == "seg")))
-    });
+    let has_segment = Wal::exists(&wal)?;
     let is_lost = |part: &Path| directory::is_empty(part).unwrap_or(true);
     let missing = match () {
         () if !has_segment => wal,

@@ -4,13 +4,13 @@
 //! well, and checks that the entry which wrote it is in the partition's epoch history. It changes nothing in
 //! the log. The store's engine opens its files as at any start.
 
-use super::OpenError;
 use super::checkpoint::decode_tag;
 use super::open::LogReplay;
+use super::{OpenError, version_file};
 use crate::platform::fs;
-use crate::store::{SnapshotCheck, StoreError, Stores};
+use crate::store::{FIRST_EPOCH_MIN, SnapshotCheck, StoreError, Stores};
 use crate::wal::{Identity, RecoveryReport, Wal, WalConfig};
-use katakv_core::{EntryId, HardState, Limits, Log, Partition, RecoverError, Store};
+use katakv_core::{EntryId, HardState, Index, Limits, Log, Partition, RecoverError, Store};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -75,6 +75,7 @@ impl PartitionInspection {
 /// # Errors
 /// [`OpenError`], as when the node starts.
 pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
+    version_file::read(dir)?;
     let (wal, store) = (dir.join("wal"), dir.join("store"));
     for part in [&wal, &store] {
         if !fs::metadata(part).is_ok_and(|part| part.is_dir()) {
@@ -104,7 +105,9 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
         let (hard, log) = recovery.state();
         let is_in_history = |entry: EntryId| {
             let is_known = log.epoch_at(entry.index) == Some(entry.epoch) || log.has_forgotten(entry);
-            entry.index <= applied.index && is_known
+            // A key that has come from before 0.1.0 is older than the whole history.
+            let first = log.epoch_at(Index(1)).unwrap_or_default();
+            (entry.index <= applied.index && is_known) || (first >= FIRST_EPOCH_MIN && entry.epoch < first)
         };
         inspections.push(PartitionInspection {
             partition,

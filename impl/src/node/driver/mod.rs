@@ -66,6 +66,7 @@ pub(crate) mod output;
 pub mod replica_log;
 #[cfg(test)]
 pub(crate) mod tests;
+pub(crate) mod version_file;
 
 pub use checkpoint::Compaction;
 pub use error::{HandleError, OpenError, RecordError};

@@ -2,7 +2,7 @@
 
 use super::checkpoint::decode_tag;
 use super::replica_log::ReplicaLog;
-use super::{Driver, OpenError, Output, RecordError};
+use super::{Driver, OpenError, Output, RecordError, version_file};
 use crate::codec;
 use crate::directory;
 use crate::placement::Placement;
@@ -68,6 +68,7 @@ impl Driver {
         outputs: &mut Vec<Output>,
     ) -> Result<(Driver, Wal), OpenError> {
         config.check()?;
+        version_file::read(dir)?;
         directory::create(dir).map_err(OpenError::directory(dir))?;
 
         let mut log = LogReplay::new(config.limits.quarantine);

@@ -35,7 +35,7 @@ pub enum EventLogError {
     #[error("{}: not the event log of a node", file.display())]
     NotAnEventLog { file: PathBuf },
     /// Another version of the program wrote it. Use that version.
-    #[error("{}: version {found}, where this build reads {VERSION}", file.display())]
+    #[error("{}: version {found}, where this build reads {VERSION}. Use the version of the program that wrote it", file.display())]
     UnknownVersion { file: PathBuf, found: u32 },
     /// Bytes in the middle have changed. The blocks before are good.
     #[error("{}: block {block} (at byte {offset}) is damaged", file.display())]

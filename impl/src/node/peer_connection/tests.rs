@@ -133,7 +133,9 @@ async fn an_old_connection_ends_when_the_peer_connects_again() {
         }
     };
     let serving = async {
-        let serving = connection.serve(Socket::Unix(socket), None, &hello);
+        let (reader, writer) = stream::connect(Socket::Unix(socket), None).await.unwrap();
+        let upgrade = Upgrade::fixed_at(FIRST);
+        let serving = connection.serve(async { Ok((reader, writer, FIRST)) }, &upgrade, &hello);
         (timeout(2 * OLD, serving).await, started.elapsed())
     };
     let ((served, after), ()) = tokio::join!(serving, peer);

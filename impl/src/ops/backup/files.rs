@@ -5,6 +5,7 @@ use crate::blocks;
 use crate::codec;
 use crate::wire::Items;
 use katakv_core::{EpochHistory, Partition};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{BufReader, BufWriter, IntoInnerError};
@@ -16,7 +17,7 @@ const BLOCK_BYTES_MAX: u32 = codec::VALUE_BYTES_MAX as u32;
 
 /// The first block.
 #[derive(Debug, Serialize, Deserialize)]
-struct Header {
+pub(super) struct Header {
     partition: Partition,
     epoch_history: EpochHistory,
 }
@@ -75,6 +76,35 @@ impl Writer {
     }
 }
 
+/// Reads the file of a partition.
+pub(super) struct Reader {
+    path: PathBuf,
+    file: BufReader<File>,
+}
+
+impl Reader {
+    /// Opens the file, and reads its header.
+    pub(super) fn open(dir: &Path, partition: Partition) -> Result<(Reader, Header), BackupError> {
+        let path = path(dir, partition);
+        let file = BufReader::new(File::open(&path).map_err(BackupError::io("read", &path))?);
+        let mut reader = Reader { path, file };
+        let header = reader.block()?;
+        let header = header.ok_or_else(|| BackupError::damaged(&reader.path, "it is empty"))?;
+        Ok((reader, header))
+    }
+
+    /// The next page, if there is one.
+    pub(super) fn page(&mut self) -> Result<Option<Items>, BackupError> {
+        self.block()
+    }
+
+    fn block<T: DeserializeOwned>(&mut self) -> Result<Option<T>, BackupError> {
+        let block = blocks::read(&mut self.file, BLOCK_BYTES_MAX).map_err(BackupError::block(&self.path))?;
+        let decoded = block.map(|block| codec::decode(&block)).transpose();
+        decoded.map_err(|error| BackupError::damaged(&self.path, error))
+    }
+}
+
 /// Reads a file, calls `take` with the items of each page, and returns the epoch history. Only when this
 /// returns is it known that the file matches `expected`.
 pub(super) fn read(
@@ -82,26 +112,16 @@ pub(super) fn read(
     expected: &PartitionManifest,
     mut take: impl FnMut(&Items) -> Result<(), BackupError>,
 ) -> Result<EpochHistory, BackupError> {
-    let path = path(dir, expected.partition);
-    let file = File::open(&path).map_err(BackupError::io("read", &path))?;
-    let mut file = BufReader::new(file);
-    let mut block = || blocks::read(&mut file, BLOCK_BYTES_MAX).map_err(BackupError::block(&path));
-    let undecodable = |error| BackupError::damaged(&path, error);
-    let header = block()?.ok_or_else(|| BackupError::damaged(&path, "it is empty"))?;
-    let Header {
-        partition,
-        epoch_history,
-    } = codec::decode(&header).map_err(undecodable)?;
-    let mut found = PartitionManifest::new(partition, epoch_history.last());
-    while let Some(page) = block()? {
-        let items: Items = codec::decode(&page).map_err(undecodable)?;
+    let (mut file, header) = Reader::open(dir, expected.partition)?;
+    let mut found = PartitionManifest::new(header.partition, header.epoch_history.last());
+    while let Some(items) = file.page()? {
         items.iter().for_each(|item| found.add(item));
         take(&items)?;
     }
-    if found != *expected || !epoch_history.is_valid() {
-        return Err(BackupError::damaged(&path, "it does not match the manifest"));
+    if found != *expected || !header.epoch_history.is_valid() {
+        return Err(BackupError::damaged(&file.path, "it does not match the manifest"));
     }
-    Ok(epoch_history)
+    Ok(header.epoch_history)
 }
 
 #[cfg(test)]

@@ -3,12 +3,17 @@
 use super::BackupError;
 use crate::platform::sync_directory;
 use crate::wire::ClusterId;
+use crate::wire::greeting::Release;
 use katakv_core::{EntryId, Epoch, Index, Partition};
 use std::fmt::Write;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::str::Lines;
+use std::{fs, io};
 
-const TITLE: &str = "katakv backup 2";
+const TITLE: &str = "katakv backup ";
+
+/// The format that this program writes. It follows the title.
+pub(super) const FORMAT: u32 = 2;
 
 /// What a backup holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,7 +69,7 @@ pub(super) fn paths(dir: &Path) -> [PathBuf; 2] {
 
 impl Manifest {
     fn body(&self) -> String {
-        let mut text = format!("{TITLE}\ncluster {}\n", self.cluster);
+        let mut text = format!("{TITLE}{FORMAT}\ncluster {}\n", self.cluster);
         for of in &self.partitions {
             let EntryId { epoch, index } = of.last;
             let _ = writeln!(
@@ -93,42 +98,73 @@ impl Manifest {
     /// Reads the manifest of the backup in `dir`.
     ///
     /// # Errors
-    /// `Io` if there is none, `Damaged` if it cannot be read.
+    /// `Io` if there is none, or if a later program wrote it. `Damaged` if it cannot be read.
     pub fn load(dir: &Path) -> Result<Manifest, BackupError> {
+        Ok(Manifest::load_with_format(dir)?.0)
+    }
+
+    /// The same, with the format of the backup: 1, or [`FORMAT`].
+    pub(super) fn load_with_format(dir: &Path) -> Result<(Manifest, u32), BackupError> {
         let file = dir.join("manifest");
         let text = fs::read_to_string(&file).map_err(BackupError::io("read", &file))?;
         let damaged = |what: &str| BackupError::damaged(&file, what);
-        let (body, crc) = text
-            .rsplit_once("manifest crc ")
-            .ok_or_else(|| damaged("it has no checksum"))?;
-        if u32::from_str_radix(crc.trim_end_matches('\n'), 16) != Ok(crc32c::crc32c(body.as_bytes())) {
+        // The last line ends with the checksum, in every format.
+        let lines = text
+            .trim_end_matches('\n')
+            .rfind('\n')
+            .map(|end| text.split_at(end + 1));
+        let checked = lines.and_then(|(body, last)| {
+            let crc = last.strip_prefix("manifest crc ").or(last.strip_prefix("crc "))?;
+            Some((body, u32::from_str_radix(crc.trim_end_matches('\n'), 16)))
+        });
+        let (body, crc) = checked.ok_or_else(|| damaged("it has no checksum"))?;
+        if crc != Ok(crc32c::crc32c(body.as_bytes())) {
             return Err(damaged("its checksum does not match"));
         }
-        parse(body).ok_or_else(|| damaged("it was made by another version"))
+        let mut lines = body.lines();
+        let format = lines
+            .next()
+            .and_then(|title| title.strip_prefix(TITLE)?.parse().ok());
+        let format = format.ok_or_else(|| damaged("it is not the manifest of a backup"))?;
+        if format > FORMAT {
+            let why = format!(
+                "it has format version {format}, and katakv {} reads versions 1 to {FORMAT}. Use the version of the \
+                 program that wrote it",
+                Release::OWN
+            );
+            return Err(BackupError::io("read", &file)(io::Error::new(
+                io::ErrorKind::Unsupported,
+                why,
+            )));
+        }
+        let manifest = parse(lines, format).ok_or_else(|| damaged("one of its lines cannot be read"))?;
+        Ok((manifest, format))
     }
 }
 
-fn parse(body: &str) -> Option<Manifest> {
-    let mut lines = body.lines();
-    (lines.next()? == TITLE).then_some(())?;
+fn parse(mut lines: Lines<'_>, format: u32) -> Option<Manifest> {
     let cluster = lines.next()?.strip_prefix("cluster ")?.parse().ok()?;
-    let partitions = lines.map(parse_partition).collect::<Option<Vec<_>>>()?;
+    let partitions = lines.map(|line| parse_partition(line, format));
+    let partitions = partitions.collect::<Option<Vec<_>>>()?;
     let is_complete = Partition::all().eq(partitions.iter().map(|of| of.partition));
     is_complete.then_some(Manifest { cluster, partitions })
 }
 
-fn parse_partition(line: &str) -> Option<PartitionManifest> {
-    let mut words = line.split(' ');
-    let mut word_after = |name| (words.next()? == name).then(|| words.next())?;
+fn parse_partition(line: &str, format: u32) -> Option<PartitionManifest> {
+    let words: Vec<&str> = line.split(' ').collect();
+    #[rustfmt::skip]
+    let [partition, epoch, index, items, bytes, crc] = match (format, &words[..]) {
+        // It also has a checksum of the file. Those of the blocks cover the same bytes.
+        (1, &["partition", p, "last", e, i, "items", n, "bytes", b, "file", _, "state", crc])
+        | (FORMAT, &["partition", p, "epoch", e, "index", i, "items", n, "bytes", b, "crc", crc]) => [p, e, i, n, b, crc],
+        _ => return None,
+    };
     Some(PartitionManifest {
-        partition: Partition(word_after("partition")?.parse().ok()?),
-        last: EntryId::new(
-            Epoch(word_after("epoch")?.parse().ok()?),
-            Index(word_after("index")?.parse().ok()?),
-        ),
-        items: word_after("items")?.parse().ok()?,
-        bytes: word_after("bytes")?.parse().ok()?,
-        items_crc: u32::from_str_radix(word_after("crc")?, 16).ok()?,
+        partition: Partition(partition.parse().ok()?),
+        last: EntryId::new(Epoch(epoch.parse().ok()?), Index(index.parse().ok()?)),
+        items: items.parse().ok()?,
+        bytes: bytes.parse().ok()?,
+        items_crc: u32::from_str_radix(crc, 16).ok()?,
     })
 }
 

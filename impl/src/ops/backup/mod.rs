@@ -14,15 +14,17 @@
 //! backup has none.
 //!
 //! `create.rs` makes a backup, `restore.rs` verifies and restores it. `files.rs` and `manifest.rs` have the
-//! formats.
+//! formats. `repartition.rs` converts data from before 0.1.0, whose keys were in other partitions.
 
 mod create;
 mod error;
 mod files;
 mod manifest;
+mod repartition;
 mod restore;
 
 pub use create::create;
 pub use error::BackupError;
 pub use manifest::{Manifest, PartitionManifest};
+pub use repartition::repartition;
 pub use restore::{restore, verify};

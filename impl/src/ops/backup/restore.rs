@@ -1,6 +1,7 @@
 //! Makes the data directory of a node from a backup.
 
-use super::{BackupError, Manifest, PartitionManifest, files};
+use super::manifest::FORMAT;
+use super::{BackupError, Manifest, PartitionManifest, files, repartition};
 use crate::codec;
 use crate::directory;
 use crate::node::driver::{Driver, DriverConfig, OpenError, origin};
@@ -26,6 +27,9 @@ pub fn verify(backup: &Path) -> Result<Manifest, BackupError> {
 /// or not exist. Restore all nodes of a cluster from the same backup. The cluster may get a new id: then
 /// sessions of the old cluster get an error instead of wrong answers.
 ///
+/// A backup from before 0.1.0 is converted first, which needs as much space again beside `data`. The result is the
+/// manifest of the converted one.
+///
 /// # Errors
 /// [`BackupError`]. Then `data` does not exist. What was restored is in a directory with `.unfinished` after
 /// its name.
@@ -34,6 +38,16 @@ pub fn restore(backup: &Path, data: &Path, config: DriverConfig) -> Result<Manif
     let manifest = verify(backup)?;
     if !directory::is_empty(data).map_err(BackupError::io("list", data))? {
         return Err(BackupError::NotEmpty { dir: data.to_owned() });
+    }
+    if Manifest::load_with_format(backup)?.1 < FORMAT {
+        let converted = directory::with_suffix(data, ".unfinished-backup");
+        let remove = || directory::remove(&converted).map_err(BackupError::io("remove", &converted));
+        remove()?;
+        let restored = repartition::format_1(backup, &manifest, &converted)
+            .and_then(|_| restore(&converted, data, config));
+        // If it stays, it only takes space.
+        let _ = remove();
+        return restored;
     }
     let unfinished = directory::with_suffix(data, ".unfinished");
     directory::remove(&unfinished)

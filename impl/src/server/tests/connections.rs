@@ -11,9 +11,11 @@ use crate::net::peer::InboundPeers;
 use crate::node::inbox::Inbox;
 use crate::node::peer_connection::PeerConnection;
 use crate::node::snapshots;
+use crate::node::upgrade::Upgrade;
 use crate::placement::Placement;
 use crate::server::{ConnectionBounds, ConnectionError, ServerConfig};
 use crate::stream::Socket;
+use crate::wire::greeting::{FIRST, SPOKEN};
 use crate::wire::{
     ClientFrame, ClientRequest, ClusterId, Hello, Items, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart,
     frame,
@@ -69,7 +71,7 @@ async fn bytes_that_are_not_a_frame_close_the_connection() {
         span: None,
     });
     let mut unknown_version = status.clone();
-    unknown_version[4] = frame::VERSION + 1;
+    unknown_version[4] = SPOKEN.newest.0 + 1;
     let mut trailing_byte = status.clone();
     trailing_byte[0] += 1;
     trailing_byte.push(0);
@@ -259,6 +261,7 @@ pub(super) fn node_with(connections: ConnectionBounds, inbox: Inbox) -> Arc<Shar
         admission: Admission::new(),
         peers: InboundPeers::default(),
         peer_connections: vec![Arc::new(PeerConnection::new(NodeId(1)))],
+        upgrade: Upgrade::fixed_at(FIRST),
         closing: Closing::default(),
     })
 }

@@ -15,6 +15,7 @@ mod rolling_restart;
 mod security;
 mod snapshots;
 mod ttl;
+mod upgrade;
 mod workers;
 
 use super::{ServeError, ServerConfig, serve_on};

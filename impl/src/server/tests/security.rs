@@ -250,3 +250,14 @@ async fn a_client_without_credentials_learns_that_it_needs_some() {
     assert!(error.contains("--credentials"), "{error}");
     cluster.stop_all().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_admin_finishes_an_upgrade() {
+    let cluster = start().await;
+    let denied = super::upgrade::finish(&client(&cluster, "write")).await;
+    assert_eq!(denied, Err(Error::PermissionDenied { needed: Role::Admin }));
+    assert!(!cluster.data_dir.path().join("0/version").exists());
+    super::upgrade::finish(&client(&cluster, "admin")).await.unwrap();
+    assert!(cluster.data_dir.path().join("0/version").exists());
+    cluster.stop_all().await;
+}

@@ -1,10 +1,11 @@
 //! `status`: the state of a cluster, as a table or as JSON.
 
 mod table;
+pub(super) mod versions;
 
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
-use crate::cli::print;
+use crate::cli::{former, print};
 use crate::client::Error;
 use crate::ops::status;
 
@@ -12,8 +13,8 @@ use crate::ops::status;
 ///
 /// The table has four positions of each replica: the last entry in its log, the last one on disk, the last
 /// one that it knows to be committed, and the last one applied. Below are the disk use of each node, the
-/// followers that are behind, and acknowledged entries that only the leader has. Exit code 5 if no node
-/// answers.
+/// followers that are behind, and acknowledged entries that only the leader has. Last come the program of
+/// each node, and what an upgrade waits for. Exit code 5 if no node answers.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -29,17 +30,26 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
-    let cluster = match args.target.client(None)?.status().await {
+    let client = args.target.client(None)?;
+    let cluster = match client.status().await {
         Err(Error::Unavailable { attempts }) => return Err(no_answer(&attempts)),
         cluster => cluster?,
     };
     if cluster.nodes.iter().all(Option::is_none) {
         return Err(no_answer(&cluster.failures.join("; ")));
     }
-    match args.json {
-        true => print::result(status::json(&cluster)),
-        false => print::result(table::of(&cluster).trim_end()),
+    let known = client.versions().await;
+    if args.json {
+        let mut json = status::json(&cluster);
+        versions::add_json(&mut json, known.as_ref().ok());
+        former::add_status_keys(&mut json);
+        return print::result(json);
     }
+    let versions = known.map_or_else(
+        |why| format!("versions are unknown: {why}"),
+        |known| versions::table(&known),
+    );
+    print::result(format_args!("{}\n{}", table::of(&cluster), versions.trim_end()))
 }
 
 fn no_answer(attempts: &str) -> CliError {

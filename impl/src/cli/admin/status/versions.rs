@@ -1,0 +1,71 @@
+//! The versions in a cluster, and what an upgrade waits for: as text, and as JSON.
+
+use crate::wire::greeting::Greeting;
+use crate::wire::{ClusterVersions, NodeVersions, UpgradeStep};
+use serde_json::{Value, json};
+use std::fmt::Write;
+
+pub(crate) fn table(versions: &ClusterVersions) -> String {
+    let mut text = String::new();
+    let mut row = |process: &str, [program, speaks, uses]: [&str; 3]| {
+        let row = format!("{process:<10} {program:>10} {speaks:>10} {uses:>10}");
+        let _ = writeln!(text, "{}", row.trim_end());
+    };
+    row("versions", ["program", "speaks", "uses"]);
+    let nodes = versions.nodes.iter().flatten();
+    let nodes = nodes.map(|of| (of.node.to_string(), of.program, of.state.active.to_string()));
+    let router = versions
+        .router
+        .map(|program| ("router".to_owned(), program, String::new()));
+    for (process, Greeting { speaks, release }, uses) in nodes.chain(router) {
+        row(&process, [&release.to_string(), &speaks.to_string(), &uses]);
+    }
+    if let Some(waits_for) = waits_for(versions) {
+        let _ = writeln!(text, "\nupgrade: {waits_for}");
+    }
+    text
+}
+
+fn waits_for(versions: &ClusterVersions) -> Option<String> {
+    let (version, whom) = match versions.next_step()? {
+        UpgradeStep::Done(_) => return None,
+        UpgradeStep::Nodes(version, nodes) => (version, versions.describe(&nodes)),
+        UpgradeStep::Operator(version) => (version, "`katakv upgrade finish`".to_owned()),
+    };
+    let promised = versions
+        .nodes
+        .iter()
+        .flatten()
+        .filter(|of| of.state.promised == version);
+    let promised: Vec<String> = promised.map(|of| of.node.to_string()).collect();
+    let way_back = match promised.is_empty() {
+        true => "Every node can still go back to an older program".to_owned(),
+        false => format!("These cannot go back any more: {}", promised.join(", ")),
+    };
+    Some(format!("version {version} waits for {whom}. {way_back}"))
+}
+
+/// Adds them to the JSON of a status. What is not known is `null`.
+pub(super) fn add_json(status: &mut Value, versions: Option<&ClusterVersions>) {
+    let program = |Greeting { speaks, release }| json!({ "program": release.to_string(), "oldest": speaks.oldest, "newest": speaks.newest });
+    let of_node = |of: &NodeVersions| {
+        let mut json = program(of.program);
+        json["promised"] = json!(of.state.promised);
+        json["active"] = json!(of.state.active);
+        json
+    };
+    for (place, node) in status["nodes"].as_array_mut().into_iter().flatten().enumerate() {
+        let known = versions.and_then(|versions| versions.nodes.get(place)?.as_ref().ok());
+        node["version"] = known.map(of_node).into();
+    }
+    status["router_version"] = versions.and_then(|versions| versions.router).map(program).into();
+    let step = versions.and_then(ClusterVersions::next_step).map(|step| {
+        let (version, waits_for) = match step {
+            UpgradeStep::Done(version) => (version, Vec::new()),
+            UpgradeStep::Nodes(version, nodes) => (version, nodes.iter().map(ToString::to_string).collect()),
+            UpgradeStep::Operator(version) => (version, vec!["operator".to_owned()]),
+        };
+        json!({ "version": version, "waits_for": waits_for })
+    });
+    status["upgrade"] = step.into();
+}
