@@ -23,8 +23,8 @@ const PROJECT: &str = r#"
 mkdir -p programs project/.ci project/conformance/redis project/model/core/src project/target/release
 printf %s "$PROGRAM" > program
 chmod +x program
-for name in programs/{apt-get,cargo,chromedriver,chromium,git,go,npm,python3,redis-cli,tclsh} \
-    project/.ci/{audit,follow,links,purity,run} project/conformance/redis/run project/target/release/katakv; do
+for name in programs/{apt-get,cargo,chromedriver,chromium,git,go,npm,python3,redis-cli,shellcheck,tclsh,xz} \
+    project/.ci/{audit,follow,links,promises,purity,run,scripts} project/conformance/redis/run project/target/release/katakv; do
     ln -s "$PWD/program" "$name"
 done
 cp --remove-destination "$1/$2" "project/$2"
@@ -108,6 +108,8 @@ fn ci_leaves_out_no_check() {
         "links ",
         "purity ",
         "audit ",
+        "promises ",
+        "scripts ",
         "cargo fmt --all --check",
         "cargo test --workspace --locked",
         "cargo run --release --locked --bin katakv-model -- golden --check",

@@ -1,0 +1,169 @@
+"""Upgrades a cluster of real processes while it serves, and takes a node back. No write may fail or get lost.
+
+Usage: rolling.py OLD NEW, where each is a folder with the program `katakv`. It needs the package `redis`.
+"""
+
+import json
+import sys
+import tempfile
+import threading
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import redis
+from cluster import NODES, ROUTER, Cluster, run, until
+from redis.backoff import ConstantBackoff
+from redis.retry import Retry
+
+#: How many more writes each client makes after each step.
+WRITES_IN_A_STEP = 10
+REDIS_PORT = 7300
+
+
+def check(holds: object, what: str) -> None:
+    if not holds:
+        raise RuntimeError(f"it is not true that {what}")
+
+
+def is_level(partition: Any) -> bool:
+    positions = {replica[position] for replica in partition["replicas"] for position in ("last", "applied")}
+    return len(partition["replicas"]) == len(NODES) and len(positions) == 1
+
+
+class Load(threading.Thread):
+    """A client that makes numbered writes, one after the other. It stops at the first one that fails."""
+
+    def __init__(self, name: str, write: Callable[[int], object]) -> None:
+        super().__init__(name=name, daemon=True)
+        self.write = write
+        self.acknowledged = 0
+        self.failure: Exception | None = None
+        self.ending = threading.Event()
+        self.start()
+
+    def run(self) -> None:
+        try:
+            while not self.ending.wait(0.005):
+                self.write(self.acknowledged)
+                self.acknowledged += 1
+        except (RuntimeError, redis.RedisError) as error:
+            self.failure = error
+
+    def goes_on(self) -> None:
+        wanted = self.acknowledged + WRITES_IN_A_STEP
+        until(f"{self.name} has written more", lambda: self.acknowledged >= wanted or not self.is_alive())
+        check(self.is_alive(), f"every write of {self.name} succeeds: {self.failure}")
+
+    def end(self) -> None:
+        self.ending.set()
+        self.join()
+        check(self.failure is None, f"every write of {self.name} succeeds: {self.failure}")
+
+
+class Upgrade:
+    """The cluster, and what its operator does."""
+
+    def __init__(self, cluster: Cluster, old: Path, new: Path) -> None:
+        self.cluster, self.old, self.new = cluster, old, new
+        self.loads: list[Load] = []
+
+    def start(self, process: int, katakv: Path) -> None:
+        redis_port = ["--redis", self.cluster.address(REDIS_PORT)] if process == ROUTER else []
+        self.cluster.start(process, *redis_port, katakv=katakv)
+
+    def step(self, what: str) -> None:
+        self.cluster.settle()
+        for load in self.loads:
+            load.goes_on()
+        print(f"{what:<40}", *(f"{load.acknowledged:>14}" for load in self.loads), flush=True)
+
+    def restart(self, process: int, katakv: Path) -> None:
+        self.cluster.stop(process)
+        self.start(process, katakv)
+        name = "the router" if process == ROUTER else f"n{process}"
+        self.step(f"{name} runs the {'new' if katakv == self.new else 'old'} program")
+
+    def waits_for(self, whom: list[str]) -> None:
+        def says_so() -> bool:
+            status = json.loads(run(self.new, "status", "--json", *self.cluster.by_router).stdout)
+            return all(node["version"] for node in status["nodes"]) and status["upgrade"]["waits_for"] == whom
+
+        until(f"the upgrade waits for {whom}", says_so)
+
+    def finish(self, code: int) -> str:
+        return run(self.new, "upgrade", "finish", "--timeout-ms", 60_000, *self.cluster.by_router, code=code).stderr
+
+    def roll(self) -> None:
+        check("is katakv 0.1.0" in self.finish(1), "an old router is named as such")
+        self.restart(ROUTER, self.new)
+        self.restart(0, self.new)
+        self.waits_for(["n1", "n2"])
+        self.restart(1, self.new)
+        self.restart(2, self.new)
+        self.waits_for(["operator"])
+        self.restart(1, self.old)
+        self.waits_for(["n1"])
+        check("waits for n1, which runs 0.1.0" in self.finish(1), "an old node keeps the upgrade from its end")
+        self.restart(1, self.new)
+        self.waits_for(["operator"])
+        self.finish(0)
+        self.waits_for([])
+        self.step("the upgrade is finished")
+
+        self.cluster.stop(2)
+        refused = run(self.old, "serve", *self.cluster.options(2), code=1).stderr
+        check("format version 3 is not 2" in refused, f"the old program refuses the data now: {refused}")
+        self.start(2, self.new)
+        self.step("the old program has refused n2")
+        self.restart(ROUTER, self.old)
+
+
+def main(old: Path, new: Path, place: Path) -> None:
+    with Cluster(place, old) as cluster:
+        upgrade = Upgrade(cluster, old, new)
+        for process in (*NODES, ROUTER):
+            upgrade.start(process, old)
+        cluster.settle()
+        # Long enough for a machine that is busy with other things.
+        client = [*cluster.by_router, "--timeout-ms", "60000"]
+        session = [*client, "--session", str(place / "session.txt")]
+        run(old, "put", "before", "the upgrade", *session)
+        token = (place / "session.txt").read_text().strip()
+        # When the router restarts, the library connects again and repeats its command.
+        port = redis.Redis(cluster.host, REDIS_PORT, retry=Retry(ConstantBackoff(0.05), 1200), socket_timeout=60)
+
+        def increment(number: int) -> None:
+            counted = run(old, "incr", "counter", *client).stdout
+            check(int(counted) == number + 1, f"increment {number + 1} is applied once: it says {counted}")
+
+        upgrade.loads = puts, increments, sets = [
+            Load("old puts", lambda number: run(old, "put", f"put-{number}", number, *session)),
+            Load("old increments", increment),
+            Load("Redis SETs", lambda number: port.set(f"set-{number}", number)),
+        ]
+        print(f"{'acknowledged writes, when':<40}", *(f"{load.name:>14}" for load in upgrade.loads))
+        upgrade.step("all run the old program")
+        upgrade.roll()
+        for load in upgrade.loads:
+            load.end()
+
+        expected = {f"put-{number}": str(number) for number in range(puts.acknowledged)}
+        expected |= {f"set-{number}": str(number) for number in range(sets.acknowledged)}
+        expected |= {"before": "the upgrade", "counter": str(increments.acknowledged)}
+        # Then every replica has applied the writes of the other clients, too.
+        until("all replicas are level", lambda: all(map(is_level, cluster.status()["partitions"])))
+        for katakv in (old, new):
+            lines = map(json.loads, run(katakv, "scan", "", "--json", *session).stdout.splitlines())
+            found = {line["key"]: line["value"] for line in lines}
+            check(found == expected, f"{katakv} reads every write: {set(found.items()) ^ set(expected.items())}")
+            before = run(katakv, "get", "before", "--token", token, *client).stdout
+            check(before == "the upgrade\n", "the token from before the upgrade is valid")
+        print(f"{sum(load.acknowledged for load in upgrade.loads)} writes: none failed, none is lost")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    with tempfile.TemporaryDirectory() as folder:
+        main(Path(sys.argv[1]).resolve() / "katakv", Path(sys.argv[2]).resolve() / "katakv", Path(folder))

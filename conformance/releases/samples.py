@@ -1,0 +1,150 @@
+"""Has the programs of a release write the samples that every later release must open.
+
+Usage: samples.py PROGRAMS FOLDER, where PROGRAMS is what `build` has printed, and FOLDER does not exist yet.
+conformance/tests/releases opens the samples. `expected.json` says what the release itself has read from them.
+"""
+
+import json
+import re
+import shutil
+import signal
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Any
+
+from cluster import NODES, Cluster, run, until
+
+#: Early checkpoints, and time to write at a leader whose followers are gone.
+SETTINGS = """
+[timing]
+heartbeat_ms = 400
+election_min_ms = 1000
+election_max_ms = 2000
+[wal]
+checkpoint_bytes = 1048576
+"""
+TTL_DAYS = 3600
+
+
+class Writer:
+    """Writes keys, and remembers their deadlines."""
+
+    def __init__(self, cluster: Cluster, session: Path) -> None:
+        self.cluster, self.session = cluster, session
+        self.deadlines: dict[str, list[int]] = {}
+        self.level = "--level" if "--level" in run(cluster.katakv, "put", "--help").stdout else "--ack"
+
+    def put(self, key: str, value: str, level: str = "all") -> None:
+        self.cluster.ask("put", key, value, self.level, level, "--session", self.session)
+
+    def put_with_ttl(self, key: str) -> None:
+        before = time.time_ns() // 10**6
+        self.cluster.ask("put", key, "for a while", "--ttl", f"{TTL_DAYS}d")
+        self.deadlines[key] = [ms + TTL_DAYS * 86_400_000 for ms in (before, time.time_ns() // 10**6)]
+
+    def keys(self) -> list[Any]:
+        """Every key with its value and version, and the bounds of its deadline."""
+        lines = self.cluster.ask("scan", "", "--json", "--session", self.session).stdout.splitlines()
+        keys = [found for found in map(json.loads, lines) if "key" in found]
+        return [{**found, "deadline_ms": self.deadlines.get(found["key"])} for found in keys]
+
+    def write_at_a_lonely_leader(self, key: str) -> int:
+        """Only the leader of the key gets it. Then all nodes are killed. Returns that leader."""
+        leader = int(json.loads(self.cluster.ask("get", "first", "--linearizable", "--json").stdout)["node"][1:])
+        for node in set(NODES) - {leader}:
+            self.cluster.stop(node, signal.SIGKILL)
+        self.cluster.ask("put", key, "at the leader alone", self.level, "leader")
+        self.cluster.stop(leader, signal.SIGKILL)
+        return leader
+
+
+def write_data(katakv: Path, place: Path, samples: Path) -> dict[str, Any]:
+    expected: dict[str, Any] = {}
+    with Cluster(place, katakv, SETTINGS) as cluster:
+        for node in NODES:
+            cluster.start(node)
+        cluster.settle()
+        writer = Writer(cluster, samples / "session.txt")
+        writer.put("first", "one")
+        for number in range(40):
+            writer.put(f"key-{number}", f"value {number} äö")
+            if number % 4 == 0:
+                writer.put_with_ttl(f"ttl-{number}")
+        cluster.ask("delete", "key-7")
+
+        # The logs are compacted and lose their first segments, so a node that is rebuilt gets snapshots.
+        for _ in range(24):
+            cluster.ask("batch", "-", text=f"put large {'x' * 900_000}\n")
+        writer.put("large", "small again")
+        cluster.stop(2)
+        run(katakv, "rebuild" if writer.level == "--level" else "refill", *cluster.options(2))
+        cluster.start(2)
+        cluster.settle()
+
+        # A failover rolls a write back.
+        leader = writer.write_at_a_lonely_leader("first")
+        for node in set(NODES) - {leader}:
+            cluster.start(node)
+        cluster.settle()
+        cluster.start(leader)
+        until("the write is in quarantine", lambda: cluster.ask("quarantine", "list", code=None).stdout)
+        cluster.settle()
+        (samples / "quarantine.jsonl").write_text(cluster.ask("quarantine", "export").stdout)
+
+        writer.put("before the backup", "yes")
+        expected["backup"] = writer.keys()
+        cluster.ask("backup", samples / "backup")
+
+        for number in range(10):
+            writer.put(f"late-{number}", "in the log")
+        writer.put_with_ttl("late-ttl")
+        expected["data"] = writer.keys()
+        writer.put("last", "in the log")
+        last = json.loads(cluster.ask("get", "last", "--linearizable", "--json").stdout)
+        expected["data"].append({**{part: last[part] for part in ("key", "value", "version")}, "deadline_ms": None})
+    for node in NODES:
+        shutil.copytree(place / f"node{node}", samples / f"node{node}")
+        print(run(katakv, "check-data", place / f"node{node}").stdout)
+    return expected
+
+
+def write_event_log(programs: Path, place: Path, samples: Path) -> int:
+    """Returns how many events the release itself has validated."""
+    with Cluster(place, programs / "katakv") as cluster:
+        for node in NODES:
+            cluster.start(node, "--record", samples / "events")
+        cluster.settle()
+        for number in range(10):
+            cluster.ask("put", f"key-{number}", "value")
+        for node in NODES:
+            cluster.stop(node)
+    report = run(programs / "katakv-conformance", "validate", samples / "events").stdout
+    return int(re.findall(r"(\d+) events", report)[0])
+
+
+def main(programs: Path, folder: Path) -> None:
+    katakv = programs / "katakv"
+    folder.mkdir(parents=True)
+    with tempfile.TemporaryDirectory() as temporary:
+        place = Path(temporary)
+        samples = place / "samples"
+        samples.mkdir()
+        expected = write_data(katakv, place / "data", samples)
+        expected["events"] = write_event_log(programs, place / "recorded", samples)
+        (samples / "cluster.toml").write_text(run(katakv, "config").stdout)
+        if "  certs " in run(katakv, "--help").stdout:
+            run(katakv, "certs", samples / "credentials", "--days", TTL_DAYS)
+        run(programs / "katakv-conformance", "generate", "tiny", "--output", place / "traces.jsonl")
+        traces = (place / "traces.jsonl").read_text().splitlines()
+        (samples / "traces.jsonl").write_text("".join(f"{trace}\n" for trace in traces[:: len(traces) // 20]))
+        shutil.copytree(programs / "traces", samples / "traces")
+        run("tar", "-cJf", folder / "samples.tar.xz", "--owner=0", "--group=0", "--sort=name", "-C", samples, ".")
+    (folder / "expected.json").write_text(json.dumps(expected, ensure_ascii=False).replace("}, ", "},\n") + "\n")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    main(Path(sys.argv[1]).resolve(), Path(sys.argv[2]))

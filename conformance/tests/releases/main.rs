@@ -1,0 +1,49 @@
+//! What each release has stored opens, whole, and what it has offered to programs is still there. The samples are in
+//! `conformance/releases`. Each was written once, by its release.
+
+#![allow(clippy::unwrap_used)]
+
+mod former_names;
+mod newer_data;
+mod samples;
+mod stored_data;
+
+use std::path::Path;
+use std::process::Command;
+
+/// The commits that are released, the oldest first.
+const RELEASES: [&str; 2] = ["03a69246", "8eb902ca"];
+
+/// Runs `program` in `dir`, and expects its exit code. Returns what it has printed to stdout, and to stderr.
+#[track_caller]
+fn run_in(dir: &Path, program: &str, arguments: &str, code: i32) -> (String, String) {
+    let program = Path::new(env!("CARGO_BIN_EXE_katakv-conformance")).with_file_name(program);
+    let mut command = Command::new(program);
+    let output = command
+        .args(arguments.split(' '))
+        .current_dir(dir)
+        .output()
+        .unwrap();
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
+    assert_eq!(output.status.code(), Some(code), "{arguments}\n{stdout}{stderr}");
+    (stdout, stderr)
+}
+
+/// Whoever has to change a sample to make a test pass has broken a promise.
+#[test]
+fn the_samples_are_as_their_releases_wrote_them() {
+    let checksums = std::fs::read_to_string(samples::folder().join("SHA256SUMS")).unwrap();
+    for release in RELEASES {
+        for file in ["samples.tar.xz", "expected.json", "offered.txt"] {
+            assert!(
+                checksums.contains(&format!("  {release}/{file}\n")),
+                "{release}/{file}"
+            );
+        }
+    }
+    let mut check = Command::new("sha256sum");
+    let checked = check
+        .args(["--check", "--quiet", "SHA256SUMS"])
+        .current_dir(samples::folder());
+    assert!(checked.status().unwrap().success());
+}

@@ -1,0 +1,161 @@
+//! The samples of a release, unpacked, and a cluster that serves data directories.
+
+use katakv::client::{Client, ClientOptions, ClusterId, NodeId, Partition, Session};
+use katakv::loopback::unused_addresses;
+use katakv::server::{self, ServerConfig};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tempfile::TempDir;
+use tokio::task::JoinSet;
+
+/// The cluster that has written the samples.
+pub const CLUSTER: ClusterId = ClusterId(0xa7);
+
+/// Where the samples of all releases are.
+pub fn folder() -> PathBuf {
+    let mut above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    let folder = above.find_map(|dir| dir.join("conformance/releases").canonicalize().ok());
+    folder.expect("the sources are here")
+}
+
+pub struct Samples {
+    pub dir: TempDir,
+    /// What the release itself has read from them.
+    pub expected: Value,
+}
+
+impl Samples {
+    pub fn of(release: &str) -> Samples {
+        let (dir, folder) = (tempfile::tempdir().unwrap(), folder().join(release));
+        let mut tar = Command::new("tar");
+        let unpack = tar
+            .arg("-xJf")
+            .arg(folder.join("samples.tar.xz"))
+            .current_dir(dir.path());
+        assert!(unpack.status().unwrap().success(), "tar and xz are needed");
+        let expected = std::fs::read(folder.join("expected.json")).unwrap();
+        let expected = serde_json::from_slice(&expected).unwrap();
+        Samples { dir, expected }
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+}
+
+/// The content of every file in `dir` and below.
+pub fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let paths = std::fs::read_dir(dir).unwrap().map(|file| file.unwrap().path());
+    let contents = paths.flat_map(|path| match path.is_dir() {
+        true => files(&path),
+        false => [(path.clone(), std::fs::read(path).unwrap())].into(),
+    });
+    contents.collect()
+}
+
+/// Three nodes in this process. They end when it is dropped.
+pub struct Nodes {
+    pub addresses: [SocketAddr; 3],
+    _tasks: JoinSet<()>,
+}
+
+impl Nodes {
+    /// Serves `node0`, `node1` and `node2` in `dir`.
+    pub fn serve(dir: &Path, cluster: ClusterId, configure: impl Fn(&mut ServerConfig)) -> Nodes {
+        let (addresses, mut tasks) = (unused_addresses().unwrap(), JoinSet::new());
+        for id in 0..3 {
+            let mut config = ServerConfig::new(cluster, NodeId(id), addresses, dir.join(format!("node{id}")));
+            configure(&mut config);
+            tasks.spawn(async { server::serve(config, std::future::pending()).await.unwrap() });
+        }
+        Nodes {
+            addresses,
+            _tasks: tasks,
+        }
+    }
+
+    pub fn client(&self) -> Client {
+        let options = ClientOptions {
+            timeout: Duration::from_secs(60),
+            ..ClientOptions::default()
+        };
+        Client::with_nodes(self.addresses, options)
+    }
+
+    /// Compares every key, with its value, version and deadline.
+    pub async fn assert_keys(&self, expected: &Value) {
+        let (client, mut session) = (self.client(), Session::default());
+        let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
+        let mut keys = Vec::new();
+        for of in expected.as_array().unwrap() {
+            let key = of["key"].as_str().unwrap();
+            let bounds = serde_json::from_value::<Option<[u64; 2]>>(of["deadline_ms"].clone()).unwrap();
+            if bounds.is_some_and(|[earliest, _]| earliest <= now_ms) {
+                continue;
+            }
+            let found = client.get_linearizable(&mut session, key).await.unwrap();
+            let value = found.value.map(|value| value.to_string());
+            let version = found.version.map(|version| version.to_string());
+            assert_eq!(
+                (value.as_deref(), version.as_deref()),
+                (of["value"].as_str(), of["version"].as_str()),
+                "{key}"
+            );
+            match (found.expires_ms, bounds) {
+                (Some(deadline), Some([earliest, latest])) => {
+                    assert!((earliest..=latest).contains(&deadline), "{key}")
+                }
+                other => assert_eq!(other, (None, None), "{key}"),
+            }
+            keys.push(key.to_owned());
+        }
+        let (mut found, mut cursor) = (Vec::new(), None);
+        loop {
+            let page = client
+                .scan(&mut session, "", cursor.as_ref(), 1000)
+                .await
+                .unwrap();
+            found.extend(page.items.iter().map(|(key, _)| key.to_string()));
+            cursor = page.next;
+            if cursor.is_none() {
+                break;
+            }
+        }
+        keys.sort();
+        found.sort();
+        assert!(keys.len() > 40);
+        assert_eq!(found, keys);
+    }
+
+    /// The one write that a failover has rolled back is in the quarantine of a node, as the release has exported it.
+    pub async fn assert_quarantine(&self, samples: &Samples) {
+        let exported = std::fs::read(samples.path("quarantine.jsonl")).unwrap();
+        let exported: Value = serde_json::from_slice(&exported).unwrap();
+        let node = NodeId(exported["node"].as_u64().unwrap() as u8);
+        let (client, partition) = (self.client(), Partition::of_key(b"first"));
+        // Only what a node has applied tells it that the write is lost.
+        let page = async {
+            loop {
+                let mut page = client
+                    .quarantine(node, partition, Default::default())
+                    .await
+                    .unwrap();
+                // The registration of its client is not exported.
+                page.entries.retain(|entry| !entry.payload.ops().is_empty());
+                if !page.entries.is_empty() {
+                    return page;
+                }
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        let page = tokio::time::timeout(Duration::from_secs(60), page).await.unwrap();
+        assert_eq!(
+            serde_json::json!(page.entries),
+            serde_json::json!([exported["entry"]])
+        );
+    }
+}

@@ -1,0 +1,262 @@
+//! Each kind of file that a release has written. `impl/convert` has the data directories from before 0.1.0.
+
+use crate::samples::{CLUSTER, Nodes, Samples};
+use crate::{RELEASES, run_in};
+use katakv::client::{AckLevel, ClusterId, Error, Partition, Session};
+use katakv::config::ConfigFile;
+use katakv::node::driver::{Driver, inspect};
+use katakv::security::Credentials;
+use katakv::store::Stores;
+use katakv::{session, wal::Wal};
+use katakv_conformance::replay::traces;
+use katakv_conformance::validate::validate;
+use katakv_core::{NodeId, Store};
+use katakv_model::Trace;
+use std::fs;
+
+/// The releases whose formats today's nodes open as they are.
+fn since_0_1_0() -> impl Iterator<Item = Samples> {
+    RELEASES[1..].iter().map(|release| Samples::of(release))
+}
+
+#[tokio::test]
+async fn a_data_directory_serves_every_key_and_its_sessions_and_its_quarantine() {
+    for samples in since_0_1_0() {
+        let (mut only_in_the_log, mut snapshots, mut results) = (0, 0, 0);
+        for data in ["node0", "node1", "node2"].map(|node| samples.path(node)) {
+            Driver::accept_moved(&data).unwrap();
+            let inspection = inspect(&data).unwrap();
+            assert!(inspection.is_valid(), "{inspection:?}");
+            only_in_the_log += inspection
+                .partitions
+                .iter()
+                .filter(|of| of.applied < of.last)
+                .count();
+            let (_stores, partitions) =
+                Stores::open(&data.join("store"), Wal::identity(&data.join("wal")).unwrap()).unwrap();
+            snapshots += partitions.iter().filter(|store| store.generation() > 0).count();
+            // The client that has written a key is known, with the result of its write.
+            let (key, store) = (
+                "key-3".into(),
+                &partitions[usize::from(Partition::of_key(b"key-3").0)],
+            );
+            let mut executed = store
+                .clients()
+                .iter()
+                .flat_map(|(_, client)| client.executed.values());
+            results += usize::from(executed.any(|result| Some(result.at) == store.version(&key)));
+        }
+        assert!(
+            only_in_the_log > 0 && snapshots > 0 && results == 3,
+            "{only_in_the_log} {snapshots} {results}"
+        );
+
+        let nodes = Nodes::serve(samples.dir.path(), CLUSTER, |_| {});
+        let mut session = session::load(&samples.path("session.txt")).unwrap();
+        assert_eq!(session.cluster(), Some(CLUSTER));
+        let last = nodes.client().get(&mut session, "last").await.unwrap();
+        assert_eq!(last.value, Some("in the log".into()));
+        nodes.assert_keys(&samples.expected["data"]).await;
+        nodes.assert_quarantine(&samples).await;
+    }
+}
+
+#[tokio::test]
+async fn a_backup_is_restored_with_every_key() {
+    for samples in RELEASES.map(Samples::of) {
+        let katakv = |arguments: &str| run_in(samples.dir.path(), "katakv", arguments, 0);
+        katakv("restore backup");
+        for id in 0..3 {
+            katakv(&format!(
+                "restore backup --id {id} --data new/node{id} --cluster 2"
+            ));
+            katakv(&format!("check-data new/node{id}"));
+        }
+        assert_eq!(
+            fs::read_dir(samples.path("new")).unwrap().count(),
+            3,
+            "nothing else is left"
+        );
+        let nodes = Nodes::serve(&samples.path("new"), ClusterId(2), |_| {});
+        nodes.assert_keys(&samples.expected["backup"]).await;
+
+        let (client, key) = (nodes.client(), &samples.expected["backup"][0]);
+        let mut old = session::load(&samples.path("session.txt")).unwrap();
+        assert!(matches!(
+            client.get(&mut old, "first").await,
+            Err(Error::WrongCluster(_))
+        ));
+        // A version that a client has kept still stands for its value, once.
+        let (kept, mut session) = (key["version"].as_str().unwrap().parse().ok(), Session::default());
+        let key = key["key"].as_str().unwrap();
+        let mut set = async || {
+            client
+                .compare_and_set(&mut session, key, kept, "new", AckLevel::All)
+                .await
+        };
+        assert!(Some(set().await.unwrap().at) > kept);
+        assert!(matches!(set().await, Err(Error::Conflict { .. })));
+    }
+}
+
+#[test]
+fn a_damaged_backup_of_any_release_is_refused() {
+    for samples in RELEASES.map(Samples::of) {
+        let file = samples.path("backup/p0.state");
+        let mut bytes = fs::read(&file).unwrap();
+        *bytes.last_mut().unwrap() ^= 1;
+        fs::write(file, bytes).unwrap();
+        run_in(
+            samples.dir.path(),
+            "katakv",
+            "restore backup --id 0 --data new --cluster 2",
+            7,
+        );
+        assert!(!samples.path("new").exists());
+    }
+}
+
+#[test]
+fn a_configuration_is_valid_and_each_value_counts() {
+    for samples in RELEASES.map(Samples::of) {
+        run_in(samples.dir.path(), "katakv", "config --check cluster.toml", 0);
+        let text = fs::read_to_string(samples.path("cluster.toml")).unwrap();
+        let settings = |text: &str| {
+            let file: ConfigFile = text.parse().unwrap();
+            format!("{file:?} {:?}", file.server(NodeId(0), "data".into()))
+        };
+        let numbers = text.lines().filter(|line| !line.starts_with('#'));
+        let numbers = numbers.filter_map(|line| Some((line, line.split_once(" = ")?.1.parse::<u64>().ok()?)));
+        let mut changed = 0;
+        for (line, number) in numbers {
+            let other = line.replace(&format!("= {number}"), &format!("= {}", number + 1));
+            assert_ne!(
+                settings(&text.replace(&format!("\n{line}\n"), &format!("\n{other}\n"))),
+                settings(&text),
+                "{line}"
+            );
+            changed += 1;
+        }
+        assert!(changed >= 16, "{changed}");
+    }
+}
+
+#[tokio::test]
+async fn credentials_give_their_roles() {
+    for samples in since_0_1_0() {
+        let of = |name: &str| samples.path("credentials").join(name);
+        let nodes = Nodes::serve(&samples.path("new"), CLUSTER, |config| {
+            config.security.credentials = Some(of(&format!("node{}", config.id.0)));
+        });
+        let client = |name| {
+            nodes
+                .client()
+                .with_credentials(Credentials::open(of(name)).unwrap())
+        };
+        let put = async |name| {
+            client(name)
+                .put(&mut Session::default(), "k", "v", AckLevel::All)
+                .await
+        };
+        put("write").await.unwrap();
+        assert!(matches!(put("read").await, Err(Error::PermissionDenied { .. })));
+        // The authority still issues certificates.
+        run_in(samples.dir.path(), "katakv", "certs credentials --renew write", 0);
+        put("write").await.unwrap();
+    }
+}
+
+#[test]
+fn an_event_log_is_validated_to_its_end() {
+    for samples in since_0_1_0() {
+        let report = validate(&samples.path("events")).unwrap();
+        assert_eq!(
+            (Some(report.events as u64), report.skipped),
+            (samples.expected["events"].as_u64(), 0)
+        );
+    }
+}
+
+/// It has the checksums of what another protocol has sent, so only the program of its time can validate it.
+#[test]
+fn an_event_log_from_before_0_1_0_is_refused_with_both_versions() {
+    let error = validate(&Samples::of(RELEASES[0]).path("events"))
+        .unwrap_err()
+        .to_string();
+    assert!(error.contains("version 3, where this build reads 7"), "{error}");
+}
+
+#[test]
+fn traces_are_replayed() {
+    for samples in RELEASES.map(Samples::of) {
+        let file = samples.path("traces.jsonl");
+        let written = fs::read_to_string(&file).unwrap();
+        let steps = |line| {
+            serde_json::from_str::<serde_json::Value>(line).unwrap()["steps"]
+                .as_array()
+                .unwrap()
+                .len()
+        };
+        let read: Vec<usize> = traces::load(&file)
+            .unwrap()
+            .iter()
+            .map(|trace| trace.steps.len())
+            .collect();
+        assert_eq!(read, written.lines().map(steps).collect::<Vec<_>>());
+        run_in(
+            samples.dir.path(),
+            "katakv-conformance",
+            "replay --traces traces.jsonl",
+            0,
+        );
+        run_in(
+            samples.dir.path(),
+            "katakv-model",
+            "diagram traces.jsonl --trace 5 -o trace.svg",
+            0,
+        );
+    }
+    for samples in since_0_1_0() {
+        let texts = crate::samples::files(&samples.path("traces"));
+        assert!(texts.len() > 100);
+        for (file, text) in texts {
+            let text = String::from_utf8(text).unwrap();
+            let is_step =
+                |line: &&str| line.trim_start().starts_with(char::is_numeric) && line.starts_with(' ');
+            let (trace, steps) = (Trace::from_text(&text), text.lines().filter(is_step).count());
+            assert!(
+                trace.as_ref().is_ok_and(|trace| trace.steps.len() == steps),
+                "{}: {trace:?}",
+                file.display()
+            );
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn exported_operations_are_applied() {
+    for samples in RELEASES.map(Samples::of) {
+        // The samples have a put. Before 0.1.0, these two had other names.
+        let former = r#"{"node":0,"partition":0,"entry":{"id":{"epoch":1,"index":2},"payload":{"Once":{"origin":
+            {"client":{"epoch":1,"index":1},"seq":1,"done":0},"transaction":{"conditions":[],"ops":[{"PutFor":
+            {"key":"former","value":"names","ttl_ms":3600000,"since_ms":1}}]}}}}}"#;
+        let exported = fs::read_to_string(samples.path("quarantine.jsonl")).unwrap();
+        fs::write(samples.path("lost.jsonl"), exported + &former.replace('\n', "")).unwrap();
+        let nodes = Nodes::serve(&samples.path("new"), CLUSTER, |_| {});
+        let get = async |key| {
+            nodes
+                .client()
+                .get_linearizable(&mut Session::default(), key)
+                .await
+                .unwrap()
+                .value
+        };
+        assert_eq!(get("first").await, None);
+        let [n0, n1, n2] = nodes.addresses;
+        let apply =
+            format!("quarantine apply lost.jsonl --timeout-ms 60000 --node {n0} --node {n1} --node {n2}");
+        run_in(samples.dir.path(), "katakv", &apply, 0);
+        assert_eq!(get("first").await, Some("at the leader alone".into()));
+        assert_eq!(get("former").await, Some("names".into()));
+    }
+}
