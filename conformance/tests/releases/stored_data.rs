@@ -22,7 +22,7 @@ fn since_0_1_0() -> impl Iterator<Item = Samples> {
 #[tokio::test]
 async fn a_data_directory_serves_every_key_and_its_sessions_and_its_quarantine() {
     for samples in since_0_1_0() {
-        let (mut only_in_the_log, mut snapshots, mut results) = (0, 0, 0);
+        let (mut only_in_the_log, mut snapshots, mut results, mut quarantined) = (0, 0, 0, 0);
         for data in ["node0", "node1", "node2"].map(|node| samples.path(node)) {
             Driver::accept_moved(&data).unwrap();
             let inspection = inspect(&data).unwrap();
@@ -35,6 +35,11 @@ async fn a_data_directory_serves_every_key_and_its_sessions_and_its_quarantine()
             let (_stores, partitions) =
                 Stores::open(&data.join("store"), Wal::identity(&data.join("wal")).unwrap()).unwrap();
             snapshots += partitions.iter().filter(|store| store.generation() > 0).count();
+            // Before the log can give it to the store again.
+            let lost = partitions
+                .iter()
+                .flat_map(|store| store.quarantined(Default::default(), 10, usize::MAX));
+            quarantined += lost.filter(|entry| !entry.payload.ops().is_empty()).count();
             // The client that has written a key is known, with the result of its write.
             let (key, store) = (
                 "key-3".into(),
@@ -50,6 +55,8 @@ async fn a_data_directory_serves_every_key_and_its_sessions_and_its_quarantine()
             only_in_the_log > 0 && snapshots > 0 && results == 3,
             "{only_in_the_log} {snapshots} {results}"
         );
+
+        assert_eq!(quarantined, 1);
 
         let nodes = Nodes::serve(samples.dir.path(), CLUSTER, |_| {});
         let mut session = session::load(&samples.path("session.txt")).unwrap();
