@@ -55,12 +55,10 @@ pub mod codec;
 pub mod config;
 #[cfg(feature = "server")]
 mod directory;
-mod hex;
 #[cfg(all(feature = "server", not(simulated)))]
 pub mod loopback;
 #[cfg(feature = "server")]
 mod merge;
-mod mutex;
 #[cfg(feature = "server")]
 mod net;
 #[cfg(feature = "server")]

@@ -3,9 +3,9 @@
 use super::capacity::{Place, Places};
 use super::handle::ConnectionHandle;
 use super::listener::Listener;
-use crate::mutex::Mutex;
 use crate::node::error::ConnectionError;
 use crate::stream::Socket;
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;

@@ -3,13 +3,13 @@
 use super::connection::Shared;
 use super::exchange::Reader;
 use super::handle::{CloseReason, ConnectionHandle};
-use crate::mutex::Mutex;
 use crate::node::error::ConnectionError;
 use crate::node::snapshots::IncomingPart;
 use crate::stream::WriteHalf;
 use crate::wire::limits::{self, LimitError, kib};
 use crate::wire::{NodeFrame, SnapshotPart, frame};
 use katakv_core::{Entry, EntryId, Message, NodeId, PARTITIONS};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::io::AsyncWriteExt;

@@ -7,9 +7,9 @@
 use super::bounds::SMALL_REPLY_BYTES_MAX;
 use super::capacity::budget::{Budget, Share};
 use super::handle::ConnectionHandle;
-use crate::mutex::Mutex;
 use crate::wait::Waiter;
 use crate::wire::{ClientReply, ServerFrame};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -14,10 +14,10 @@
 //! files, fits into the rest. The node still answers reads, and keeps its leadership.
 
 use super::bounds;
-use crate::mutex::Mutex;
 use crate::platform::{self, fs};
 use crate::wire::DiskUsage;
 use katakv_core::{Epoch, Message, Op, RequestBody, Transaction};
+use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};

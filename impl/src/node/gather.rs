@@ -3,8 +3,8 @@
 //!
 //! So there is only an answer if all workers run. Each part is the state of its worker at another moment.
 
-use crate::mutex::Mutex;
 use crate::wire::PartitionStatus;
+use parking_lot::Mutex;
 use std::mem;
 
 pub(crate) struct Gather(Mutex<Parts>);

@@ -2,11 +2,11 @@
 
 use super::driver::version_file;
 use crate::client::Cluster;
-use crate::mutex::Mutex;
 use crate::platform::blocking;
 use crate::wal::{Identity, WalError};
 use crate::wire::greeting::{Greeting, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
+use parking_lot::Mutex;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;

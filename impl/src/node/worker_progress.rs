@@ -5,7 +5,7 @@
 
 use super::bounds;
 use super::config::WORKERS_MAX;
-use crate::mutex::Mutex;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// Since when each worker is busy with one iteration; `None` while it waits for events.

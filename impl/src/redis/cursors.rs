@@ -2,8 +2,8 @@
 //! ones are kept under numbers that cannot be guessed, and that another process does not have.
 
 use crate::client::Cursor;
-use crate::mutex::Mutex;
 use crate::platform;
+use parking_lot::Mutex;
 use rand::Rng;
 use std::collections::VecDeque;
 

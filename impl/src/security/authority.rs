@@ -12,7 +12,6 @@
 use super::files::{self, CA, CERTIFICATE, CredentialsError, KEY, TOKEN, TOKENS};
 use super::holder::Holder;
 use super::tokens::{TokenLine, Tokens};
-use crate::hex;
 use crate::placement::NODES_MAX;
 use crate::wire::{AccessToken, Role};
 use katakv_core::NodeId;
@@ -140,7 +139,7 @@ pub(crate) fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, Authorit
             tokens.0.push(TokenLine::new(name, *role, &token));
             // First, so that a token is known if there is one, whenever this is interrupted.
             write(&dir.join(TOKENS), &tokens.text(), PUBLIC)?;
-            write(&own.join(TOKEN), &format!("{}\n", hex::encode(&token.0)), SECRET)?;
+            write(&own.join(TOKEN), &format!("{}\n", hex::encode(token.0)), SECRET)?;
             is_new = true;
         }
         changed.extend(is_new.then(|| name.clone()));

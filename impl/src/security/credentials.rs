@@ -2,8 +2,8 @@
 
 use super::files::{CredentialsError, Files, Version};
 use super::holder::Holder;
-use crate::mutex::Mutex;
 use crate::wire::{AccessToken, Role};
+use parking_lot::Mutex;
 use rustls::pki_types::UnixTime;
 use rustls::{ClientConfig, ServerConfig};
 use std::path::{Path, PathBuf};

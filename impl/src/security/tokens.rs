@@ -5,7 +5,6 @@
 //! billing write 5e88...
 //! ```
 
-use crate::hex;
 use crate::wire::{AccessToken, Role};
 use ring::digest::{SHA256, digest};
 use std::str::FromStr;
@@ -89,7 +88,7 @@ impl Tokens {
 
 /// Decodes a token, or the hash of one.
 fn decode(text: &str) -> Option<[u8; 32]> {
-    hex::decode(text)?.try_into().ok()
+    hex::decode(text).ok()?.try_into().ok()
 }
 
 fn hash(token: &AccessToken) -> [u8; 32] {
@@ -111,14 +110,14 @@ mod tests {
             (tokens.role(&own), tokens.role(&other)),
             (Some(Role::Write), None)
         );
-        assert!(!text.contains(&hex::encode(&own.0)), "only the hash is kept");
+        assert!(!text.contains(&hex::encode(own.0)), "only the hash is kept");
         let without = text.replace("billing", "# billing");
         assert_eq!(Tokens::parse(&without).unwrap().role(&own), None);
     }
 
     #[test]
     fn an_invalid_line_is_named_by_its_number() {
-        let hash = hex::encode(&[7; 32]);
+        let hash = hex::encode([7; 32]);
         for wrong in [
             "billing".to_owned(),
             format!("billing root {hash}"),

@@ -59,13 +59,13 @@ pub use scan::ScanView;
 pub use snapshot::{Page, SnapshotCheck, StoreSnapshot};
 pub use staging::Staging;
 
-use crate::mutex::Mutex;
 use crate::platform::BackgroundTask;
 use crate::wal::Identity;
 use engine::{Engine, Position};
 use garbage_collector::Garbage;
 use katakv_core::{Partition, StoreData};
 use memtable::Memtable;
+use parking_lot::Mutex;
 use snapshot::Pending;
 use staging::Gathering;
 use std::path::Path;

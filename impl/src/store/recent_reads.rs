@@ -2,8 +2,8 @@
 //! its blocks are in memory.
 
 use super::changes::CHANGE_OVERHEAD_BYTES;
-use crate::mutex::Mutex;
 use katakv_core::{Bytes, Versioned};
+use parking_lot::Mutex;
 use quick_cache::Weighter;
 use quick_cache::unsync::Cache;
 

@@ -11,10 +11,10 @@ use super::layout::{
 use super::{ScanView, Shared};
 use crate::codec;
 use crate::merge::merge;
-use crate::mutex::Mutex;
 use crate::platform::tree::{Slice, Version};
 use crate::wire::Items;
 use katakv_core::{Bytes, ClientTable, Deadlines, EntryId, Partition, StoreData, Versioned};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;

@@ -1,10 +1,10 @@
 //! The calls of one connection: the requests that wait to be sent, and those that wait for a reply.
 
 use super::IN_FLIGHT_MAX;
-use crate::mutex::Mutex;
 use crate::wait::Waiter;
 use crate::wire::frame::FRAME_BYTES_MAX;
 use crate::wire::{ClientReply, ServerFrame};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::mem;

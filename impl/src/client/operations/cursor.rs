@@ -5,7 +5,6 @@
 //! state that was read. The next page of that partition reads the same state or a later one, even in another
 //! session.
 
-use crate::hex;
 use crate::wire::ClusterId;
 use katakv_core::{Bytes, EntryId, Epoch, Index, PARTITIONS, Partition};
 use std::fmt;
@@ -29,7 +28,7 @@ impl fmt::Display for Cursor {
         let EntryId { epoch, index } = self.at;
         write!(f, "kvc1:{}:{}:{epoch}.{index}:", self.cluster, self.partition)?;
         match &self.after {
-            Some(after) => f.write_str(&hex::encode(after)),
+            Some(after) => f.write_str(&hex::encode(&after[..])),
             None => f.write_str("-"),
         }
     }
@@ -62,7 +61,7 @@ fn read(text: &str) -> Option<Cursor> {
             .map(Partition)?,
         after: match after {
             "-" => None,
-            digits => Some(hex::decode(digits)?.into()),
+            digits => Some(hex::decode(digits).ok()?.into()),
         },
         at: EntryId::new(Epoch(epoch.parse().ok()?), Index(index.parse().ok()?)),
     })

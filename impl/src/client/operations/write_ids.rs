@@ -5,8 +5,8 @@
 //! so that the partition can forget those results. Open numbers span at most
 //! [`WRITES_IN_FLIGHT_MAX`](katakv_core::WRITES_IN_FLIGHT_MAX). A further write waits for the oldest one.
 
-use crate::mutex::Mutex;
 use katakv_core::{EntryId, PARTITIONS, Partition, WriteId};
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::{Notify, OwnedMutexGuard, futures::Notified};

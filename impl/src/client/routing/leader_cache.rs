@@ -4,10 +4,9 @@
 //! There are two sources: the elections that nodes publish, and their replies. The core's [`Directory`]
 //! decides which one counts.
 
-use crate::mutex::Mutex;
 use crate::placement::Placement;
 use katakv_core::{Directory, Elected, NodeId, PARTITIONS, Partition, REPLICAS, Refusal};
-use std::sync::MutexGuard;
+use parking_lot::{Mutex, MutexGuard};
 
 #[derive(Debug)]
 pub(crate) struct LeaderCache {

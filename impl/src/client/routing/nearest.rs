@@ -13,9 +13,9 @@
 
 use super::answers::includes;
 use super::latency::LatencyEstimate;
-use crate::mutex::Mutex;
 use crate::wire::Status;
 use katakv_core::{EntryId, NodeId, PARTITIONS, Partition, REPLICAS};
+use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 

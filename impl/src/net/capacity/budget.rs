@@ -5,8 +5,8 @@
 //! part of a budget. When it needs more, one of its own connections is closed.
 
 use super::counters::{Bound, BoundCounters};
-use crate::mutex::Mutex;
 use crate::net::handle::{CloseReason, ConnectionHandle};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;

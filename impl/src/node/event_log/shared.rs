@@ -6,10 +6,10 @@
 
 use super::event::{End, Event};
 use super::file::EventLogWriter;
-use crate::mutex::Mutex;
 use crate::platform::EVENTS_UNWRITTEN_MAX;
 use crate::{blocks, codec};
 use katakv_core::Input;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The size at which a block is written.

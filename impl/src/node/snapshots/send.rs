@@ -4,13 +4,13 @@
 use super::client_reads::{ClientSnapshots, PageRequest};
 use super::pages::Pages;
 use super::{CHECK_INTERVAL, PAGES_IN_FLIGHT_MAX, TRANSFERS_MAX, connection_to};
-use crate::mutex::Mutex;
 use crate::node::driver::OutgoingSnapshot;
 use crate::node::peer_connection::{EncodedPart, PeerConnection};
 use crate::node::reply_slot::ReplySlot;
 use crate::platform;
 use crate::wire::{SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, Index, NodeId, Partition};
+use parking_lot::Mutex;
 use rand::Rng;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,11 +1,11 @@
 //! Reports who leads: to the log and the metrics of this node, and to routers that watch for elections.
 
 use super::Worker;
-use crate::mutex::Mutex;
 use crate::node::bounds;
 use crate::node::reply_slot::ReplySlot;
 use crate::wire::{ClientReply, Elections};
 use katakv_core::{Epoch, NodeId, PARTITIONS, Partition};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::mem;
 use tokio::time::Instant;

@@ -3,7 +3,7 @@
 use super::files::{PageCache, SECTOR_BYTES, read, write};
 use super::port;
 use super::tree::{self, Version};
-use crate::mutex::Mutex;
+use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::cell::RefCell;

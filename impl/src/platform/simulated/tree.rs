@@ -3,7 +3,7 @@
 
 use super::leaves::fs;
 use super::machine;
-use crate::mutex::Mutex;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::path::Path;

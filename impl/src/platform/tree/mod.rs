@@ -16,13 +16,13 @@ pub(crate) use lsm_tree::Slice;
 pub(crate) use version::Version;
 
 use super::{LockedDirectory, sync_directory};
-use crate::mutex::Mutex;
 use lsm_tree::compaction::Leveled;
 use lsm_tree::config::CompressionPolicy;
 use lsm_tree::{
     AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, InternalValue, SeqNo,
     SequenceNumberCounter, ValueType,
 };
+use parking_lot::Mutex;
 use std::io::ErrorKind::{InvalidData, InvalidInput, ResourceBusy, UnexpectedEof};
 use std::path::Path;
 use std::sync::Arc;

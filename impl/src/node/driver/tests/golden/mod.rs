@@ -8,7 +8,6 @@ pub(crate) mod replies;
 pub(crate) mod requests;
 
 use crate::codec;
-use crate::hex;
 use crate::wire::frame;
 use katakv_core::{
     ClientRecord, ClientTable, Condition, Entries, Entry, EntryId, Epoch, EpochHistory, IdempotentWrite,
