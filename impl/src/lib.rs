@@ -35,7 +35,7 @@
 //! they need, with a quarter of the dependencies. The feature `server` has everything else.
 
 #![cfg_attr(
-    any(not(feature = "server"), simulated),
+    not(feature = "server"),
     allow(
         dead_code,
         reason = "client, server and simulation share modules, and use different parts"
@@ -43,20 +43,18 @@
 )]
 
 mod address;
-#[cfg(all(feature = "server", not(simulated)))]
+#[cfg(feature = "server")]
 mod bench;
 #[cfg(feature = "server")]
 mod blocks;
-#[cfg(all(feature = "server", not(simulated)))]
+#[cfg(feature = "server")]
 pub mod cli;
 pub mod client;
 pub mod codec;
 #[cfg(feature = "server")]
 pub mod config;
 #[cfg(feature = "server")]
-mod directory;
-#[cfg(all(feature = "server", not(simulated)))]
-pub mod loopback;
+pub mod disk;
 #[cfg(feature = "server")]
 mod merge;
 #[cfg(feature = "server")]
@@ -66,7 +64,7 @@ pub mod node;
 #[cfg(feature = "server")]
 pub mod ops;
 pub mod placement;
-mod platform;
+pub mod platform;
 #[cfg(feature = "server")]
 mod redis;
 #[cfg(feature = "server")]
@@ -79,11 +77,9 @@ mod span;
 #[cfg(feature = "server")]
 pub mod store;
 mod stream;
-mod wait;
 #[cfg(feature = "server")]
 pub mod wal;
 pub mod wire;
 
 pub use address::{Address, AddressError};
-#[cfg(simulated)]
-pub use platform::simulated;
+pub use platform::loopback;

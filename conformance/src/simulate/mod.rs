@@ -18,6 +18,7 @@
 
 mod cluster;
 mod history;
+mod machines;
 pub mod picture;
 pub mod plan;
 mod promises;

@@ -16,9 +16,9 @@ use crate::node::peer_connection::PeerConnection;
 use crate::node::reply_slot::Responder;
 use crate::node::snapshots::SnapshotChannels;
 use crate::node::upgrade::Upgrade;
+use crate::platform::wait::seldom;
 use crate::security::{Credentials, Holder};
 use crate::stream::Socket;
-use crate::wait::seldom;
 use crate::wire::{Hello, UpgradeReply};
 use std::sync::Arc;
 

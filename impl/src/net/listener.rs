@@ -1,18 +1,19 @@
 //! Where a server accepts connections: a port, or a Unix socket.
 
 use crate::address::Address;
-use crate::platform::TcpListener;
+use crate::platform;
+use crate::platform::tcp::TcpListener;
 use crate::stream::Socket;
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
-use tokio::net::{UnixListener, UnixStream};
+use tokio::net::{ToSocketAddrs, UnixListener, UnixStream, lookup_host};
 
 #[derive(Debug)]
 pub(crate) enum Listener {
-    Tcp(TcpListener),
+    Tcp(Box<dyn TcpListener>),
     Unix(UnixListener, SocketFile),
 }
 
@@ -51,11 +52,8 @@ impl Listener {
         let mut listeners = Vec::new();
         for address in addresses {
             let bound = match address {
-                Address::Ip(address) => TcpListener::bind(*address).await.map(Listener::Tcp),
-                Address::Name(name, port) => {
-                    let bound = TcpListener::bind((name.as_str(), *port)).await;
-                    bound.map(Listener::Tcp)
-                }
+                Address::Ip(address) => bind_tcp(*address).await,
+                Address::Name(name, port) => bind_tcp((name.as_str(), *port)).await,
                 Address::Unix(path) => bind_unix(path).await,
             };
             let failed = |why| ListenError {
@@ -88,6 +86,11 @@ impl Listener {
             }
         }
     }
+}
+
+async fn bind_tcp(address: impl ToSocketAddrs) -> io::Result<Listener> {
+    let addresses = lookup_host(address).await?.collect();
+    platform::current().bind(addresses).await.map(Listener::Tcp)
 }
 
 async fn bind_unix(path: &Path) -> io::Result<Listener> {

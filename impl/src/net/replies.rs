@@ -7,7 +7,7 @@
 use super::bounds::SMALL_REPLY_BYTES_MAX;
 use super::capacity::budget::{Budget, Share};
 use super::handle::ConnectionHandle;
-use crate::wait::Waiter;
+use crate::platform::wait::Waiter;
 use crate::wire::{ClientReply, ServerFrame};
 use parking_lot::Mutex;
 use std::collections::VecDeque;

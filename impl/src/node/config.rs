@@ -168,7 +168,7 @@ impl ServerConfig {
         }
         // Every record has to fit into a segment: one that did not would end the node. The rest is for
         // headers.
-        let (segment_bytes, min) = (self.wal.segment_bytes, platform::SEGMENT_BYTES_MIN);
+        let (segment_bytes, min) = (self.wal.segment_bytes, platform::sizes().segment_bytes_min);
         if segment_bytes < min {
             return Err(WalError::SegmentTooSmall { segment_bytes, min }.into());
         }

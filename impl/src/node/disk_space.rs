@@ -14,7 +14,8 @@
 //! files, fits into the rest. The node still answers reads, and keeps its leadership.
 
 use super::bounds;
-use crate::platform::{self, fs};
+use crate::disk::disk;
+use crate::platform;
 use crate::wire::DiskUsage;
 use katakv_core::{Epoch, Message, Op, RequestBody, Transaction};
 use parking_lot::Mutex;
@@ -137,7 +138,7 @@ impl DiskSpace {
         *checked = Some(Instant::now());
         // Nobody else waits for the disk.
         drop(checked);
-        match platform::free_bytes(&self.data) {
+        match disk().free_bytes(&self.data) {
             Ok(free_bytes) => self.set_free(free_bytes, self.reserve_bytes),
             // Then the first write that fails ends the node.
             Err(error) => {
@@ -184,12 +185,12 @@ pub(crate) fn need_room(ops: &[Op], transaction: Option<&Transaction>) -> bool {
 /// How many bytes the files in `dir` and below take. Files that appear or disappear during this may be counted
 /// or not.
 pub(crate) fn directory_bytes(dir: &Path) -> u64 {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    entries
-        .filter_map(|entry| Some((entry.path(), entry.metadata().ok()?)))
-        .map(|(path, metadata)| match metadata.is_dir() {
+    let paths = disk().list(dir).into_iter().flatten();
+    paths
+        .filter_map(|path| Some((disk().metadata(&path).ok()?, path)))
+        .map(|(metadata, path)| match metadata.is_dir {
             true => directory_bytes(&path),
-            false => metadata.len(),
+            false => metadata.bytes,
         })
         .sum()
 }
@@ -208,6 +209,7 @@ pub(crate) async fn watch_files(disk_space: Arc<DiskSpace>) {
 mod tests {
     use super::*;
     use katakv_core::{AckLevel, Bytes, Condition, Entries, Entry, EntryId, Index, Payload};
+    use std::fs;
     use std::sync::mpsc;
     use std::time::Duration;
 

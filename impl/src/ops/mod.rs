@@ -4,3 +4,9 @@
 pub mod backup;
 pub(crate) mod http;
 pub(crate) mod status;
+
+/// Tells systemd, if it started this process, that it is ready.
+pub(crate) fn report_ready() {
+    // Without systemd there is nobody to hear it.
+    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
+}

@@ -56,11 +56,12 @@ use crate::node::upgrade::Upgrade;
 use crate::node::worker::{self, WorkerContext};
 use crate::node::{bounds, snapshots};
 use crate::ops::http::{self, HttpState, NodeProbe};
-use crate::platform::{TcpListener, report_ready};
+use crate::ops::report_ready;
 use crate::redis::{Gateway, RedisNodes};
 use crate::security;
 use std::future::Future;
 use std::sync::Arc;
+use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -84,7 +85,7 @@ pub async fn serve_on(
     listener: TcpListener,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
-    run(config, vec![Listener::Tcp(listener)], stop).await
+    run(config, vec![Listener::Tcp(Box::new(listener))], stop).await
 }
 
 async fn run(

@@ -3,7 +3,7 @@
 use super::engine::Position;
 use super::layout::{CLIENT, CLOCK, DEADLINE, VALUE, encode_id, encode_number, encode_value, row_key};
 use crate::codec;
-use crate::platform::tree::Slice;
+use crate::disk::tree::Slice;
 use katakv_core::{Change, ClientRecord, ClientTable, ClientUpdate, EntryId, Partition, Payload, Versioned};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;

@@ -10,8 +10,9 @@ use super::layout::{
     partition_end, position_key, quarantine_key, quarantined_id, row_key,
 };
 use crate::codec;
-use crate::platform::REMOVED_ROWS_MAX;
-use crate::platform::tree::{Slice, Tree};
+use crate::disk::disk;
+use crate::disk::tree::{Slice, Tree};
+use crate::platform::sizes;
 use crate::wal::Identity;
 use katakv_core::{Entry, EntryId, Partition};
 use serde::{Deserialize, Serialize};
@@ -34,14 +35,14 @@ pub(super) struct Position {
 /// The open engine.
 pub(super) struct Engine {
     dir: PathBuf,
-    pub(super) tree: Tree,
+    pub(super) tree: Box<dyn Tree>,
     /// There may be tables to merge.
     pub(super) compaction_due: Notify,
 }
 
 impl Engine {
     pub(super) fn open(dir: &Path, identity: Identity) -> Result<Engine, StoreError> {
-        let tree = Tree::open(dir).map_err(|error| match error.kind() {
+        let tree = disk().open_tree(dir).map_err(|error| match error.kind() {
             io::ErrorKind::Unsupported => StoreError::UnknownFormat { dir: dir.to_owned() },
             _ => StoreError::engine("open the store", dir)(error),
         })?;
@@ -64,7 +65,7 @@ impl Engine {
             let row = [&[FORMAT], &expected.0[..]].concat();
             let written = self
                 .tree
-                .write(iter::once(Ok((IDENTITY.into(), Some(row.into())))));
+                .write(&mut iter::once(Ok((IDENTITY.into(), Some(row.into())))));
             return written.map_err(self.failed("create the store"));
         };
         let found = match found.split_first() {
@@ -150,9 +151,9 @@ impl Engine {
 
     fn write(
         &self,
-        rows: impl Iterator<Item = io::Result<(Slice, Option<Slice>)>>,
+        mut rows: impl Iterator<Item = io::Result<(Slice, Option<Slice>)>>,
     ) -> Result<(), StoreError> {
-        self.tree.write(rows).map_err(self.failed("write a table"))?;
+        self.tree.write(&mut rows).map_err(self.failed("write a table"))?;
         self.compaction_due.notify_one();
         Ok(())
     }
@@ -201,7 +202,7 @@ impl Engine {
             .range(from, generation_key(partition, generation + 1))
             .fuse();
         // The key is copied: the table's index would otherwise keep the whole block in memory that it was read from.
-        let removed = rows.by_ref().take(REMOVED_ROWS_MAX);
+        let removed = rows.by_ref().take(sizes().removed_rows_max);
         self.write(removed.map(|row| Ok((row?.0[..].into(), None))))?;
         let next = rows.next().transpose().map_err(self.failed("read"))?;
         Ok(next.map(|(key, _)| key.to_vec()))

@@ -8,8 +8,8 @@
 use super::changes::{Changes, PartitionChanges};
 use super::error::StoreError;
 use super::{Shared, StoreSnapshot};
+use crate::disk::tree::Slice;
 use crate::merge::merge;
-use crate::platform::tree::Slice;
 use katakv_core::{Bytes, Partition, Scan, ScanPage, Versioned};
 use std::convert::Infallible;
 use std::ops::Bound;

@@ -10,8 +10,8 @@ use super::layout::{
 };
 use super::{ScanView, Shared};
 use crate::codec;
+use crate::disk::tree::{Slice, Version};
 use crate::merge::merge;
-use crate::platform::tree::{Slice, Version};
 use crate::wire::Items;
 use katakv_core::{Bytes, ClientTable, Deadlines, EntryId, Partition, StoreData, Versioned};
 use parking_lot::Mutex;
@@ -63,7 +63,7 @@ pub struct SnapshotCheck {
 pub struct StoreSnapshot {
     pub(super) shared: Arc<Shared>,
     partition: Partition,
-    tables: Version,
+    tables: Arc<dyn Version>,
     /// What the tables may lack.
     changes: PartitionChanges,
 }

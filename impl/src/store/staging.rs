@@ -13,7 +13,7 @@ use super::Shared;
 use super::error::StoreError;
 use super::garbage_collector::Garbage;
 use super::layout::check_item;
-use crate::platform::STAGED_TABLE_BYTES;
+use crate::platform::sizes;
 use crate::wire::Items;
 use katakv_core::Partition;
 use parking_lot::Mutex;
@@ -54,7 +54,7 @@ impl Staging {
                     .ok_or(StoreError::Item { bytes })?;
                 gathered.push(key, row);
             }
-            if gathered.memory_bytes() < STAGED_TABLE_BYTES {
+            if gathered.memory_bytes() < sizes().staged_table_bytes {
                 return Ok(());
             }
             mem::take(gathered)

@@ -3,6 +3,7 @@
 mod lookup;
 mod socket;
 
+pub(crate) use crate::platform::tcp::{ReadHalf, WriteHalf};
 pub(crate) use lookup::Lookup;
 pub(crate) use socket::Socket;
 
@@ -13,11 +14,6 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
-
-/// The reading half.
-pub(crate) type ReadHalf = Box<dyn AsyncRead + Send + Unpin>;
-/// The writing half. The connection closes when both halves are dropped.
-pub(crate) type WriteHalf = Box<dyn AsyncWrite + Send + Unpin>;
 
 /// Accepts a connection. With credentials, the other end must show a certificate of the same authority, and its
 /// holder is returned, too. Returns `None` if the other end closes at once, as port checks do.

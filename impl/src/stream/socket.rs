@@ -3,21 +3,16 @@
 use super::lookup::Lookup;
 use super::{ReadHalf, WriteHalf};
 use crate::address::Address;
-use crate::platform::{TcpStream, enable_keepalive};
+use crate::platform;
+use crate::platform::tcp::{Duplex, TcpStream};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-/// Both directions in one.
-pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Duplex for S {}
-
 pub(crate) enum Socket {
-    Tcp(TcpStream),
+    Tcp(Box<dyn TcpStream>),
     Unix(UnixStream),
 }
 
@@ -37,7 +32,8 @@ impl Socket {
                 return Ok(Socket::Unix(connected));
             }
         };
-        let connected = first_reachable(addresses, within, TcpStream::connect).await?;
+        let connected =
+            first_reachable(addresses, within, |address| platform::current().connect(address)).await?;
         Ok(Socket::Tcp(connected))
     }
 
@@ -57,9 +53,8 @@ impl Socket {
     pub(super) fn into_split(self) -> io::Result<(ReadHalf, WriteHalf)> {
         Ok(match self {
             Socket::Tcp(stream) => {
-                prepare(&stream)?;
-                let (reader, writer) = stream.into_split();
-                (Box::new(reader), Box::new(writer))
+                stream.prepare()?;
+                stream.into_halves()
             }
             Socket::Unix(stream) => {
                 let (reader, writer) = stream.into_split();
@@ -71,8 +66,8 @@ impl Socket {
     pub(super) fn into_duplex(self) -> io::Result<Box<dyn Duplex>> {
         Ok(match self {
             Socket::Tcp(stream) => {
-                prepare(&stream)?;
-                Box::new(stream)
+                stream.prepare()?;
+                stream.into_duplex()
             }
             Socket::Unix(stream) => Box::new(stream),
         })
@@ -96,12 +91,6 @@ async fn first_reachable<T, F: Future<Output = io::Result<T>>>(
         }
     }
     result
-}
-
-/// Small frames leave at once, and the connection ends when the other end vanishes.
-fn prepare(stream: &TcpStream) -> io::Result<()> {
-    enable_keepalive(stream);
-    stream.set_nodelay(true)
 }
 
 #[cfg(test)]

@@ -12,9 +12,8 @@
 //! ```
 
 use std::io;
-use std::os::unix::fs::FileExt;
 
-use crate::platform::{self, fs::File};
+use crate::disk::File;
 
 /// The size of a block of most file systems.
 const BLOCK_BYTES: usize = 4 << 10;
@@ -25,7 +24,7 @@ const ZEROS_BYTES: usize = 1 << 20;
 /// Appends to a file that is zero from its end on.
 #[derive(Debug)]
 pub(super) struct BlockWriter {
-    pub(super) file: File,
+    pub(super) file: Box<dyn File>,
     /// 1 if the file is written through the page cache.
     block_bytes: usize,
     /// Where the last block begins that is not full.
@@ -39,9 +38,9 @@ pub(super) struct BlockWriter {
 impl BlockWriter {
     /// Appends to `file`, which has `written` and then zeros, `bytes` in all. It uses the page cache if the file system
     /// has no other way, or if the file does not consist of whole blocks.
-    pub(super) fn new(file: File, written: &[u8], bytes: u64) -> BlockWriter {
+    pub(super) fn new(file: Box<dyn File>, written: &[u8], bytes: u64) -> BlockWriter {
         let block = BLOCK_BYTES as u64;
-        let is_direct = bytes.is_multiple_of(block) && platform::bypass_page_cache(&file, block);
+        let is_direct = bytes.is_multiple_of(block) && file.bypass_page_cache(block);
         let block_bytes = if is_direct { BLOCK_BYTES } else { 1 };
         let (full, partial) = written.split_at(written.len() - written.len() % block_bytes);
         BlockWriter {
@@ -99,12 +98,12 @@ mod tests {
         // The second one does not consist of whole blocks.
         for file_bytes in [ZEROS_BYTES + 8 * BLOCK_BYTES, 8 * BLOCK_BYTES + 1] {
             let named = tempfile::NamedTempFile::new().unwrap();
-            let file = named.reopen().unwrap();
+            let file = Box::new(named.reopen().unwrap());
             let (mut writer, mut written) = (BlockWriter::new(file, &[], file_bytes as u64), Vec::new());
             writer.fill_with_zeros(file_bytes as u64).unwrap();
             for (byte, count) in (1..).zip([1, BLOCK_BYTES - 1, 3 * BLOCK_BYTES + 7, 5, 9, BLOCK_BYTES]) {
                 if byte == 5 {
-                    writer = BlockWriter::new(named.reopen().unwrap(), &written, file_bytes as u64);
+                    writer = BlockWriter::new(Box::new(named.reopen().unwrap()), &written, file_bytes as u64);
                 }
                 writer.append(&vec![byte; count]).unwrap();
                 written.extend(vec![byte; count]);

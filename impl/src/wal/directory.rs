@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use super::error::WalError;
 use super::format::VERSION;
 use super::versions::FENCE;
-use crate::directory;
-use crate::platform::{LockedDirectory, create_private_directory, fs, sync_directory};
+use crate::disk::directory;
+use crate::disk::{Lock, disk};
 
 /// An open directory. No other `Wal` can open it until this is dropped.
 #[derive(Debug)]
@@ -15,13 +15,13 @@ pub(super) struct Directory {
     path: PathBuf,
     /// The format that its segments must have.
     pub(super) format: u32,
-    _lock: LockedDirectory,
+    _lock: Lock,
 }
 
 impl Directory {
     /// Opens and locks the directory, and creates it if it is missing. Its parent must exist.
     pub(super) fn open(path: &Path) -> Result<Directory, WalError> {
-        match create_private_directory(path) {
+        match disk().create_private_directory(path) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
                 return Err(WalError::io("create", path)(error));
             }
@@ -31,7 +31,7 @@ impl Directory {
         // parent.
         directory::sync_name(path).map_err(WalError::io("sync the name of", path))?;
         // Locks the directory itself, so no lock file is left behind.
-        let lock = LockedDirectory::open(path).map_err(WalError::io("lock", path))?;
+        let lock = disk().lock(path).map_err(WalError::io("lock", path))?;
         Ok(Directory {
             path: path.to_owned(),
             format: VERSION,
@@ -46,7 +46,7 @@ impl Directory {
 
     /// Makes created and removed names durable.
     pub(super) fn sync(&self) -> Result<(), WalError> {
-        sync_directory(&self.path).map_err(WalError::io("sync", &self.path))
+        disk().sync(&self.path).map_err(WalError::io("sync", &self.path))
     }
 
     pub(super) fn segment_path(&self, segment: u64) -> PathBuf {
@@ -65,15 +65,14 @@ pub(super) fn segment_path(dir: &Path, segment: u64) -> PathBuf {
 /// The numbers of the segments in `dir`, ascending. The fence and files with other names are ignored.
 pub(super) fn segments(dir: &Path) -> Result<Vec<u64>, WalError> {
     let mut segments = Vec::new();
-    for entry in fs::read_dir(dir).map_err(WalError::io("list", dir))? {
-        let name = entry.map_err(WalError::io("list", dir))?.file_name();
+    for path in disk().list(dir).map_err(WalError::io("list", dir))? {
+        let name = path.file_name().unwrap_or_default();
         let digits = name
             .to_str()
             .and_then(|name| name.strip_prefix("wal-")?.strip_suffix(".seg"));
         let number = digits.and_then(|digits| digits.parse::<u64>().ok());
         // Only names that `segment_path` makes: "wal-1.seg" is not the file "wal-00000001.seg".
-        let is_segment =
-            |number: &u64| *number != FENCE && segment_path(dir, *number).file_name() == Some(&name);
+        let is_segment = |number: &u64| *number != FENCE && segment_path(dir, *number) == path;
         segments.extend(number.filter(is_segment));
     }
     segments.sort_unstable();

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::directory::Directory;
 use super::error::WalError;
 use super::format::{HEADER_BYTES, Header, IDENTITY_AT, Identity, Lsn, Record, SEGMENT_AT, VERSION_AT};
-use crate::platform::fs::{self, File};
+use crate::disk::{Mode, disk};
 
 /// The headers of all segments, in order, and the number of the last segment if it has no header. From the
 /// first segment that is not purged on, no number is missing.
@@ -50,7 +50,8 @@ pub(super) fn identity(directory: &Directory) -> Result<Identity, WalError> {
 /// The header of a segment, if it has an intact one. It must be of the format `known`.
 pub(super) fn read(file: &Path, known: u32) -> Result<Option<Header>, WalError> {
     let mut bytes = Vec::with_capacity(HEADER_BYTES);
-    File::open(file)
+    disk()
+        .open(file, Mode::Read)
         .and_then(|file| file.take(HEADER_BYTES as u64).read_to_end(&mut bytes))
         .map_err(WalError::io("read", file))?;
     match Header::decode(&bytes) {
@@ -92,7 +93,7 @@ fn check(file: PathBuf, header: Header, number: u64, identity: Identity) -> Resu
 /// now.
 pub(super) fn check_headerless(directory: &Directory, number: u64, last_lsn: Lsn) -> Result<(), WalError> {
     let file = directory.segment_path(number);
-    let content = fs::read(&file).map_err(WalError::io("read", &file))?;
+    let content = disk().read(&file).map_err(WalError::io("read", &file))?;
     let lsns = last_lsn.next().range_within(content.len());
     match Record::find_all(&content, 0, number, lsns).next() {
         Some(_) => Err(WalError::damaged_header(file)),

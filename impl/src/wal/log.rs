@@ -7,7 +7,8 @@ use super::directory::Directory;
 use super::error::WalError;
 use super::format::{HEADER_BYTES, Header, Identity, Lsn, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES, Record};
 use super::segment::Segment;
-use crate::platform::{self, Begun, fs};
+use crate::disk::disk;
+use crate::platform::{self, Begun};
 
 /// How a log lays out its files. It may change between two starts: no segment shrinks, and only the last one
 /// grows.
@@ -168,7 +169,7 @@ impl Wal {
     /// Removes one segment and syncs that, so that a crash leaves no gap between segments.
     fn remove_first(&mut self) -> Result<(), WalError> {
         let file = self.directory.segment_path(self.first_segment);
-        fs::remove_file(&file).map_err(WalError::io("remove", &file))?;
+        disk().remove_file(&file).map_err(WalError::io("remove", &file))?;
         self.directory.sync()?;
         self.first_segment += 1;
         Ok(())
@@ -256,6 +257,6 @@ impl Wal {
     /// Sends further flushes and syncs to `device`, a file in `/dev` that fails one of them.
     pub(super) fn divert(&mut self, device: &str) {
         let device = std::fs::OpenOptions::new().write(true).open(device);
-        self.segment.writer.file = device.expect("the device exists");
+        self.segment.writer.file = Box::new(device.expect("the device exists"));
     }
 }

@@ -7,7 +7,7 @@ use super::directory::Directory;
 use super::error::{DamagedPart, ReplayError, WalError};
 use super::format::{HEADER_BYTES, Header, Identity, Lsn, Record};
 use super::headers;
-use crate::platform::fs;
+use crate::disk::disk;
 
 /// What [`Wal::open`](super::Wal::open) found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +79,7 @@ pub(super) fn scan(
     let mut tail = None;
     for (n, header) in headers.iter().enumerate() {
         let file = directory.segment_path(header.segment);
-        let mut content = fs::read(&file).map_err(WalError::io("read", &file))?;
+        let mut content = disk().read(&file).map_err(WalError::io("read", &file))?;
         let prefix = replay_segment(&file, &content, header, &mut replay)?;
         report.last_lsn = prefix.last_lsn;
         if let Some(successor) = headers.get(n + 1) {

@@ -2,14 +2,12 @@
 //! and removes a segment without a header. A crash may interrupt any step: then the next scan comes to the
 //! same result.
 
-use std::os::unix::fs::FileExt;
-
 use super::directory::Directory;
 use super::error::WalError;
 use super::format::{Header, Identity, Lsn};
 use super::recovery::Tail;
 use super::segment::Segment;
-use crate::platform::{self, fs};
+use crate::disk::{Mode, disk};
 
 /// Returns the segment to continue in: the repaired tail, or the first segment of a new log. Then every
 /// replayed record is synced.
@@ -25,7 +23,7 @@ pub(super) fn repair(
         .transpose()?;
     if let Some(number) = headerless {
         let file = directory.segment_path(number);
-        fs::remove_file(&file).map_err(WalError::io("remove", &file))?;
+        disk().remove_file(&file).map_err(WalError::io("remove", &file))?;
     }
     // Also for the process before this one: it may have died after it created a file and before it synced the
     // name.
@@ -53,7 +51,7 @@ fn repair_tail(directory: &Directory, tail: Tail, segment_bytes: u64) -> Result<
     } = tail;
     let end = kept.len();
     let bytes = segment_bytes.max(file_bytes as u64);
-    let preallocated = platform::preallocated(bytes);
+    let preallocated = disk().preallocated(bytes);
     let zeros_end = match (file_bytes as u64) < preallocated {
         true => preallocated as usize,
         false => end + torn_bytes,
@@ -65,7 +63,7 @@ fn repair_tail(directory: &Directory, tail: Tail, segment_bytes: u64) -> Result<
     // would succeed and the disk would never get it ("Can Applications Recover from fsync Failures?", USENIX
     // ATC 2020).
     let path = directory.segment_path(number);
-    let file = fs::OpenOptions::new().write(true).open(&path);
+    let file = disk().open(&path, Mode::Write);
     let file = file.map_err(WalError::io("open", &path))?;
     file.write_all_at(&kept[unconfirmed..], unconfirmed as u64)
         .map_err(WalError::io("repair", &path))?;

@@ -6,7 +6,7 @@ use super::blocks::BlockWriter;
 use super::directory::Directory;
 use super::error::WalError;
 use super::format::{HEADER_BYTES, Header};
-use crate::platform::{self, fs};
+use crate::disk::{File, Mode, disk};
 
 /// A segment. The bytes from [`Segment::end`] to `bytes` are zero: room for records.
 #[derive(Debug)]
@@ -23,14 +23,14 @@ impl Segment {
     /// it. If the disk is full, nothing stays there, so it can be tried again.
     pub(super) fn create(directory: &Directory, number: u64, bytes: u64) -> Result<Segment, WalError> {
         let path = directory.segment_path(number);
-        let created = fs::OpenOptions::new().write(true).create_new(true).open(&path);
+        let created = disk().open(&path, Mode::CreateNew);
         let writer = BlockWriter::new(created.map_err(WalError::io("create", &path))?, &[], bytes);
         // Writes zeros instead of only setting the length. The first sync of a block without content would
         // have to update the file's metadata, which preallocation is there to avoid.
-        let filled = writer.fill_with_zeros(platform::preallocated(bytes));
+        let filled = writer.fill_with_zeros(disk().preallocated(bytes));
         if let Err(error) = filled.and_then(|()| writer.file.sync_all()) {
             // If it cannot be removed, the next attempt fails.
-            let _ = fs::remove_file(&path);
+            let _ = disk().remove_file(&path);
             return Err(WalError::io("preallocate", &path)(error));
         }
         directory.sync()?;
@@ -43,7 +43,13 @@ impl Segment {
     }
 
     /// Continues in an existing segment, which has `written` and then zeros.
-    pub(super) fn resume(number: u64, path: PathBuf, file: fs::File, written: &[u8], bytes: u64) -> Segment {
+    pub(super) fn resume(
+        number: u64,
+        path: PathBuf,
+        file: Box<dyn File>,
+        written: &[u8],
+        bytes: u64,
+    ) -> Segment {
         assert!(
             HEADER_BYTES <= written.len() && written.len() as u64 <= bytes,
             "records lie between the header and the end of the file"

@@ -20,7 +20,7 @@ impl Wal {
             first_lsn: Lsn(0),
         };
         let file = segment_path(dir, FENCE);
-        crate::directory::replace_file(&file, &header.encode_as(VERSION + 1))
+        crate::disk::directory::replace_file(&file, &header.encode_as(VERSION + 1))
             .map_err(WalError::io("write", &file))
     }
 

@@ -41,6 +41,7 @@ const _: () = {
     assert!(limits::KEY_BYTES_MAX <= store::KEY_BYTES_MAX);
     assert!(BATCH_BYTES_MAX <= APPEND_BYTES_MAX);
     assert!(RECORD_BYTES_MAX <= wal::PAYLOAD_BYTES_MAX);
+    assert!(crate::platform::Sizes::REAL.segment_bytes_min == 2 * RECORD_BYTES_MAX as u64);
     assert!(RECORD_BYTES_MAX < wire::frame::FRAME_BYTES_MAX);
 };
 

@@ -1,10 +1,10 @@
 //! A machine of the cluster: its process, and what has happened to it.
 
 use super::process::{DATA, Main};
+use crate::simulate::machines::{Disk, Machine, Process};
 use crate::simulate::plan::{Fault, FaultKind};
-use katakv_simulated::node::driver::{Driver, Inspection, OpenError, inspect};
-use katakv_simulated::server::{ServeError, ServerConfig};
-use katakv_simulated::simulated::{Disk, Machine, Process};
+use katakv::node::driver::{Driver, Inspection, OpenError, inspect};
+use katakv::server::{ServeError, ServerConfig};
 use std::path::Path;
 use std::time::Duration;
 use tokio::sync::oneshot;

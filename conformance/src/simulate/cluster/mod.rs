@@ -13,11 +13,11 @@ mod tests;
 
 use super::history::History;
 use super::plan::{Fault, FaultKind, Plan};
+use crate::simulate::machines::{Fate, Network};
 use host::{Host, Role};
-use katakv_simulated::client::Partition;
-use katakv_simulated::placement::Nodes;
-use katakv_simulated::server::ServerConfig;
-use katakv_simulated::simulated::{Fate, Network};
+use katakv::client::Partition;
+use katakv::placement::Nodes;
+use katakv::server::ServerConfig;
 use process::Target;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

@@ -2,17 +2,17 @@
 
 use super::STEP;
 use crate::simulate::history::History;
+use crate::simulate::machines::{Machine, TcpStream};
 use crate::simulate::workload::{read_final_state, run_client};
+use katakv::client::{Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
+use katakv::node::driver::Driver;
+use katakv::node::event_log::EventLogConfig;
+use katakv::placement::{Nodes, Placement};
+use katakv::router::{ConnectionBounds, Router, RouterConfig};
+use katakv::security::SecuritySettings;
+use katakv::server::{ServeError, ServerConfig, WORKERS_MAX, serve};
+use katakv::wire::{Hello, NodeFrame, PartitionStatus, PeerFrame, frame};
 use katakv_core::Message;
-use katakv_simulated::client::{Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
-use katakv_simulated::node::driver::Driver;
-use katakv_simulated::node::event_log::EventLogConfig;
-use katakv_simulated::placement::{Nodes, Placement};
-use katakv_simulated::router::{ConnectionBounds, Router, RouterConfig};
-use katakv_simulated::security::SecuritySettings;
-use katakv_simulated::server::{ServeError, ServerConfig, WORKERS_MAX, serve};
-use katakv_simulated::simulated::{Machine, TcpStream};
-use katakv_simulated::wire::{Hello, NodeFrame, PartitionStatus, PeerFrame, frame};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 
 use super::evidence::Evidence;
 use crate::simulate::history::{Answer, Request};
-use katakv_simulated::client::AckLevel;
+use katakv::client::AckLevel;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     let mut violations = Vec::new();

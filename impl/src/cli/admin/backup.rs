@@ -7,7 +7,7 @@ use crate::cli::args::target::nodes_of;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use crate::client::{ClientOptions, Cluster, Error};
-use crate::directory;
+use crate::disk::directory;
 use crate::node::driver::DriverConfig;
 use crate::ops::backup::{self, BackupError, Manifest};
 use crate::placement::Placement;

@@ -4,7 +4,7 @@ use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use crate::client::{Client, Error, Reapplied, Reapply};
-use crate::directory;
+use crate::disk::directory;
 use clap::Subcommand;
 use katakv_core::{Entry, EntryId, NodeId, Partition, Payload};
 use serde::de::DeserializeOwned;

@@ -3,7 +3,7 @@
 use crate::cli::args::node::NodeArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::directory;
+use crate::disk::directory;
 use crate::node::driver::Driver;
 
 /// Create the data directory of a new node

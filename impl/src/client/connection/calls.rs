@@ -1,7 +1,7 @@
 //! The calls of one connection: the requests that wait to be sent, and those that wait for a reply.
 
 use super::IN_FLIGHT_MAX;
-use crate::wait::Waiter;
+use crate::platform::wait::Waiter;
 use crate::wire::frame::FRAME_BYTES_MAX;
 use crate::wire::{ClientReply, ServerFrame};
 use parking_lot::Mutex;

@@ -11,8 +11,8 @@ use super::Client;
 use super::keys::check_one_partition;
 use super::write_ids::{Allocation, WriteIdGuard};
 use crate::client::connection::attempts::AttemptError;
+use crate::platform::wait;
 use crate::session::Session;
-use crate::wait;
 use crate::wire::{ClusterId, Error, Response};
 use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, IdempotentWrite, NodeId, Op, Outcome, Partition, Reply, RequestBody,

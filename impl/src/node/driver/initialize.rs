@@ -7,8 +7,8 @@
 
 use super::{Driver, DriverConfig, OpenError, origin, version_file};
 use crate::codec;
-use crate::directory;
-use crate::platform::fs;
+use crate::disk::directory;
+use crate::disk::disk;
 use crate::store::Stores;
 use crate::wal::Wal;
 use katakv_core::rebuild;
@@ -48,14 +48,14 @@ impl Driver {
         }
         let unfinished = dir.join(UNFINISHED);
         directory::create(dir)
-            .and_then(|()| fs::write(&unfinished, ""))
+            .and_then(|()| disk().write(&unfinished, &[]))
             .and_then(|()| directory::sync_name(&unfinished))
             .and_then(|()| directory::remove(&dir.join("wal")))
             .and_then(|()| directory::remove(&dir.join("store")))
             .map_err(OpenError::directory(dir))?;
         Driver::open(dir, config, &mut Vec::new())?;
         origin::mark(dir)
-            .and_then(|()| fs::remove_file(&unfinished))
+            .and_then(|()| disk().remove_file(&unfinished))
             .map_err(OpenError::directory(dir))
     }
 
@@ -87,7 +87,8 @@ impl Driver {
         origin::mark(&new_dir).map_err(OpenError::directory(&new_dir))?;
         let old_dir = set_aside(dir)?;
         // The sync covers both new names.
-        fs::rename(&new_dir, dir)
+        disk()
+            .rename(&new_dir, dir)
             .and_then(|()| directory::sync_name(dir))
             .map_err(OpenError::directory(dir))?;
         Ok(old_dir)
@@ -124,7 +125,7 @@ fn check_parts(dir: &Path) -> Result<(), OpenError> {
 /// Renames the old content of a data directory, so that somebody can examine it.
 fn set_aside(dir: &Path) -> Result<Option<PathBuf>, OpenError> {
     if directory::is_empty(dir).map_err(OpenError::directory(dir))? {
-        return match fs::remove_dir(dir) {
+        return match disk().remove_dir(dir) {
             Err(error) if directory::exists(dir) => Err(OpenError::directory(dir)(error)),
             _ => Ok(None),
         };
@@ -135,6 +136,6 @@ fn set_aside(dir: &Path) -> Result<Option<PathBuf>, OpenError> {
         .map(|number| directory::with_suffix(dir, &format!(".lost-{number}")))
         .find(|old_dir| !directory::exists(old_dir))
         .expect("there are more numbers than directories");
-    fs::rename(dir, &old_dir).map_err(OpenError::directory(dir))?;
+    disk().rename(dir, &old_dir).map_err(OpenError::directory(dir))?;
     Ok(Some(old_dir))
 }

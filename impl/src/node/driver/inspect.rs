@@ -7,7 +7,7 @@
 use super::checkpoint::decode_tag;
 use super::open::LogReplay;
 use super::{OpenError, version_file};
-use crate::platform::fs;
+use crate::disk::disk;
 use crate::store::{FIRST_EPOCH_MIN, SnapshotCheck, StoreError, Stores};
 use crate::wal::{Identity, RecoveryReport, Wal, WalConfig};
 use katakv_core::{EntryId, HardState, Index, Limits, Log, Partition, RecoverError, Store};
@@ -78,7 +78,7 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
     version_file::read(dir)?;
     let (wal, store) = (dir.join("wal"), dir.join("store"));
     for part in [&wal, &store] {
-        if !fs::metadata(part).is_ok_and(|part| part.is_dir()) {
+        if !disk().metadata(part).is_ok_and(|part| part.is_dir) {
             return Err(OpenError::NoSuchDirectory { dir: part.clone() });
         }
     }

@@ -4,7 +4,7 @@ use super::checkpoint::decode_tag;
 use super::replica_log::ReplicaLog;
 use super::{Driver, OpenError, Output, RecordError, version_file};
 use crate::codec;
-use crate::directory;
+use crate::disk::directory;
 use crate::placement::Placement;
 use crate::store::Stores;
 use crate::wal::{Identity, Lsn, Wal, WalConfig, WalError};

@@ -4,11 +4,9 @@
 //! which says which file it is itself: its inode, and when it was created. In a copied or restored directory that
 //! is another file. A directory that is renamed, or whose disk is mounted elsewhere, keeps its files.
 
-use crate::platform::fs::{self, File};
-use crate::platform::sync_directory;
+use crate::disk::{self, File, Mode, disk};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
@@ -28,14 +26,15 @@ struct Origin {
 }
 
 impl Origin {
-    fn of(file: &File) -> io::Result<Origin> {
+    fn of(file: &dyn File) -> io::Result<Origin> {
         let metadata = file.metadata()?;
-        let created = metadata.created().ok();
-        let since = created.and_then(|created| created.duration_since(UNIX_EPOCH).ok());
+        let since = metadata
+            .created
+            .and_then(|created| created.duration_since(UNIX_EPOCH).ok());
         Ok(Origin {
-            inode: metadata.ino(),
+            inode: metadata.inode,
             created_ns: since.and_then(|since| since.as_nanos().try_into().ok()),
-            device: metadata.dev(),
+            device: metadata.device,
         })
     }
 
@@ -52,27 +51,28 @@ impl Origin {
 pub(crate) fn mark(dir: &Path) -> io::Result<()> {
     // A crash must not leave a file without content. Under its final name it is still the same file.
     let unfinished = dir.join("origin.unfinished");
-    let mut file = File::create(&unfinished)?;
-    let text = toml::to_string(&Origin::of(&file)?).expect("numbers are TOML");
+    let mut file = disk().open(&unfinished, Mode::Create)?;
+    let text = toml::to_string(&Origin::of(&*file)?).expect("numbers are TOML");
     file.write_all(COMMENT.as_bytes())?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
     let marked = dir.join(FILE);
-    fs::rename(&unfinished, &marked)?;
-    sync_directory(dir)
+    disk().rename(&unfinished, &marked)?;
+    disk().sync(dir)
 }
 
 /// Whether `dir` is the directory that was marked, and no copy.
 pub(super) fn is_marked(dir: &Path) -> io::Result<bool> {
     let path = dir.join(FILE);
-    let marked = toml::from_str::<Origin>(&fs::read_to_string(&path)?);
-    let now = Origin::of(&File::open(&path)?)?;
+    let marked = toml::from_str::<Origin>(&disk::read_text(&path)?);
+    let now = Origin::of(&*disk().open(&path, Mode::Read)?)?;
     Ok(marked.is_ok_and(|marked| marked.is_same_file(&now)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[test]
     fn a_number_that_was_used_again_belongs_to_another_file() {

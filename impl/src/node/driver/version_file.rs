@@ -1,8 +1,8 @@
 //! The file `version` in a data directory: what the node has promised, and which version it uses. Without the file,
 //! both are the version of 0.1.0.
 
-use crate::directory;
-use crate::platform::fs;
+use crate::disk;
+use crate::disk::directory;
 use crate::wal::{Identity, Wal, WalError};
 use crate::wire::greeting::{FIRST, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
@@ -22,7 +22,7 @@ pub(crate) fn read(dir: &Path) -> Result<UpgradeState, WalError> {
     let file = dir.join(FILE);
     let parse =
         |text: String| toml::from_str(&text).map_err(|why| io::Error::new(ErrorKind::InvalidData, why));
-    let state: UpgradeState = match fs::read_to_string(&file).and_then(parse) {
+    let state: UpgradeState = match disk::read_text(&file).and_then(parse) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
             UpgradeState::at(FIRST)
         }

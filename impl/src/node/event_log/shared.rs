@@ -6,7 +6,7 @@
 
 use super::event::{End, Event};
 use super::file::EventLogWriter;
-use crate::platform::EVENTS_UNWRITTEN_MAX;
+use crate::platform::sizes;
 use crate::{blocks, codec};
 use katakv_core::Input;
 use parking_lot::Mutex;
@@ -75,7 +75,7 @@ impl State {
         };
         self.left = left;
         self.block.extend_from_slice(iteration);
-        if self.block.len() >= BLOCK_BYTES || self.flushed_at.elapsed() >= EVENTS_UNWRITTEN_MAX {
+        if self.block.len() >= BLOCK_BYTES || self.flushed_at.elapsed() >= sizes().events_unwritten_max {
             self.flush();
         }
     }

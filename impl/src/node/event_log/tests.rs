@@ -2,7 +2,7 @@ use super::{Checksum, End, Event, EventLogConfig, EventLogError, EventLogReader,
 use crate::blocks;
 use crate::node::driver::{Driver, DriverConfig};
 use crate::placement::Placement;
-use crate::platform::EVENTS_UNWRITTEN_MAX;
+use crate::platform::sizes;
 use crate::wal::WalConfig;
 use crate::wire::{ClusterId, PeerFrame};
 use katakv_core::{Epoch, Input, Limits, Message, NodeId, Partition, Reply, RequestId, Timer};
@@ -227,7 +227,7 @@ async fn events_are_written_in_blocks_after_a_short_time() {
     let file = first_file(data_dir.path());
     let mut ends = Vec::new();
     for partition in [3, 4] {
-        tokio::time::advance(EVENTS_UNWRITTEN_MAX).await;
+        tokio::time::advance(sizes().events_unwritten_max).await;
         record(&mut recorder, partition);
         assert!(read(&file).0.contains(&timeout(partition)));
         ends.push(fs::metadata(&file).unwrap().len());

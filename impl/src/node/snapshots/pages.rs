@@ -1,7 +1,7 @@
 //! The pages of one transfer. Several are read at once, because it takes long to find the place in each table.
 
 use crate::node::peer_connection::EncodedPart;
-use crate::platform::{TRANSFER_PAGE_BYTES, blocking};
+use crate::platform::{blocking, sizes};
 use crate::store::{Page, StoreError, StoreSnapshot};
 use crate::wire::{SnapshotFrame, SnapshotPart};
 use katakv_core::{Bytes, Partition};
@@ -61,7 +61,7 @@ impl Reader {
     fn read(mut self) -> Result<Pages, StoreError> {
         let (snapshot, after, mut ready) = (self.snapshot.clone(), self.after.clone(), VecDeque::new());
         for page in snapshot
-            .pages(after.as_ref(), TRANSFER_PAGE_BYTES)
+            .pages(after.as_ref(), sizes().transfer_page_bytes)
             .take(PAGES_READ_AT_ONCE)
         {
             let Page { items, is_last } = page?;

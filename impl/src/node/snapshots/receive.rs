@@ -5,7 +5,7 @@ use super::{CHECK_INTERVAL, connection_to};
 use crate::net::handle::{CloseReason, ConnectionHandle};
 use crate::node::inbox::Inbox;
 use crate::node::peer_connection::{EncodedPart, PeerConnection};
-use crate::platform::{TRANSFER_PAGE_TIMEOUT, blocking};
+use crate::platform::{blocking, sizes};
 use crate::store::{Staging, StoreError};
 use crate::wire::{Items, PeerFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, EpochHistory, Message, NodeId, Partition, Snapshot, SnapshotData};
@@ -207,7 +207,8 @@ impl SnapshotReceiver {
     }
 
     fn drop_stalled(&mut self) {
-        let is_stalled = |transfer: &Transfer| transfer.last_heard.elapsed() > 2 * TRANSFER_PAGE_TIMEOUT;
+        let is_stalled =
+            |transfer: &Transfer| transfer.last_heard.elapsed() > 2 * sizes().transfer_page_timeout;
         let stalled = self.transfers.iter().filter(|(_, transfer)| is_stalled(transfer));
         let stalled: Vec<(NodeId, Partition)> = stalled.map(|(key, _)| *key).collect();
         for (from, partition) in stalled {
@@ -271,9 +272,9 @@ mod tests {
         let (stores, _partitions) = store::tests::open(&data_dir);
         let mut receiver = receiver(&stores);
         receiver.begin(NodeId(1), Partition(3), 1, Epoch(1), EpochHistory::default());
-        tokio::time::advance(TRANSFER_PAGE_TIMEOUT).await;
+        tokio::time::advance(sizes().transfer_page_timeout).await;
         receiver.begin(NodeId(2), Partition(3), 1, Epoch(1), EpochHistory::default());
-        tokio::time::advance(2 * TRANSFER_PAGE_TIMEOUT).await;
+        tokio::time::advance(2 * sizes().transfer_page_timeout).await;
         receiver.drop_stalled();
         assert!(receiver.transfers.keys().eq([&(NodeId(2), Partition(3))]));
     }
@@ -286,7 +287,7 @@ mod tests {
         let from = (NodeId(1), Partition(3));
         receiver.begin(from.0, from.1, 1, Epoch(1), EpochHistory::default());
         for number in 1..=3 {
-            tokio::time::advance(TRANSFER_PAGE_TIMEOUT).await;
+            tokio::time::advance(sizes().transfer_page_timeout).await;
             receiver.drop_stalled();
             let staged = receiver.stage(from, 1, number, Items::default(), false).await;
             assert!(staged.unwrap(), "page {number}");

@@ -211,7 +211,7 @@ impl Transfer {
         if self.is_complete {
             return silent_for <= CHECK_INTERVAL;
         }
-        let timed_out = silent_for > platform::TRANSFER_PAGE_TIMEOUT;
+        let timed_out = silent_for > platform::sizes().transfer_page_timeout;
         if timed_out {
             tracing::warn!(%to, %partition, "the receiver of a snapshot does not answer: giving up");
         }
@@ -318,11 +318,11 @@ mod tests {
         sender.start(outgoing).await;
         let id = sender.transfers[0].id;
         for _ in 0..3 {
-            tokio::time::advance(platform::TRANSFER_PAGE_TIMEOUT).await;
+            tokio::time::advance(platform::sizes().transfer_page_timeout).await;
             sender.acknowledged(to, id, Some(0)).await;
             assert!(sender.transfers[0].is_active());
         }
-        tokio::time::advance(2 * platform::TRANSFER_PAGE_TIMEOUT).await;
+        tokio::time::advance(2 * platform::sizes().transfer_page_timeout).await;
         assert!(!sender.transfers[0].is_active());
         sender.acknowledged(to, id, Some(2)).await;
         assert!(sender.transfers.is_empty(), "it has sent only one page");

@@ -3,7 +3,7 @@
 use super::files::{self, Writer};
 use super::{BackupError, Manifest, PartitionManifest, manifest};
 use crate::client::{AttemptError, Attempts, Cluster, Error, any_key_in};
-use crate::directory;
+use crate::disk::directory;
 use crate::wire::{ClientReply, ClientRequest, Response};
 use katakv_core::{Bytes, Index, NodeId, Partition, REPLICAS, Refusal, Reply, RequestBody};
 use std::fs;

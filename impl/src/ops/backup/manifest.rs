@@ -1,7 +1,7 @@
 //! The manifest: lines of text. The last one is the checksum of those before it.
 
 use super::BackupError;
-use crate::platform::sync_directory;
+use crate::disk::disk;
 use crate::wire::ClusterId;
 use crate::wire::greeting::Release;
 use katakv_core::{EntryId, Epoch, Index, Partition};
@@ -87,11 +87,11 @@ impl Manifest {
         let text = format!("{body}manifest crc {:08x}\n", crc32c::crc32c(body.as_bytes()));
         let [file, unfinished] = paths(dir);
         fs::write(&unfinished, text)
-            .and_then(|()| sync_directory(&unfinished))
-            .and_then(|()| sync_directory(dir))
+            .and_then(|()| disk().sync(&unfinished))
+            .and_then(|()| disk().sync(dir))
             .map_err(BackupError::io("write", &unfinished))?;
         fs::rename(&unfinished, &file)
-            .and_then(|()| sync_directory(dir))
+            .and_then(|()| disk().sync(dir))
             .map_err(BackupError::io("rename", &unfinished))
     }
 

@@ -6,7 +6,7 @@
 
 use super::files::{Reader, Writer};
 use super::{BackupError, Manifest};
-use crate::directory;
+use crate::disk::directory;
 use crate::merge::merge;
 use crate::store::{FIRST_EPOCH_MIN, ItemKind, row_of_format_3};
 use crate::wire::{ClusterId, Items};

@@ -3,7 +3,7 @@
 use super::manifest::FORMAT;
 use super::{BackupError, Manifest, PartitionManifest, files, repartition};
 use crate::codec;
-use crate::directory;
+use crate::disk::directory;
 use crate::node::driver::{Driver, DriverConfig, OpenError, origin};
 use crate::store::Stores;
 use crate::wal::Wal;

@@ -114,7 +114,7 @@ async fn a_client_without_a_place_gets_a_go_away_and_its_requests_are_not_execut
             .collect();
         let place = capacity.places.enter(&connection).unwrap();
         assert!(matches!(place, Place::Arriving(_)));
-        connection::serve(Socket::Tcp(stream), connection, place, shared).await
+        connection::serve(Socket::Tcp(Box::new(stream)), connection, place, shared).await
     });
     let mut client = Client::connect(addr).await;
     client.send_request(1, write(delete("k"), AckLevel::Quorum)).await;
@@ -145,7 +145,12 @@ async fn a_peer_does_not_keep_the_place_of_a_client() {
     let (stream, from) = listener.accept().await.unwrap();
     let connection = Arc::new(ConnectionHandle::new(from));
     let place = capacity.places.enter(&connection).unwrap();
-    let _serving = tokio::spawn(connection::serve(Socket::Tcp(stream), connection, place, shared));
+    let _serving = tokio::spawn(connection::serve(
+        Socket::Tcp(Box::new(stream)),
+        connection,
+        place,
+        shared,
+    ));
     assert!(guarded(events[0].recv()).await.is_some(), "it has said who it is");
     let client = Arc::new(ConnectionHandle::new(from));
     assert!(matches!(capacity.places.enter(&client), Some(Place::Taken(_))));

@@ -19,7 +19,7 @@ mod upgrade;
 mod workers;
 
 use super::{ServeError, ServerConfig, serve_on};
-use crate::loopback::unused_addresses;
+use crate::platform::loopback::unused_addresses;
 use crate::wire::ClusterId;
 use client::{Client, closed, connect, delete, framed, protocol, put, read, value, write, written};
 use katakv_core::{AckLevel, EntryId, NodeId, Partition, Reply};

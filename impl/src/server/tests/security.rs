@@ -148,7 +148,7 @@ async fn only_the_certificate_of_a_node_speaks_for_it() {
     ] {
         let security = credentials.map(|dir| (Credentials::open(dir).unwrap(), Holder::Node(NodeId(0))));
         let stream = TcpStream::connect(cluster.addrs[0]).await.unwrap();
-        let (mut reader, mut writer) = stream::connect(Socket::Tcp(stream), security.as_ref())
+        let (mut reader, mut writer) = stream::connect(Socket::Tcp(Box::new(stream)), security.as_ref())
             .await
             .unwrap();
         // The node may close before it has read all bytes.
@@ -167,7 +167,7 @@ async fn only_the_certificate_of_a_node_speaks_for_it() {
     while epoch(&admin).await < LATER {
         // The real node 1 connects again and again, which ends this connection.
         let stream = TcpStream::connect(cluster.addrs[0]).await.unwrap();
-        let (reader, mut writer) = stream::connect(Socket::Tcp(stream), Some(&security))
+        let (reader, mut writer) = stream::connect(Socket::Tcp(Box::new(stream)), Some(&security))
             .await
             .unwrap();
         let _ = writer

@@ -7,7 +7,7 @@ mod snapshots;
 
 use super::layout::{VALUE, row_key};
 use super::*;
-use crate::platform::tree::Tree;
+use crate::disk::tree::Tree;
 use katakv_core::{Change, Entry, EntryId, Epoch, Index, Op, Payload, Store};
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
@@ -26,11 +26,11 @@ pub(crate) fn open(data_dir: &TempDir) -> (Stores, Vec<PartitionStore>) {
 /// Makes the value of a key unreadable.
 pub(crate) fn damage(stores: &Stores, partition: Partition, key: &str) {
     let row = row_key(partition, 0, VALUE, key.as_bytes());
-    write_row(&stores.shared.engine.tree, &row, b"?");
+    write_row(&*stores.shared.engine.tree, &row, b"?");
 }
 
-fn write_row(tree: &Tree, key: &[u8], row: &[u8]) {
-    tree.write(iter::once(Ok((key.into(), Some(row.into())))))
+fn write_row(tree: &dyn Tree, key: &[u8], row: &[u8]) {
+    tree.write(&mut iter::once(Ok((key.into(), Some(row.into())))))
         .unwrap();
 }
 
@@ -263,7 +263,11 @@ fn a_store_of_another_node_or_format_is_refused() {
 
     let with_row = |key: &[u8], row: &[u8]| {
         let data_dir = tempfile::tempdir().unwrap();
-        write_row(&Tree::open(data_dir.path()).unwrap(), key, row);
+        write_row(
+            &*crate::disk::disk().open_tree(data_dir.path()).unwrap(),
+            key,
+            row,
+        );
         Stores::open(data_dir.path(), IDENTITY).unwrap_err()
     };
     let error = with_row(&[4, 0], b"a position");

@@ -1,5 +1,5 @@
 use super::{P, delete, get, id, open, put, runs};
-use crate::platform::STAGED_TABLE_BYTES;
+use crate::platform::sizes;
 use crate::store::snapshot::COPIED_CHANGES_MAX;
 use crate::store::{KEY_BYTES_MAX, PartitionStore, StoreError, StoreSnapshot};
 use crate::wire::Items;
@@ -263,7 +263,10 @@ fn staging_gathers_pages_until_they_fill_a_table() {
     let (stores, _partitions) = open(&data_dir);
     let generation = stores.staging().begin();
     for (key, is_on_disk) in [(0, false), (1, false), (2, true)] {
-        let item: Item = (vec![0, 0, 0, key].into(), vec![0; STAGED_TABLE_BYTES / 3].into());
+        let item: Item = (
+            vec![0, 0, 0, key].into(),
+            vec![0; sizes().staged_table_bytes / 3].into(),
+        );
         stores.staging().put(P, generation, &items_of(&[item])).unwrap();
         assert_eq!(stores.generations(P).unwrap() == [generation], is_on_disk);
     }

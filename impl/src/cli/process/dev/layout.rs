@@ -4,7 +4,7 @@ use crate::address::Address;
 use crate::cli::config;
 use crate::cli::exit::CliError;
 use crate::client::{Client, ClientOptions};
-use crate::directory;
+use crate::disk::directory;
 use crate::node::driver::{Driver, OpenError};
 use crate::placement::{Nodes, Placement};
 use crate::security::Credentials;

@@ -1,67 +1,67 @@
 //! Directories whose names survive a crash.
 
-use crate::platform::{create_private_directory, fs, sync_directory};
+use super::{Mode, disk};
 use std::ffi::OsString;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 /// Creates a directory and its missing parents, and makes their names durable. Other users cannot look into it.
-pub(crate) fn create(dir: &Path) -> io::Result<()> {
+pub fn create(dir: &Path) -> io::Result<()> {
     let parent = parent(dir);
     if !exists(parent) {
         create(parent)?;
     }
-    match create_private_directory(dir) {
+    match disk().create_private_directory(dir) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
         // Also if it existed: the process that created it may have died before it synced the parent.
-        _ => sync_directory(parent),
+        _ => disk().sync(parent),
     }
 }
 
 /// Makes the name of a file or directory durable.
-pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
-    sync_directory(parent(path))
+pub fn sync_name(path: &Path) -> io::Result<()> {
+    disk().sync(parent(path))
 }
 
 /// Gives a file new content, durably. After a crash it has the old content or the new one.
-pub(crate) fn replace_file(file: &Path, content: &[u8]) -> io::Result<()> {
+pub fn replace_file(file: &Path, content: &[u8]) -> io::Result<()> {
     let unfinished = with_suffix(file, ".unfinished");
-    let mut new = fs::File::create(&unfinished)?;
+    let mut new = disk().open(&unfinished, Mode::Create)?;
     new.write_all(content)?;
     new.sync_all()?;
-    fs::rename(&unfinished, file)?;
+    disk().rename(&unfinished, file)?;
     sync_name(file)
 }
 
 /// Whether there is such a file or directory.
-pub(crate) fn exists(path: &Path) -> bool {
-    fs::exists(path).unwrap_or(false)
+pub fn exists(path: &Path) -> bool {
+    disk().exists(path).unwrap_or(false)
 }
 
 /// Whether a directory is empty or does not exist.
-pub(crate) fn is_empty(dir: &Path) -> io::Result<bool> {
-    match fs::read_dir(dir) {
-        Ok(mut entries) => Ok(entries.next().is_none()),
+pub fn is_empty(dir: &Path) -> io::Result<bool> {
+    match disk().list(dir) {
+        Ok(entries) => Ok(entries.is_empty()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
         Err(error) => Err(error),
     }
 }
 
 /// Removes a directory if it exists.
-pub(crate) fn remove(dir: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(dir) {
+pub fn remove(dir: &Path) -> io::Result<()> {
+    match disk().remove_dir_all(dir) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }
 }
 
 /// Where a directory is that will be replaced: without links, and without the slash that a shell adds.
-pub(crate) fn resolved(dir: &Path) -> PathBuf {
+pub fn resolved(dir: &Path) -> PathBuf {
     std::fs::canonicalize(dir).unwrap_or_else(|_| dir.components().collect())
 }
 
 /// The path with `suffix` after its last name.
-pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = OsString::from(path);
     name.push(suffix);
     name.into()
@@ -77,6 +77,7 @@ fn parent(path: &Path) -> &Path {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[test]
     fn a_name_alone_is_in_the_present_directory() {

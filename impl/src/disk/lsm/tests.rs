@@ -6,13 +6,13 @@ use std::fs;
 use std::ops::Bound;
 use std::path::PathBuf;
 
-fn write(tree: &Tree, rows: impl IntoIterator<Item = (u8, Option<u8>)>) {
+fn write(tree: &LsmTree, rows: impl IntoIterator<Item = (u8, Option<u8>)>) {
     let row = |(key, row): (u8, Option<u8>)| Ok(([key].into(), row.map(|row| [row].into())));
-    tree.write(rows.into_iter().map(row)).unwrap();
+    tree.write(&mut rows.into_iter().map(row)).unwrap();
 }
 
 /// All rows. Reads of single keys must find the same.
-fn read(version: &Version) -> io::Result<BTreeMap<u8, u8>> {
+fn read(version: &Arc<dyn Version>) -> io::Result<BTreeMap<u8, u8>> {
     let rows = version.range(Bound::Unbounded, vec![u8::MAX]);
     let rows = rows.map(|row| row.map(|(key, row)| (key[0], row[0])));
     let rows: BTreeMap<u8, u8> = rows.collect::<io::Result<_>>()?;
@@ -30,7 +30,7 @@ fn files(dir: &Path) -> Vec<PathBuf> {
 #[test]
 fn it_answers_like_a_map_through_compactions_and_restarts() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut tree, mut map) = (Tree::open(dir.path()).unwrap(), BTreeMap::new());
+    let (mut tree, mut map) = (LsmTree::open(dir.path()).unwrap(), BTreeMap::new());
     let mut random = StdRng::seed_from_u64(1);
     for value in 0..200 {
         let before = (tree.version(), map.clone());
@@ -56,7 +56,7 @@ fn it_answers_like_a_map_through_compactions_and_restarts() {
         assert_eq!(read(&before.0).unwrap(), before.1, "a version never changes");
         if random.random_ratio(1, 8) {
             drop((before, tree));
-            tree = Tree::open(dir.path()).unwrap();
+            tree = LsmTree::open(dir.path()).unwrap();
         }
         assert_eq!(read(&tree.version()).unwrap(), map);
     }
@@ -65,12 +65,12 @@ fn it_answers_like_a_map_through_compactions_and_restarts() {
 #[test]
 fn a_write_that_fails_halfway_changes_nothing() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
     write(&tree, [(1, Some(1))]);
     let rows = [Ok(([1].into(), None)), Err(io::Error::other("halfway"))];
-    assert!(tree.write(rows.into_iter()).is_err());
+    assert!(tree.write(&mut rows.into_iter()).is_err());
     drop(tree);
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
     write(&tree, [(2, Some(2))]);
     assert_eq!(read(&tree.version()).unwrap(), [(1, 1), (2, 2)].into());
 }
@@ -78,8 +78,8 @@ fn a_write_that_fails_halfway_changes_nothing() {
 #[test]
 fn no_manifest_is_written_after_one_has_failed() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
-    let write = || tree.write([Ok(([1].into(), None))].into_iter());
+    let tree = LsmTree::open(dir.path()).unwrap();
+    let write = || tree.write(&mut [Ok(([1].into(), None))].into_iter());
     let next_manifest = dir.path().join("v1");
     fs::create_dir(&next_manifest).unwrap();
     assert!(write().is_err());
@@ -90,7 +90,7 @@ fn no_manifest_is_written_after_one_has_failed() {
 #[test]
 fn merged_tables_leave_the_disk_after_their_last_reader() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
     write(&tree, [(1, Some(1))]);
     let reader = tree.version();
     write(&tree, [(1, Some(2))]);
@@ -109,7 +109,7 @@ fn merged_tables_leave_the_disk_after_their_last_reader() {
 #[test]
 fn a_read_does_not_wait_while_the_manifest_is_synced() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
     write(&tree, [(1, Some(1))]);
     let _syncing = tree.tree.get_version_history_lock();
     assert_eq!(read(&tree.version()).unwrap().len(), 1);
@@ -118,11 +118,11 @@ fn a_read_does_not_wait_while_the_manifest_is_synced() {
 #[test]
 fn a_missing_file_or_a_flipped_bit_is_found_or_does_no_harm() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
     write(&tree, [(1, Some(1)), (2, Some(1))]);
     write(&tree, [(1, None), (2, Some(2))]);
     drop(tree);
-    let check = |what: String| match Tree::open(dir.path()).and_then(|tree| read(&tree.version())) {
+    let check = |what: String| match LsmTree::open(dir.path()).and_then(|tree| read(&tree.version())) {
         Ok(rows) => assert_eq!(rows, [(2, 2)].into(), "{what}"),
         Err(error) => assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{what}: {error}"),
     };
@@ -138,13 +138,13 @@ fn a_missing_file_or_a_flipped_bit_is_found_or_does_no_harm() {
         }
         fs::write(&file, whole).unwrap();
     }
-    assert!(Tree::open(dir.path()).is_ok(), "no table was removed");
+    assert!(LsmTree::open(dir.path()).is_ok(), "no table was removed");
 }
 
 #[test]
 fn the_files_of_merged_tables_count_and_stay_until_the_last_reader_is_done() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
     let tables = || files(&dir.path().join("tables"));
     (0..2).for_each(|value| write(&tree, [(1, Some(value))]));
     let bytes: u64 = tables()
@@ -163,7 +163,7 @@ fn the_files_of_merged_tables_count_and_stay_until_the_last_reader_is_done() {
 #[test]
 fn small_tables_without_common_keys_are_merged_only_with_others_that_make_reads_slower() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
     // An older table that has their range.
     write(&tree, [(0, Some(0)), (99, Some(0))]);
     while tree.compact().unwrap() {}
@@ -180,7 +180,7 @@ fn small_tables_without_common_keys_are_merged_only_with_others_that_make_reads_
 #[test]
 fn the_first_key_in_the_tables_may_be_a_removed_one() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
     write(&tree, [(2, Some(0)), (4, Some(0)), (8, Some(0))]);
     write(&tree, [(4, None), (6, Some(0))]);
     let first = |from| Some(tree.version().first_key_in_tables(&[from]).unwrap()?[0]);
@@ -193,7 +193,7 @@ fn the_first_key_in_the_tables_may_be_a_removed_one() {
 #[test]
 fn a_range_has_the_newest_rows_wherever_it_begins_and_ends_in_the_tables_of_a_run() {
     let dir = tempfile::tempdir().unwrap();
-    let (tree, mut expected) = (Tree::open(dir.path()).unwrap(), BTreeMap::new());
+    let (tree, mut expected) = (LsmTree::open(dir.path()).unwrap(), BTreeMap::new());
     let tables = [[1, 3], [5, 6], [8, 10], [2, 5], [6, 9], [3, 9]];
     for (row, keys) in (0..).zip(tables) {
         let rows = keys.map(|key| (key, (row < 5).then_some(row)));

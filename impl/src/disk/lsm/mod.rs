@@ -3,8 +3,6 @@
 //! It has no journal, because the node's log has every entry that the tables lack. It has no memtable and no
 //! threads either, because the store has its own. Each write adds tables, and is atomic and durable.
 //!
-//! An error of the kind `InvalidData` means that a file is damaged. `Unsupported` means another format.
-//!
 //! `version.rs` reads the tables of one moment. `manifest.rs` checks their list at a start.
 
 mod manifest;
@@ -12,10 +10,8 @@ mod manifest;
 mod tests;
 mod version;
 
-pub(crate) use lsm_tree::Slice;
-pub(crate) use version::Version;
-
-use super::{LockedDirectory, sync_directory};
+use super::tree::{Slice, Tree, Version, Write};
+use super::{Lock, directory, disk};
 use lsm_tree::compaction::Leveled;
 use lsm_tree::config::CompressionPolicy;
 use lsm_tree::{
@@ -28,6 +24,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{io, mem};
+use version::LsmVersion;
 
 /// How much memory keeps the blocks that were read last.
 const CACHE_BYTES: u64 = 32 << 20;
@@ -47,28 +44,27 @@ const FIRST_LEVEL_BYTES: u64 = NEW_TABLES as u64 * TABLE_BYTES;
 /// A compaction may drop all that was overwritten: a reader's [`Version`] keeps its own tables.
 const NO_READERS: SeqNo = SeqNo::MAX;
 
-/// An open tree. Any number of threads may read and write, but no two may write the same key at the same time.
-pub(crate) struct Tree {
+pub(super) struct LsmTree {
     tree: AnyTree,
     /// Numbers the writes. Of two rows with the same key, the one with the higher number counts.
     writes: SequenceNumberCounter,
     /// What readers get. The crate locks its own list of tables while it syncs files, and they must not wait for that.
-    version: Mutex<Version>,
+    version: Mutex<LsmVersion>,
     /// Former versions that somebody may still read. The last holder of a table removes its file, which takes too long
     /// for a partition worker. This is locked while `version` is renewed, so that it never goes back.
-    former: Mutex<Vec<Version>>,
+    former: Mutex<Vec<LsmVersion>>,
     compacting: Mutex<()>,
     has_failed: AtomicBool,
-    _lock: LockedDirectory,
+    _lock: Lock,
 }
 
-impl Tree {
+impl LsmTree {
     /// Opens the tree in `dir`, or creates one.
-    pub(crate) fn open(dir: &Path) -> io::Result<Tree> {
-        crate::directory::create(dir)?;
-        let _lock = LockedDirectory::open(dir)?.ok_or(ResourceBusy)?;
+    pub(super) fn open(dir: &Path) -> io::Result<LsmTree> {
+        directory::create(dir)?;
+        let _lock = disk().lock(dir)?.ok_or(ResourceBusy)?;
         // A killed process may have left a manifest whose name is not durable. From now on the node relies on it.
-        sync_directory(dir)?;
+        disk().sync(dir)?;
         manifest::check(dir)?;
         let writes = SequenceNumberCounter::default();
         // The first two levels are soon written again.
@@ -79,8 +75,8 @@ impl Tree {
             .data_block_compression_policy(CompressionPolicy::new(compression));
         let tree = config.open().map_err(io_error)?;
         writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
-        Ok(Tree {
-            version: Mutex::new(Version::newest(&tree)),
+        Ok(LsmTree {
+            version: Mutex::new(LsmVersion::newest(&tree)),
             tree,
             writes,
             former: Mutex::default(),
@@ -90,17 +86,38 @@ impl Tree {
         })
     }
 
-    /// The rows as they are now. This never waits for the disk.
-    pub(crate) fn version(&self) -> Version {
-        self.version.lock().clone()
+    /// Whether the new tables may wait although there are enough of them. Those of a snapshot are small, and have no keys
+    /// in common, so they make reads no slower. To merge every few of them would rewrite the first level again and again.
+    fn gathers_disjoint_tables(&self) -> bool {
+        let version = self.tree.current_version();
+        let (new, enough) = (version.l0(), usize::from(NEW_TABLES));
+        new.table_count() >= enough && new.run_count() < enough && new.size() < FIRST_LEVEL_BYTES
     }
 
-    /// Writes rows, which come in the order of their keys. `None` removes a key. If one of them is an error, nothing
-    /// changes.
-    pub(crate) fn write(
-        &self,
-        rows: impl Iterator<Item = io::Result<(Slice, Option<Slice>)>>,
-    ) -> io::Result<()> {
+    /// Changes the list of tables, and shows it to readers. After a failure nobody knows which manifest the disk has,
+    /// and another attempt could overwrite that one.
+    fn change(&self, change: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
+        if self.has_failed.load(Ordering::Acquire) {
+            return Err(io::Error::other("an earlier write has failed"));
+        }
+        change()
+            .map_err(io_error)
+            .inspect_err(|_| self.has_failed.store(true, Ordering::Release))?;
+        let mut former = self.former.lock();
+        let newest = LsmVersion::newest(&self.tree);
+        former.push(mem::replace(&mut *self.version.lock(), newest));
+        drop(former);
+        self.remove_unused_files();
+        Ok(())
+    }
+}
+
+impl Tree for LsmTree {
+    fn version(&self) -> Arc<dyn Version> {
+        Arc::new(self.version.lock().clone())
+    }
+
+    fn write(&self, rows: &mut dyn Iterator<Item = Write>) -> io::Result<()> {
         let (number, mut last) = (self.writes.next(), Slice::empty());
         let rows = rows.map(|row| {
             let (key, row) = row?;
@@ -119,8 +136,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Merges some tables, if a level has too many. Returns whether there may be more to merge.
-    pub(crate) fn compact(&self) -> io::Result<bool> {
+    fn compact(&self) -> io::Result<bool> {
         let _one_at_a_time = self.compacting.lock();
         if self.gathers_disjoint_tables() {
             return Ok(false);
@@ -133,22 +149,12 @@ impl Tree {
         Ok(self.tree.current_version().id() != before)
     }
 
-    /// Whether the new tables may wait although there are enough of them. Those of a snapshot are small, and have no keys
-    /// in common, so they make reads no slower. To merge every few of them would rewrite the first level again and again.
-    fn gathers_disjoint_tables(&self) -> bool {
-        let version = self.tree.current_version();
-        let (new, enough) = (version.l0(), usize::from(NEW_TABLES));
-        new.table_count() >= enough && new.run_count() < enough && new.size() < FIRST_LEVEL_BYTES
-    }
-
-    /// Merges all tables. Then they have nothing that was removed or overwritten.
-    pub(crate) fn compact_all(&self) -> io::Result<()> {
+    fn compact_all(&self) -> io::Result<()> {
         let _one_at_a_time = self.compacting.lock();
         self.change(|| self.tree.major_compact(TABLE_BYTES, NO_READERS))
     }
 
-    /// Removes the files of merged tables that nobody reads any more. Returns whether to call it again later.
-    pub(crate) fn remove_unused_files(&self) -> bool {
+    fn remove_unused_files(&self) -> bool {
         let unused: Vec<_> = self
             .former
             .lock()
@@ -157,23 +163,6 @@ impl Tree {
         // Writes do not wait for this.
         drop(unused);
         !self.former.lock().is_empty()
-    }
-
-    /// Changes the list of tables, and shows it to readers. After a failure nobody knows which manifest the disk has,
-    /// and another attempt could overwrite that one.
-    fn change(&self, change: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
-        if self.has_failed.load(Ordering::Acquire) {
-            return Err(io::Error::other("an earlier write has failed"));
-        }
-        change()
-            .map_err(io_error)
-            .inspect_err(|_| self.has_failed.store(true, Ordering::Release))?;
-        let mut former = self.former.lock();
-        let newest = Version::newest(&self.tree);
-        former.push(mem::replace(&mut *self.version.lock(), newest));
-        drop(former);
-        self.remove_unused_files();
-        Ok(())
     }
 }
 

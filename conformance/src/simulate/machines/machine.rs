@@ -1,8 +1,10 @@
 //! A machine: a disk, a clock and randomness, and one process at a time.
 
 use super::files::{PageCache, SECTOR_BYTES, read, write};
+use super::platform::Simulated;
 use super::port;
-use super::tree::{self, Version};
+use super::tree::{self, MemoryVersion};
+use katakv::{disk, platform};
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -87,7 +89,7 @@ pub(super) fn check_disk() -> io::Result<()> {
 pub struct Disk {
     /// By path; directories have no content.
     files: BTreeMap<PathBuf, Option<Vec<u8>>>,
-    tables: BTreeMap<PathBuf, Version>,
+    tables: BTreeMap<PathBuf, MemoryVersion>,
 }
 
 impl Machine {
@@ -227,7 +229,7 @@ impl Machine {
         let _files = files.enter();
         turmoil_net::set_current(self.0.host);
         let before = CURRENT.replace(Some(self.clone()));
-        let done = work();
+        let done = platform::enter(&Simulated, || disk::enter(&Simulated, work));
         CURRENT.set(before);
         done
     }

@@ -9,10 +9,7 @@ use std::time::Duration;
 use tokio::time::error::Elapsed;
 
 /// As [`tokio::time::timeout`], for a future that is mostly ready at once. Then it needs no clock and no timer.
-pub(crate) async fn timeout<F: Future>(
-    within: Duration,
-    mut future: Pin<&mut F>,
-) -> Result<F::Output, Elapsed> {
+pub async fn timeout<F: Future>(within: Duration, mut future: Pin<&mut F>) -> Result<F::Output, Elapsed> {
     match poll_fn(|context| Poll::Ready(future.as_mut().poll(context))).await {
         Poll::Ready(output) => Ok(output),
         Poll::Pending => tokio::time::timeout(within, future).await,
@@ -21,7 +18,7 @@ pub(crate) async fn timeout<F: Future>(
 
 /// Polls `future` only when it has asked for that. Otherwise `select!` would poll it each time that another branch
 /// wakes the task.
-pub(crate) async fn seldom<F: Future>(future: F) -> F::Output {
+pub async fn seldom<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
     let mut last: Option<Arc<Wakeup>> = None;
     poll_fn(|context| {
@@ -55,11 +52,11 @@ impl Wake for Wakeup {
 
 /// The task that waits for a change of some locked state, if there is one. It belongs into that state.
 #[derive(Debug, Default)]
-pub(crate) struct Waiter(Option<Waker>);
+pub struct Waiter(Option<Waker>);
 
 impl Waiter {
     /// The task waits from now on.
-    pub(crate) fn wait<T>(&mut self, context: &Context<'_>) -> Poll<T> {
+    pub fn wait<T>(&mut self, context: &Context<'_>) -> Poll<T> {
         if !self
             .0
             .as_ref()
@@ -71,7 +68,7 @@ impl Waiter {
     }
 
     /// The state has changed.
-    pub(crate) fn wake(&mut self) {
+    pub fn wake(&mut self) {
         if let Some(waker) = self.0.take() {
             waker.wake();
         }

@@ -5,10 +5,10 @@
 //! and the network readdresses packets. What an earlier process has left then gets no answer.
 
 use super::machine::current;
+use katakv::platform::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
 use std::io;
 use std::net::SocketAddr;
-use turmoil_net::shim::tokio::net::TcpStream;
-use turmoil_net::shim::tokio::net::{self, ToSocketAddrs};
+use turmoil_net::shim::tokio::net;
 
 /// Servers use ports below it.
 const SERVER_PORTS: u16 = 1000;
@@ -33,22 +33,48 @@ pub(super) fn public(port: u16) -> u16 {
 }
 
 #[derive(Debug)]
-pub struct TcpListener(net::TcpListener);
+pub(super) struct Listener(net::TcpListener);
 
-impl TcpListener {
-    pub(crate) async fn bind(address: impl ToSocketAddrs) -> io::Result<TcpListener> {
-        let mut address = address.to_socket_addr()?;
+impl Listener {
+    pub(super) async fn bind(mut address: SocketAddr) -> io::Result<Listener> {
         address.set_port(current(|machine| own(address.port(), machine.processes)));
-        net::TcpListener::bind(address).await.map(TcpListener)
+        net::TcpListener::bind(address).await.map(Listener)
+    }
+}
+
+impl TcpListener for Listener {
+    fn accept(&self) -> BoxFuture<'_, io::Result<(Box<dyn TcpStream>, SocketAddr)>> {
+        Box::pin(async {
+            let (stream, address) = self.0.accept().await?;
+            Ok((Box::new(Stream(stream)) as _, address))
+        })
     }
 
-    pub(crate) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
-        self.0.accept().await
-    }
-
-    pub(crate) fn local_addr(&self) -> io::Result<SocketAddr> {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
         let mut address = self.0.local_addr()?;
         address.set_port(public(address.port()));
         Ok(address)
+    }
+}
+
+/// A connection of the simulated network.
+pub(super) struct Stream(pub(super) net::TcpStream);
+
+impl TcpStream for Stream {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.0.local_addr()
+    }
+
+    fn prepare(&self) -> io::Result<()> {
+        self.0.set_nodelay(true)
+    }
+
+    fn into_halves(self: Box<Self>) -> (ReadHalf, WriteHalf) {
+        let (reader, writer) = self.0.into_split();
+        (Box::new(reader), Box::new(writer))
+    }
+
+    fn into_duplex(self: Box<Self>) -> Box<dyn Duplex> {
+        Box::new(self.0)
     }
 }

@@ -6,11 +6,11 @@
 //! unless they were written again.
 
 use super::machine::{check_disk, current};
+use katakv::disk::{self, Metadata, Mode};
 use rand::Rng;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
-use std::ops::Deref;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use turmoil_fs::FsContext;
 use turmoil_fs::shim::std::fs;
@@ -104,39 +104,60 @@ pub(super) fn write(path: &Path, at: u64, bytes: &[u8]) {
 }
 
 #[derive(Debug)]
-pub(crate) struct File {
+pub(super) struct File {
     file: fs::File,
     path: PathBuf,
 }
 
 impl File {
-    pub(crate) fn open(path: impl AsRef<Path>) -> io::Result<File> {
-        let path = path.as_ref().to_owned();
-        fs::File::open(&path).map(|file| File { file, path })
+    pub(super) fn open(path: &Path, mode: Mode) -> io::Result<File> {
+        let file = match mode {
+            Mode::Read => fs::File::open(path)?,
+            Mode::Create => fs::File::create(path)?,
+            Mode::Write | Mode::CreateNew => {
+                let file = fs::OpenOptions::new()
+                    .write(true)
+                    .create_new(mode == Mode::CreateNew)
+                    .open(path)?;
+                if file.metadata()?.len() == 0 {
+                    // There may have been another one of this name.
+                    current(|machine| machine.page_cache.forget(path));
+                }
+                file
+            }
+        };
+        let path = path.to_owned();
+        Ok(File { file, path })
+    }
+}
+
+impl disk::File for File {
+    fn write_all_at(&self, bytes: &[u8], at: u64) -> io::Result<()> {
+        if !bytes.is_empty() {
+            check_disk()?;
+            current(|machine| machine.page_cache.write(&self.path, at, bytes));
+        }
+        Ok(())
     }
 
-    pub(crate) fn create(path: impl AsRef<Path>) -> io::Result<File> {
-        let path = path.as_ref().to_owned();
-        fs::File::create(&path).map(|file| File { file, path })
-    }
-
-    pub(crate) fn sync_all(&self) -> io::Result<()> {
+    fn sync_all(&self) -> io::Result<()> {
         let checked = check_disk();
         current(|machine| machine.page_cache.sync(&self.path, checked.is_ok()));
         checked?;
         self.file.sync_all()
     }
 
-    pub(crate) fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> io::Result<()> {
         self.sync_all()
     }
-}
 
-impl Deref for File {
-    type Target = fs::File;
+    fn metadata(&self) -> io::Result<Metadata> {
+        self.file.metadata().map(metadata)
+    }
 
-    fn deref(&self) -> &fs::File {
-        &self.file
+    /// The simulated disk has no blocks.
+    fn bypass_page_cache(&self, _: u64) -> bool {
+        false
     }
 }
 
@@ -156,43 +177,12 @@ impl Write for File {
     }
 }
 
-impl FileExt for File {
-    fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
-        self.file.read_at(buffer, at)
-    }
-
-    fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<usize> {
-        check_disk()?;
-        current(|machine| machine.page_cache.write(&self.path, at, bytes));
-        Ok(bytes.len())
-    }
-}
-
-#[derive(Debug)]
-pub(crate) struct OpenOptions(fs::OpenOptions);
-
-impl OpenOptions {
-    pub(crate) fn new() -> OpenOptions {
-        OpenOptions(fs::OpenOptions::new())
-    }
-
-    pub(crate) fn write(&mut self, write: bool) -> &mut OpenOptions {
-        self.0.write(write);
-        self
-    }
-
-    pub(crate) fn create_new(&mut self, create_new: bool) -> &mut OpenOptions {
-        self.0.create_new(create_new);
-        self
-    }
-
-    pub(crate) fn open(&self, path: impl AsRef<Path>) -> io::Result<File> {
-        let path = path.as_ref().to_owned();
-        let file = self.0.open(&path)?;
-        if file.metadata()?.len() == 0 {
-            // There may have been another one of this name.
-            current(|machine| machine.page_cache.forget(&path));
-        }
-        Ok(File { file, path })
+pub(super) fn metadata(found: fs::Metadata) -> Metadata {
+    Metadata {
+        is_dir: found.is_dir(),
+        bytes: found.len(),
+        inode: found.ino(),
+        device: found.dev(),
+        created: found.created().ok(),
     }
 }

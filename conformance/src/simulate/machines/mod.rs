@@ -1,21 +1,21 @@
-//! The simulated environment: machines, and the network between them. `katakv-conformance simulate` drives it.
+//! The simulated environment: machines, and the network between them.
 //!
 //! - `machine.rs`: a machine has a disk, a clock and randomness, and runs one process at a time
 //! - `files.rs`: files, and what of them is not on the disk
 //! - `network.rs`: carries packets between machines, or not
 //! - `port.rs`: lets a process listen where a killed one did
 //! - `tree.rs`: the LSM tree of the store, in memory
-//! - `leaves.rs`: what the rest of this crate finds here instead of the operating system
+//! - `platform.rs`: what the store finds here instead of the operating system
 //!
 //! Everything runs on one thread. Each process has its own runtime, whose time stands still while it works. So
 //! the same seed always leads to the same bytes.
 
 mod files;
-pub(crate) mod leaves;
 mod machine;
 mod network;
+mod platform;
 mod port;
-pub(crate) mod tree;
+mod tree;
 
 pub use machine::{Disk, Machine, Process};
 pub use network::{Fate, Network};

@@ -1,6 +1,7 @@
 //! A version of the tree: its tables at one moment. Their files stay on the disk for as long as it exists.
 
 use super::io_error;
+use crate::disk::tree::{self, Version};
 use crate::merge::merge;
 use lsm_tree::table::filter::standard_bloom;
 use lsm_tree::{AbstractTree, AnyTree, SeqNo, Slice, Table};
@@ -17,13 +18,13 @@ type Run = Vec<Table>;
 
 /// The rows of one moment: its runs, the newest first. It is cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Version(Arc<[Run]>);
+pub(super) struct LsmVersion(Arc<[Run]>);
 
 /// Rows that are being read.
 struct Reading {
     rows: Rows,
     /// Dropped after `rows`. So the reader is not the last holder of a table, and does not have to remove its file.
-    _version: Version,
+    _version: LsmVersion,
 }
 
 impl Iterator for Reading {
@@ -35,19 +36,8 @@ impl Iterator for Reading {
     }
 }
 
-impl Version {
-    pub(super) fn newest(tree: &AnyTree) -> Version {
-        let version = tree.current_version();
-        let runs = version.iter_levels().flat_map(|level| level.iter());
-        Version(runs.map(|run| run.to_vec()).collect())
-    }
-
-    /// Whether it has a clone.
-    pub(super) fn is_shared(&self) -> bool {
-        Arc::strong_count(&self.0) > 1
-    }
-
-    pub(crate) fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
+impl Version for LsmVersion {
+    fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
         let hash = standard_bloom::Builder::get_hash(key);
         for table in self.first_tables(key) {
             if let Some(row) = table.get(key, SeqNo::MAX, hash).map_err(io_error)? {
@@ -57,25 +47,18 @@ impl Version {
         Ok(None)
     }
 
-    /// The keys from `from` on and before `end` with their rows, in order. Each is read when the iterator gets there.
-    pub(crate) fn range(
-        &self,
-        from: Bound<Vec<u8>>,
-        end: Vec<u8>,
-    ) -> impl Iterator<Item = io::Result<(Slice, Slice)>> + use<> {
+    fn range(&self, from: Bound<Vec<u8>>, end: Vec<u8>) -> tree::Rows {
         let (from, end) = (from.map(Slice::from), Slice::from(end));
         // The oldest runs are the largest. They are merged last, so that most rows take a single comparison.
         let runs = self.0.iter().filter_map(|run| rows_of(run, &from, &end));
         let rows = runs.reduce(|newer, older| Box::new(merge(newer, older)));
-        Reading {
+        Box::new(Reading {
             rows: rows.unwrap_or_else(|| Box::new(iter::empty())),
             _version: self.clone(),
-        }
+        })
     }
 
-    /// The first key from `from` on that a table has, even if it is removed. Unlike [`Version::range`], this does not
-    /// read its way through millions of removed keys.
-    pub(crate) fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>> {
+    fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>> {
         let mut first_keys = Vec::new();
         for table in self.first_tables(from) {
             let row = table.range(Slice::from(from)..).next().transpose();
@@ -84,23 +67,34 @@ impl Version {
         Ok(first_keys.into_iter().min())
     }
 
-    /// Of each run the first table that does not end before `key`, the newest first.
-    fn first_tables(&self, key: &[u8]) -> impl Iterator<Item = &Table> {
-        self.0.iter().filter_map(move |run| tables_from(run, key).first())
-    }
-
-    /// How many sorted runs there are. A read may have to look into one table of each.
-    pub(crate) fn runs(&self) -> usize {
+    fn runs(&self) -> usize {
         self.0.len()
     }
 
-    /// What the tables take on the disk.
-    pub(crate) fn bytes(&self) -> u64 {
+    fn bytes(&self) -> u64 {
         self.0
             .iter()
             .flatten()
             .map(|table| table.metadata.file_size)
             .sum()
+    }
+}
+
+impl LsmVersion {
+    pub(super) fn newest(tree: &AnyTree) -> LsmVersion {
+        let version = tree.current_version();
+        let runs = version.iter_levels().flat_map(|level| level.iter());
+        LsmVersion(runs.map(|run| run.to_vec()).collect())
+    }
+
+    /// Whether it has a clone.
+    pub(super) fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+
+    /// Of each run the first table that does not end before `key`, the newest first.
+    fn first_tables(&self, key: &[u8]) -> impl Iterator<Item = &Table> {
+        self.0.iter().filter_map(move |run| tables_from(run, key).first())
     }
 }
 

@@ -1,0 +1,166 @@
+//! What a simulated process finds instead of the operating system. Each function asks the machine whose process runs.
+
+use super::files::{File, metadata};
+use super::machine::{self, Machine, current};
+use super::port::{Listener, Stream};
+use super::tree::MemoryTree;
+use katakv::disk::tree::Tree;
+use katakv::disk::{self, Disk, Lock, Metadata, Mode};
+use katakv::platform::tcp::{BoxFuture, TcpListener, TcpStream};
+use katakv::platform::{Platform, Sizes};
+use rand::RngCore;
+use std::io;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use turmoil_fs::shim::std::fs;
+use turmoil_net::shim::tokio::net;
+
+const SIZES: Sizes = Sizes {
+    // A killed process still writes what it has recorded.
+    events_unwritten_max: Duration::MAX,
+    // Records are small, so that a log often begins a segment, and removes one.
+    segment_bytes_min: 16 << 10,
+    // A few keys take several pages.
+    transfer_page_bytes: 64,
+    // What a broken transfer has left is removed before the last look at the disks.
+    transfer_page_timeout: Duration::from_millis(500),
+    removed_rows_max: 2,
+    // Some snapshots take several tables.
+    staged_table_bytes: 512,
+};
+
+const PREALLOCATED_BYTES_MAX: u64 = 16 << 10;
+
+pub(super) struct Simulated;
+
+impl Platform for Simulated {
+    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn RngCore)) {
+        current(|machine| draw(&mut machine.rng));
+    }
+
+    fn unix_time(&self) -> Duration {
+        current(|machine| machine.unix_time)
+    }
+
+    fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn TcpStream>>> {
+        Box::pin(async move { Ok(Box::new(Stream(net::TcpStream::connect(address).await?)) as _) })
+    }
+
+    fn bind(&self, addresses: Vec<SocketAddr>) -> BoxFuture<'static, io::Result<Box<dyn TcpListener>>> {
+        Box::pin(async move { Ok(Box::new(Listener::bind(addresses[0]).await?) as _) })
+    }
+
+    fn has_threads(&self) -> bool {
+        false
+    }
+
+    fn disk_latency(&self) -> Option<Duration> {
+        Some(Machine::sample_disk_latency())
+    }
+
+    fn sizes(&self) -> &'static Sizes {
+        &SIZES
+    }
+}
+
+/// The simulated file system lacks a few functions, or they have other errors.
+impl Disk for Simulated {
+    fn open(&self, path: &Path, mode: Mode) -> io::Result<Box<dyn disk::File>> {
+        Ok(Box::new(File::open(path, mode)?))
+    }
+
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+        fs::read(path)
+    }
+
+    fn write(&self, path: &Path, content: &[u8]) -> io::Result<()> {
+        fs::write(path, content)
+    }
+
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        Ok(fs::exists(path))
+    }
+
+    fn metadata(&self, path: &Path) -> io::Result<Metadata> {
+        fs::metadata(path).map(metadata)
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        machine::rename_tables(from, to);
+        if !fs::metadata(from)?.is_dir() {
+            return fs::rename(from, to);
+        }
+        // The simulated file system leaves behind what is in a directory.
+        fs::create_dir(to)?;
+        for entry in fs::read_dir(from)? {
+            let entry = entry?;
+            self.rename(&entry.path(), &to.join(entry.file_name()))?;
+        }
+        fs::sync_dir(to)?;
+        fs::remove_dir(from)
+    }
+
+    fn remove_file(&self, path: &Path) -> io::Result<()> {
+        fs::remove_file(path)
+    }
+
+    fn remove_dir(&self, path: &Path) -> io::Result<()> {
+        fs::remove_dir(path)
+    }
+
+    fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
+        fs::remove_dir_all(path)
+    }
+
+    fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>> {
+        fs::read_dir(dir)?.map(|entry| Ok(entry?.path())).collect()
+    }
+
+    fn create_private_directory(&self, path: &Path) -> io::Result<()> {
+        match fs::exists(path) {
+            true => Err(io::ErrorKind::AlreadyExists.into()),
+            false => fs::create_dir(path),
+        }
+    }
+
+    fn sync(&self, path: &Path) -> io::Result<()> {
+        match fs::metadata(path)?.is_dir() {
+            true => fs::sync_dir(path),
+            false => self.open(path, Mode::Read)?.sync_all(),
+        }
+    }
+
+    fn lock(&self, dir: &Path) -> io::Result<Option<Lock>> {
+        let is_free = current(|machine| machine.locks.insert(dir.to_owned()));
+        Ok(is_free.then(|| Box::new(LockedDirectory(dir.to_owned())) as _))
+    }
+
+    fn free_bytes(&self, _: &Path) -> io::Result<u64> {
+        Ok(current(|machine| machine.free_bytes))
+    }
+
+    /// A file grows by itself, so most of it need not take memory.
+    fn preallocated(&self, bytes: u64) -> u64 {
+        bytes.min(PREALLOCATED_BYTES_MAX)
+    }
+
+    fn open_tree(&self, dir: &Path) -> io::Result<Box<dyn Tree>> {
+        // The real tree has files, and a directory without any is not one of its own.
+        let file = dir.join("tables");
+        if !fs::exists(&file) {
+            disk::directory::create(dir)?;
+            self.open(&file, Mode::Create)?.sync_all()?;
+            fs::sync_dir(dir)?;
+        }
+        Ok(Box::new(MemoryTree(machine::tables(dir))))
+    }
+}
+
+struct LockedDirectory(PathBuf);
+
+impl Drop for LockedDirectory {
+    fn drop(&mut self) {
+        current(|machine| machine.locks.remove(&self.0));
+    }
+}

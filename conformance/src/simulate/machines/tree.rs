@@ -1,0 +1,80 @@
+//! The LSM tree of the store, in memory. It keeps the promise of the real one: a write is
+//! atomic and durable.
+
+use super::machine;
+use katakv::disk::tree::{Rows, Slice, Tree, Version, Write};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
+use std::{io, iter};
+
+/// The rows of one directory, as the process that has opened them sees them.
+pub(super) type Shared = Arc<Mutex<MemoryVersion>>;
+
+pub(super) struct MemoryTree(pub(super) Shared);
+
+impl Tree for MemoryTree {
+    fn version(&self) -> Arc<dyn Version> {
+        Arc::new(self.0.lock().clone())
+    }
+
+    fn write(&self, rows: &mut dyn Iterator<Item = Write>) -> io::Result<()> {
+        let rows: Vec<_> = rows.collect::<io::Result<_>>()?;
+        assert!(rows.is_sorted_by(|one, next| one.0 < next.0), "rows are in order");
+        machine::check_disk()?;
+        let MemoryVersion(all) = &mut *self.0.lock();
+        let all = Arc::make_mut(all);
+        for (key, row) in rows {
+            match row {
+                Some(row) => all.insert(key, row),
+                None => all.remove(&key),
+            };
+        }
+        Ok(())
+    }
+
+    fn compact(&self) -> io::Result<bool> {
+        Ok(false)
+    }
+
+    fn remove_unused_files(&self) -> bool {
+        false
+    }
+
+    fn compact_all(&self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct MemoryVersion(Arc<BTreeMap<Slice, Slice>>);
+
+impl Version for MemoryVersion {
+    fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
+        Ok(self.0.get(key).cloned())
+    }
+
+    /// It finds one row after the other, so a reader that needs few of them is quick.
+    fn range(&self, from: Bound<Vec<u8>>, end: Vec<u8>) -> Rows {
+        let (rows, mut from) = (Arc::clone(&self.0), from.map(Slice::from));
+        Box::new(iter::from_fn(move || {
+            let (key, row) = rows.range((from.clone(), Bound::Unbounded)).next()?;
+            from = Bound::Excluded(key.clone());
+            (**key < *end).then(|| Ok((key.clone(), row.clone())))
+        }))
+    }
+
+    fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>> {
+        let mut rows = self.0.range(Slice::from(from)..);
+        Ok(rows.next().map(|(key, _)| key.clone()))
+    }
+
+    fn runs(&self) -> usize {
+        0
+    }
+
+    fn bytes(&self) -> u64 {
+        0
+    }
+}

@@ -1,0 +1,51 @@
+//! What the store needs of its tables: sorted rows, and writes that are atomic and durable.
+//!
+//! An error of the kind `InvalidData` means that a file is damaged. `Unsupported` means another format.
+
+use std::io;
+use std::ops::Bound;
+use std::sync::Arc;
+
+pub use lsm_tree::Slice;
+
+/// A key with its new row. `None` removes the key.
+pub type Write = io::Result<(Slice, Option<Slice>)>;
+
+/// Keys with their rows, in order. Each is read when the iterator gets there.
+pub type Rows = Box<dyn Iterator<Item = io::Result<(Slice, Slice)>>>;
+
+/// An open tree. Any number of threads may read and write, but no two may write the same key at the same time.
+pub trait Tree: Send + Sync {
+    /// The rows as they are now. This never waits for the disk.
+    fn version(&self) -> Arc<dyn Version>;
+
+    /// Writes rows, which come in the order of their keys. If one of them is an error, nothing changes.
+    fn write(&self, rows: &mut dyn Iterator<Item = Write>) -> io::Result<()>;
+
+    /// Merges some tables, if a level has too many. Returns whether there may be more to merge.
+    fn compact(&self) -> io::Result<bool>;
+
+    /// Merges all tables. Then they have nothing that was removed or overwritten.
+    fn compact_all(&self) -> io::Result<()>;
+
+    /// Removes the files of merged tables that nobody reads any more. Returns whether to call it again later.
+    fn remove_unused_files(&self) -> bool;
+}
+
+/// The rows of one moment.
+pub trait Version: Send + Sync {
+    fn get(&self, key: &[u8]) -> io::Result<Option<Slice>>;
+
+    /// The keys from `from` on and before `end`.
+    fn range(&self, from: Bound<Vec<u8>>, end: Vec<u8>) -> Rows;
+
+    /// The first key from `from` on that a table has, even if it is removed. Unlike [`Version::range`], this does not
+    /// read its way through millions of removed keys.
+    fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>>;
+
+    /// How many sorted runs there are. A read may have to look into one table of each.
+    fn runs(&self) -> usize;
+
+    /// What the tables take on the disk.
+    fn bytes(&self) -> u64;
+}

@@ -1,0 +1,118 @@
+//! Where work is done that blocks: on a thread, or at once if the platform has no threads.
+
+use super::current;
+use std::io;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use tokio::sync::Notify;
+use tokio::task::AbortHandle;
+
+/// How long the disk takes: a simulation waits here, and may lose its power then.
+pub async fn disk_latency() {
+    if let Some(latency) = current().disk_latency() {
+        tokio::time::sleep(latency).await;
+    }
+}
+
+/// Does work that may block, on a thread that is free.
+pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    if !current().has_threads() {
+        disk_latency().await;
+        return work();
+    }
+    match tokio::task::spawn_blocking(work).await {
+        Ok(done) => done,
+        Err(failed) => std::panic::resume_unwind(failed.into_panic()),
+    }
+}
+
+/// Work that has begun. Dropping it waits for the end.
+#[derive(Debug)]
+pub struct Begun<T>(Option<Work<T>>);
+
+#[derive(Debug)]
+enum Work<T> {
+    Running(JoinHandle<T>),
+    Done(T),
+}
+
+/// Begins work on a new thread. Fails only if the system has no thread left.
+pub fn begin<T: Send + 'static>(
+    name: &str,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<Begun<T>> {
+    Ok(Begun(Some(match current().has_threads() {
+        true => Work::Running(thread::Builder::new().name(name.to_owned()).spawn(work)?),
+        false => Work::Done(work()),
+    })))
+}
+
+impl<T> Begun<T> {
+    /// Waits for the result.
+    pub fn finish(mut self) -> T {
+        match self.0.take().expect("only this and `drop` take it") {
+            Work::Running(thread) => thread
+                .join()
+                .unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+            Work::Done(result) => result,
+        }
+    }
+}
+
+impl<T> Drop for Begun<T> {
+    fn drop(&mut self) {
+        if let Some(Work::Running(thread)) = self.0.take() {
+            // The message of a panic is on the standard error output already.
+            let _ = thread.join();
+        }
+    }
+}
+
+/// A task with a thread of its own, because it blocks. Dropping this ends the task when it next has to
+/// wait, and waits for that.
+#[derive(Debug)]
+pub struct BackgroundTask(Place);
+
+#[derive(Debug)]
+enum Place {
+    Thread {
+        stop: Arc<Notify>,
+        _thread: Begun<()>,
+    },
+    /// Without threads it is a task like all others.
+    Task(AbortHandle),
+}
+
+impl BackgroundTask {
+    /// Fails only if the system has no thread left.
+    pub fn spawn(name: &str, task: impl Future<Output = ()> + Send + 'static) -> io::Result<BackgroundTask> {
+        if !current().has_threads() {
+            return Ok(BackgroundTask(Place::Task(tokio::spawn(task).abort_handle())));
+        }
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_time()
+            .build()?;
+        let stop = Arc::<Notify>::default();
+        let stopped = Arc::clone(&stop);
+        let run = move || {
+            runtime.block_on(tokio::task::unconstrained(async move {
+                tokio::select! {
+                    biased;
+                    () = task => {}
+                    () = stopped.notified() => {}
+                }
+            }));
+        };
+        let _thread = begin(name, run)?;
+        Ok(BackgroundTask(Place::Thread { stop, _thread }))
+    }
+}
+
+impl Drop for BackgroundTask {
+    fn drop(&mut self) {
+        match &self.0 {
+            Place::Thread { stop, .. } => stop.notify_one(),
+            Place::Task(task) => task.abort(),
+        }
+    }
+}
