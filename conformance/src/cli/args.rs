@@ -6,6 +6,7 @@ use crate::simulate::plan::{Part, Seed};
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use katakv_model::{Scope, scopes};
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// The scopes whose every edge is replayed by default: crashes, a failover, compaction with snapshots, and
@@ -199,6 +200,15 @@ JSON:
         #[arg(long)]
         json: bool,
     },
+    /// Be one of the nodes of `failover` and `lifecycle`.
+    #[command(hide = true)]
+    Node { json: String },
+    /// Run the program `katakv` beside this one. Deprecated.
+    #[command(hide = true, disable_help_flag = true)]
+    Katakv {
+        #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
+        args: Vec<OsString>,
+    },
     /// Print a script that completes this command in a shell.
     Completions { shell: Shell },
     /// Show which tests catch the seeded bugs.
@@ -236,7 +246,7 @@ JSON:
     #[command(after_help = "\
 Examples:
   katakv-conformance mutate katakv-core                                    all of the core, five minutes
-  katakv-conformance mutate katakv --tests lib -- --file 'impl/src/wal/**' the write-ahead log
+  katakv-conformance mutate katakv --tests lib -- --file 'impl/storage/src/wal/**' the write-ahead log
   katakv-conformance mutate katakv --seconds 20 -- --shard 0/6 --sharding round-robin
                                                                            every sixth mistake in the server
   git diff main > my.diff; katakv-conformance mutate katakv-core -- --in-diff my.diff

@@ -1,8 +1,12 @@
 //! The names that commands, flags and JSON keys had before 0.1.0. They work, and `--help` does not show them.
 
 use crate::validate::Report;
+use anyhow::anyhow;
 use katakv_model::process::terminal::note;
 use serde_json::Value;
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
 
 /// Prints the name of today, if the process was started with a former one.
 pub fn hint() {
@@ -52,4 +56,16 @@ pub fn add_keys(json: &mut Value, report: &Report) {
             ("taps", "event_logs"),
         ],
     );
+}
+
+/// `katakv-conformance katakv ...` becomes `katakv ...`. It returns only if that fails.
+pub fn katakv(args: &[OsString]) -> anyhow::Error {
+    let program = std::env::current_exe()
+        .unwrap_or_default()
+        .with_file_name("katakv");
+    let error = Command::new(&program).args(args).exec();
+    anyhow!(
+        "cannot run {}: {error}. Build or install `katakv`, and run that",
+        program.display()
+    )
 }

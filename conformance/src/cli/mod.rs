@@ -23,7 +23,7 @@ mod simulate;
 mod visited_edges;
 
 use crate::data_dir::DataDir;
-use crate::processes::KATAKV_SUBCOMMAND;
+use crate::processes::NodeProcess;
 use crate::seeded_bugs::catalog::SeededBug;
 use crate::seeded_bugs::layers::{self, Layer};
 use crate::seeded_bugs::matrix::Matrix;
@@ -38,15 +38,8 @@ use part::Part;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Runs the command that the process was started with. As `katakv-conformance katakv ...` it is `katakv ...`:
-/// so the processes that it starts run the same build.
+/// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
-    if std::env::args_os()
-        .nth(1)
-        .is_some_and(|word| word == KATAKV_SUBCOMMAND)
-    {
-        return katakv::cli::main_from(std::env::args_os().skip(1));
-    }
     let args = Args::parse();
     former::hint();
     let result = match args.command {
@@ -86,6 +79,8 @@ fn run(command: Command) -> anyhow::Result<bool> {
             }
             return main_job::run(all, Some(&directory), matrix.as_ref());
         }
+        Command::Node { json } => return serde_json::from_str::<NodeProcess>(&json)?.run().map(|()| true),
+        Command::Katakv { args } => return Err(former::katakv(&args)),
         Command::All => return main_job::run(true, None, None),
         Command::Completions { shell } => {
             let mut script = Vec::new();

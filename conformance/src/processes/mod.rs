@@ -10,9 +10,11 @@
 
 pub mod failover;
 pub mod lifecycle;
-pub mod nodes;
+pub mod node;
+mod nodes;
 
-pub use nodes::{KATAKV_SUBCOMMAND, Processes};
+pub use node::NodeProcess;
+pub use nodes::Processes;
 
 use katakv_core::{NodeId, REPLICAS};
 use std::time::Duration;

@@ -1,20 +1,17 @@
-//! Three processes of `katakv serve`, with directories that survive a kill.
+//! Three nodes, each in a process of its own, with directories that survive a kill.
 
+use super::node::NodeProcess;
 use super::node_ids;
 use anyhow::{Context, ensure};
-use katakv::client::{Client, ClientOptions};
-use katakv::loopback::unused_addresses;
-use katakv::node::driver::Driver;
-use katakv::server::ServerConfig;
-use katakv::wire::ClusterId;
+use katakv_client::client::{Client, ClientOptions};
+use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
+use katakv_node::driver::Driver;
+use katakv_platform::loopback::unused_addresses;
 use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
-
-/// With this as its first argument, the program is `katakv`.
-pub const KATAKV_SUBCOMMAND: &str = "katakv";
 
 pub const CLUSTER: ClusterId = ClusterId(1);
 
@@ -22,6 +19,7 @@ pub const CLUSTER: ClusterId = ClusterId(1);
 pub struct Processes {
     data_dir: PathBuf,
     addresses: [SocketAddr; REPLICAS],
+    checkpoint_bytes: u64,
     children: [Option<Node>; REPLICAS],
 }
 
@@ -39,28 +37,26 @@ impl Processes {
         let mut processes = Processes {
             data_dir: data_dir.to_owned(),
             addresses,
+            checkpoint_bytes,
             children: [None, None, None],
         };
         fs::create_dir_all(data_dir).context("cannot create a directory")?;
-        let nodes = addresses.map(|address| format!("\"{address}\"")).join(", ");
-        let config = format!(
-            "cluster = \"{CLUSTER}\"\nnodes = [{nodes}]\n[wal]\ncheckpoint_bytes = {checkpoint_bytes}\n"
-        );
-        fs::write(processes.config(), config).context("cannot write a configuration")?;
         for id in node_ids() {
-            let config = processes.server_config(id);
+            let config = processes.node(id).config();
             Driver::init(&config.data, config.driver()).context("cannot initialize a node")?;
         }
         node_ids().try_for_each(|id| processes.restart(id))?;
         Ok(processes)
     }
 
-    fn config(&self) -> PathBuf {
-        self.data_dir.join("cluster.toml")
-    }
-
-    fn server_config(&self, id: NodeId) -> ServerConfig {
-        ServerConfig::new(CLUSTER, id, self.addresses, self.data(id))
+    fn node(&self, id: NodeId) -> NodeProcess {
+        NodeProcess {
+            id,
+            addresses: self.addresses,
+            data: self.data(id),
+            record: self.record(),
+            checkpoint_bytes: self.checkpoint_bytes,
+        }
     }
 
     fn data(&self, id: NodeId) -> PathBuf {
@@ -86,12 +82,7 @@ impl Processes {
         let program = std::env::current_exe().context("this program's own file is gone")?;
         let log = File::options().create(true).append(true).open(self.log(id));
         let mut command = Command::new(program);
-        command.args([KATAKV_SUBCOMMAND, "serve", "--id", &id.0.to_string()]);
-        command.arg("--config").arg(self.config());
-        command.arg("--data").arg(self.data(id));
-        command.arg("--record").arg(self.record());
-        // Several workers on any machine, so that their iterations mix in the event log.
-        command.args(["--workers", "3", "--exit-with-parent"]);
+        command.args(["node", &serde_json::to_string(&self.node(id))?]);
         command.stdin(Stdio::piped()).stdout(Stdio::null());
         command.stderr(log.context("cannot create a log file")?);
         let mut process = command.spawn().context("cannot start a node")?;
@@ -165,7 +156,7 @@ impl Processes {
 
     /// A node that does not run loses its disk, and is rebuilt.
     pub fn rebuild(&self, id: NodeId) -> anyhow::Result<()> {
-        let config = self.server_config(id);
+        let config = self.node(id).config();
         fs::remove_dir_all(&config.data).context("cannot remove a node's disk")?;
         // Every start adds an event log, so no rebuild had this id before.
         let rebuild_id = fs::read_dir(self.record())?.count() as u64;

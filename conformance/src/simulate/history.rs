@@ -4,7 +4,7 @@
 //! one line, such as
 //! `#12 c3 s5 1.200s-1.204s: put ka0=c3.7 at quorum -> e1:9 on 2, says n1`.
 
-use katakv::client::{
+use katakv_client::client::{
     AckLevel, Bytes, Cursor, EntryId, Error, Fate, GetResponse, LostRange, NodeId, Partition, ScanResponse,
     Session, Transaction, WriteResponse,
 };

@@ -1,9 +1,9 @@
 //! What can be wrong with a recorded event.
 
 use crate::validate::properties::BrokenProperty;
-use katakv::node::event_log::EventLogError;
-use katakv::wire::limits::LimitError;
+use katakv_client::wire::limits::LimitError;
 use katakv_core::{RecoverError, Timer, Violation};
+use katakv_node::event_log::EventLogError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum EventError {

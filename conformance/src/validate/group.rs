@@ -7,9 +7,9 @@ use super::properties::client_replies::Asked;
 use super::properties::{Before, PropertyChecks, StepTaken};
 use super::replica::restart::{KeptPromises, Restart};
 use super::replica::{ModelNode, RecordedNode, ReplayedReplica, members, position};
-use katakv::node::event_log::Checksum;
 use katakv_core::{EntryId, Input, Log, Message, NodeId, REPLICAS, RequestBody, RequestId, StoreData};
 use katakv_model::DynRules;
+use katakv_node::event_log::Checksum;
 
 #[derive(Default)]
 pub struct Group {

@@ -32,11 +32,11 @@ pub use error::EventError;
 pub use report::Report;
 
 use group::Group;
-use katakv::node::event_log::{EventLogError, EventLogReader};
-use katakv::placement::NODES_MAX;
-use katakv::wire::ClusterId;
+use katakv_client::placement::NODES_MAX;
+use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, PARTITIONS, Partition};
 use katakv_model::DynRules;
+use katakv_node::event_log::{EventLogError, EventLogReader};
 use node::NodeReplay;
 use properties::{NOT_CHECKED, PROPERTIES};
 use recording::network::{Envelope, RecordedNetwork};

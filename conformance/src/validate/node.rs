@@ -7,8 +7,8 @@ use super::recording::reader::{EventReader, Next};
 use super::replica::expected::checksum_of;
 use super::replica::restart::Restart;
 use super::{Cluster, Rejection};
-use katakv::node::event_log::{End, Event, EventLogError};
 use katakv_core::{Input, Message, NodeId, Partition, RequestId};
+use katakv_node::event_log::{End, Event, EventLogError};
 use std::collections::HashMap;
 use std::path::Path;
 use std::rc::Rc;
@@ -289,7 +289,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (id, event): (_, Event) = (NodeId(0), Event::EffectsExecuted);
         for count in [3, 2] {
-            let mut writer = katakv::node::event_log::EventLogWriter::create(dir.path(), id).unwrap();
+            let mut writer = katakv_node::event_log::EventLogWriter::create(dir.path(), id).unwrap();
             writer.events(&vec![event.clone(); count]).unwrap();
         }
         let mut node = NodeReplay::open(dir.path(), id).unwrap();

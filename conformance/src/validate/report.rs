@@ -2,7 +2,7 @@
 
 use super::coverage::TransitionCounts;
 use super::recording::reader::EventLog;
-use katakv::node::event_log::End;
+use katakv_node::event_log::End;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;

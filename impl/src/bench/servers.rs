@@ -1,6 +1,6 @@
 //! Three servers of another store, started on this machine for a run.
 
-use crate::platform::loopback::unused_addresses;
+use katakv_platform::loopback::unused_addresses;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::fs::File;
 use std::io;

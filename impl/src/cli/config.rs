@@ -3,9 +3,9 @@
 use super::exit::{CliError, Code};
 use super::process::router;
 use super::{former, print};
-use crate::config::{ConfigFile, EXAMPLE};
-use crate::server::ServerConfig;
 use katakv_core::NodeId;
+use katakv_server::config::{ConfigFile, EXAMPLE};
+use katakv_server::server::ServerConfig;
 use std::path::{Path, PathBuf};
 
 /// Print an example configuration file, or check a file

@@ -26,11 +26,11 @@ mod telemetry;
 
 pub use exit::Code;
 
-use crate::server::workers_by_cores;
 use admin::{backup, check_data, quarantine, status, transfer_leadership, upgrade};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use data::{await_level, batch, fate, get, scan, session, write};
 use exit::CliError;
+use katakv_server::server::workers_by_cores;
 use process::{certs, dev, init, release_memory, router, serve};
 use rustix::fs::Mode;
 use std::ffi::OsString;

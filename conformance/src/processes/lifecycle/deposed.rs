@@ -5,8 +5,8 @@ use super::{WRITES, join_writers, start_writers, wait_until_caught_up, with_long
 use crate::processes::failover::write;
 use crate::processes::{Processes, node_ids};
 use anyhow::{Context, bail, ensure};
-use katakv::client::{Client, ClientOptions, Error, ReadPreference};
-use katakv::session::Session;
+use katakv_client::client::{Client, ClientOptions, Error, ReadPreference};
+use katakv_client::session::Session;
 use katakv_core::{AckLevel, EntryId, Fate, NodeId, Partition, REPLICAS};
 use std::time::Duration;
 

@@ -3,8 +3,8 @@
 use super::{keys, with_long_timeout};
 use crate::processes::{HANG_TIMEOUT, Processes, node_ids};
 use anyhow::{Context, bail, ensure};
-use katakv::client::{Client, Error, ReadPreference};
-use katakv::session::Session;
+use katakv_client::client::{Client, Error, ReadPreference};
+use katakv_client::session::Session;
 use katakv_core::{AckLevel, Fate, Partition};
 use std::time::{Duration, Instant};
 

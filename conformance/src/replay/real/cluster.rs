@@ -5,14 +5,14 @@ use super::mismatch::Mismatch;
 use super::network::SimulatedNetwork;
 use super::node::{NodeError, RealNode};
 use super::snapshots;
-use katakv::codec;
-use katakv::node::driver::{OutgoingSnapshot, Output};
-use katakv::wire::NodeFrame;
+use katakv_client::wire::NodeFrame;
+use katakv_codec as codec;
 use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, REPLICAS, Record, Reply,
     Request, RequestBody, RequestId, Snapshot, SnapshotData, Timer,
 };
 use katakv_model::{Action, Loss, Msg, Scope, State, System, Transition};
+use katakv_node::driver::{OutgoingSnapshot, Output};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -264,7 +264,7 @@ fn compare(real: &mut RealNode, partition: Partition, state: &State, node: NodeI
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv::wire::PeerFrame;
+    use katakv_client::wire::PeerFrame;
     use katakv_core::Sound;
     use katakv_model::scopes;
 

@@ -1,6 +1,6 @@
 //! What a crash does to the bytes of a real log.
 
-use katakv::wal::Appended;
+use katakv_storage::wal::Appended;
 use std::fs::OpenOptions;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
@@ -98,7 +98,7 @@ impl CrashPoint {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv::wal::Lsn;
+    use katakv_storage::wal::Lsn;
     use std::fs;
 
     /// Otherwise recovery would have nothing to cut.

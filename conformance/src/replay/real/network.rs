@@ -1,7 +1,7 @@
 //! The bytes in flight between three real nodes.
 
-use katakv::wire::NodeFrame;
-use katakv::wire::frame::{self, FrameError};
+use katakv_client::wire::NodeFrame;
+use katakv_client::wire::frame::{self, FrameError};
 use katakv_core::{Message, NodeId, Partition};
 use katakv_model::NetworkKind;
 
@@ -123,7 +123,7 @@ mod tests {
     }
 
     fn frame(epoch: u64) -> [NodeFrame; 1] {
-        [NodeFrame::Message(katakv::wire::PeerFrame::new(
+        [NodeFrame::Message(katakv_client::wire::PeerFrame::new(
             Partition(0),
             vote(epoch),
         ))]

@@ -2,17 +2,17 @@
 
 use super::crash::{CrashPoint, Tail};
 use super::records::Records;
-use katakv::node::driver::{Driver, DriverConfig, HandleError, OpenError, Output};
-use katakv::placement::Placement;
-use katakv::store::{StoreError, Stores};
-use katakv::wal::{Lsn, Wal, WalConfig, WalError};
-use katakv::wire::ClusterId;
-use katakv::wire::Items;
+use katakv_client::placement::Placement;
+use katakv_client::wire::ClusterId;
+use katakv_client::wire::Items;
 use katakv_core::{
     Entry, EntryId, Epoch, Input, Limits, MemLog, MemStore, Message, Node, NodeId, PARTITIONS, Partition,
     Promise, SnapshotData, Store, StoreData, Timer,
 };
 use katakv_model::StoreAfterCrash;
+use katakv_node::driver::{Driver, DriverConfig, HandleError, OpenError, Output};
+use katakv_storage::store::{StoreError, Stores};
+use katakv_storage::wal::{Lsn, Wal, WalConfig, WalError};
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;

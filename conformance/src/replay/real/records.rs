@@ -1,7 +1,7 @@
 //! Which records of a real log a crash can take: those of one partition that are appended and not synced.
 
-use katakv::wal::Appended;
 use katakv_core::{Epoch, HardState};
+use katakv_storage::wal::Appended;
 use std::collections::VecDeque;
 
 /// The records of a partition since the trace began, or since the disk was lost.
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     const RECORD: Appended = Appended {
-        lsn: katakv::wal::Lsn(1),
+        lsn: katakv_storage::wal::Lsn(1),
         segment: 1,
         start: 0,
         end: 8,

@@ -1,9 +1,9 @@
 //! How a snapshot travels: page by page, in frames of its own.
 
 use super::node::NodeError;
-use katakv::store::StoreSnapshot;
-use katakv::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
+use katakv_client::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, EpochHistory, Partition};
+use katakv_storage::store::StoreSnapshot;
 use std::sync::Arc;
 
 /// A page has one item, so that even a small snapshot takes several frames.

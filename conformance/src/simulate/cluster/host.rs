@@ -3,8 +3,8 @@
 use super::process::{DATA, Main};
 use crate::simulate::machines::{Disk, Machine, Process};
 use crate::simulate::plan::{Fault, FaultKind};
-use katakv::node::driver::{Driver, Inspection, OpenError, inspect};
-use katakv::server::{ServeError, ServerConfig};
+use katakv_node::driver::{Driver, Inspection, OpenError, inspect};
+use katakv_server::server::{ServeError, ServerConfig};
 use std::path::Path;
 use std::time::Duration;
 use tokio::sync::oneshot;

@@ -6,7 +6,7 @@
 //! unless they were written again.
 
 use super::machine::{check_disk, current};
-use katakv::disk::{self, Metadata, Mode};
+use katakv_storage::disk::{self, Metadata, Mode};
 use rand::Rng;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};

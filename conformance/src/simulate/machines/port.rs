@@ -5,7 +5,7 @@
 //! and the network readdresses packets. What an earlier process has left then gets no answer.
 
 use super::machine::current;
-use katakv::platform::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
+use katakv_platform::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
 use std::io;
 use std::net::SocketAddr;
 use turmoil_net::shim::tokio::net;

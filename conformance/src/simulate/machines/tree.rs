@@ -2,7 +2,7 @@
 //! atomic and durable.
 
 use super::machine;
-use katakv::disk::tree::{Rows, Slice, Tree, Version, Write};
+use katakv_storage::disk::tree::{Rows, Slice, Tree, Version, Write};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Bound;

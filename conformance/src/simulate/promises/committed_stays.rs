@@ -3,7 +3,7 @@
 
 use super::evidence::Evidence;
 use crate::simulate::history::{Answer, Request};
-use katakv::client::AckLevel;
+use katakv_client::client::AckLevel;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     let mut violations = Vec::new();

@@ -2,7 +2,7 @@
 
 use super::Clocks;
 use crate::simulate::history::{Answer, Operation, Request};
-use katakv::client::{
+use katakv_client::client::{
     AckLevel, Bytes, EntryId, Epoch, Error, Fate, Index, LostRange, Op, Partition, Transaction,
 };
 use std::collections::{BTreeMap, BTreeSet};

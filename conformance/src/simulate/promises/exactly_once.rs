@@ -4,7 +4,7 @@
 use super::evidence::{Evidence, View, transaction};
 use crate::simulate::history::{Answer, Operation};
 use crate::simulate::workload::LIST_END;
-use katakv::client::{Bytes, Error, Index, Op};
+use katakv_client::client::{Bytes, Error, Index, Op};
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     let counters = evidence.changes.keys().flat_map(|key| counter(evidence, key));

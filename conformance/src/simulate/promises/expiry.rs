@@ -4,7 +4,7 @@
 
 use super::evidence::{Evidence, View};
 use crate::simulate::history::{Read, Request};
-use katakv::client::Op;
+use katakv_client::client::Op;
 use std::time::Duration;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {

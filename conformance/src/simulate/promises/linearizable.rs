@@ -5,7 +5,7 @@
 
 use super::evidence::{Evidence, partition, transaction};
 use crate::simulate::history::{Answer, Operation, Read, Request};
-use katakv::client::{AckLevel, EntryId, Fate, Partition};
+use katakv_client::client::{AckLevel, EntryId, Fate, Partition};
 use std::collections::BTreeMap;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use super::evidence::{Evidence, partition};
 use crate::simulate::history::{Answer, Request};
-use katakv::client::{EntryId, Fate, Partition};
+use katakv_client::client::{EntryId, Fate, Partition};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {

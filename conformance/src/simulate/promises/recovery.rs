@@ -4,7 +4,7 @@
 use super::evidence::Evidence;
 use crate::simulate::history::{Answer, Operation, Request};
 use crate::simulate::workload::FINAL_READER;
-use katakv::client::{Fate, Partition};
+use katakv_client::client::{Fate, Partition};
 use std::collections::BTreeMap;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {

@@ -3,7 +3,7 @@
 
 use super::evidence::Evidence;
 use crate::simulate::history::{Answer, Request};
-use katakv::client::{Cursor, Partition, ScanResponse};
+use katakv_client::client::{Cursor, Partition, ScanResponse};
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     let mut violations = Vec::new();

@@ -4,7 +4,7 @@
 
 use super::evidence::{Evidence, partition};
 use crate::simulate::history::{Answer, Operation, Read, Request};
-use katakv::client::{EntryId, Error, Fate, Partition};
+use katakv_client::client::{EntryId, Error, Fate, Partition};
 use std::collections::BTreeMap;
 
 /// What a session has seen of each partition, and who told it.

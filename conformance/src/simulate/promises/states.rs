@@ -3,7 +3,7 @@
 //! transactions, too.
 
 use super::evidence::{Evidence, View};
-use katakv::client::{Index, Op};
+use katakv_client::client::{Index, Op};
 use std::collections::BTreeMap;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {

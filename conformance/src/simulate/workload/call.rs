@@ -2,7 +2,7 @@
 
 use super::requests::keys;
 use crate::simulate::history::{Answer, Read, Request};
-use katakv::client::{Client, EntryId, Error, GetResponse, Session};
+use katakv_client::client::{Client, EntryId, Error, GetResponse, Session};
 
 pub async fn call(client: &Client, session: &mut Session, request: Request) -> Result<Answer, Error> {
     match request {

@@ -3,7 +3,7 @@
 use super::call::call;
 use super::requests::partitions;
 use crate::simulate::history::{Answer, History, Request};
-use katakv::client::{Bytes, Client, Cursor, EntryId, Error, Partition, Session};
+use katakv_client::client::{Bytes, Client, Cursor, EntryId, Error, Partition, Session};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use super::call::call;
 use super::caller::NO_TIMEOUT;
 use super::requests::{keys, partitions};
 use crate::simulate::history::{Answer, History, Operation, Read, Request};
-use katakv::client::{AckLevel, Client, EntryId, Error, Fate, NodeId, Op, Partition, Session};
+use katakv_client::client::{AckLevel, Client, EntryId, Error, Fate, NodeId, Op, Partition, Session};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::sleep;

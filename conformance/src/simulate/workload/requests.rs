@@ -6,7 +6,7 @@
 
 use super::caller::Caller;
 use crate::simulate::history::{Read, Request};
-use katakv::client::{AckLevel, Bytes, Client, Condition, Op, Partition, Transaction, put_with_ttl};
+use katakv_client::client::{AckLevel, Bytes, Client, Condition, Op, Partition, Transaction, put_with_ttl};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use std::sync::LazyLock;

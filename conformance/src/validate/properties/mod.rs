@@ -28,11 +28,11 @@ use super::group::Replicas;
 use super::replica::{ModelNode, position};
 use client_replies::Asked;
 use history::History;
-use katakv::node::event_log::Checksum;
 use katakv_core::{
     Base, Effect, Entry, EntryId, Epoch, Index, Input, Log, Message, NodeId, REPLICAS, Record, RequestBody,
     Role,
 };
+use katakv_node::event_log::Checksum;
 use leader_acks::LeaderAcks;
 use list::CheckCounts;
 use real_time_order::RealTimeOrder;

@@ -1,8 +1,8 @@
 //! Which messages were sent. A network may lose, repeat and reorder messages, but it cannot invent them.
 
 use super::reader::{EventReader, Next};
-use katakv::node::event_log::{Checksum, Event, EventLogError};
 use katakv_core::{NodeId, Partition};
+use katakv_node::event_log::{Checksum, Event, EventLogError};
 use std::collections::HashSet;
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! The events of one node, over all its starts.
 
-use katakv::node::event_log::{End, Event, EventLogError, EventLogReader, files};
 use katakv_core::NodeId;
+use katakv_node::event_log::{End, Event, EventLogError, EventLogReader, files};
 use serde::Serialize;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,8 @@
 //! The effects that a replica still has to execute.
 
 use crate::validate::error::EventError;
-use katakv::node::event_log::Checksum;
 use katakv_core::{Effect, Message, NodeId, Record, Refusal, Reply, RequestId, Timer};
+use katakv_node::event_log::Checksum;
 use std::collections::VecDeque;
 
 /// A node executes effects of one kind in order: records, messages to one peer, snapshots to one peer,

@@ -13,14 +13,14 @@ pub mod store;
 
 use crate::validate::error::EventError;
 use expected::ExpectedEffects;
-use katakv::node::event_log::Checksum;
-use katakv::wire::limits;
+use katakv_client::wire::limits;
 use katakv_core::{
     Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, NodeId, REPLICAS, Record, Recovery,
     Snapshot, SnapshotData, Sound, Store, Timer, step,
 };
 use katakv_model::DynRules;
 use katakv_model::process::panic_guard::guard_panic;
+use katakv_node::event_log::Checksum;
 use std::collections::{BTreeSet, VecDeque};
 use store::RewindableStore;
 

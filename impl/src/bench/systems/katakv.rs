@@ -1,8 +1,8 @@
 //! KataKV, through its own client.
 
 use crate::bench::StoreClient;
-use crate::client::Client;
-use crate::session::Session;
+use katakv_client::client::Client;
+use katakv_client::session::Session;
 use katakv_core::AckLevel;
 
 /// What a read must see.

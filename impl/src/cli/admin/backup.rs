@@ -1,19 +1,19 @@
 //! `backup` and `restore`.
 
-use crate::address::Address;
 use crate::cli::args::config_file::ConfigFileArg;
 use crate::cli::args::security::CredentialsArgs;
 use crate::cli::args::target::nodes_of;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::client::{ClientOptions, Cluster, Error};
-use crate::disk::directory;
-use crate::node::driver::DriverConfig;
-use crate::ops::backup::{self, BackupError, Manifest};
-use crate::placement::Placement;
-use crate::wal::WalConfig;
-use crate::wire::ClusterId;
+use katakv_client::Address;
+use katakv_client::client::{ClientOptions, Cluster, Error};
+use katakv_client::placement::Placement;
+use katakv_client::wire::ClusterId;
 use katakv_core::{Limits, NodeId};
+use katakv_node::driver::DriverConfig;
+use katakv_server::ops::backup::{self, BackupError, Manifest};
+use katakv_storage::disk::directory;
+use katakv_storage::wal::WalConfig;
 use std::path::PathBuf;
 
 /// Back up a running cluster into a directory

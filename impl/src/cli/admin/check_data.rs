@@ -2,9 +2,9 @@
 
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::node::driver::{Inspection, OpenError, PartitionInspection, inspect, owner_of};
-use crate::store::StoreError;
-use crate::wal::WalError;
+use katakv_node::driver::{Inspection, OpenError, PartitionInspection, inspect, owner_of};
+use katakv_storage::store::StoreError;
+use katakv_storage::wal::WalError;
 use std::fmt::Write;
 use std::path::PathBuf;
 

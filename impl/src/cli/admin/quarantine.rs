@@ -3,10 +3,10 @@
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::client::{Client, Error, Reapplied, Reapply};
-use crate::disk::directory;
 use clap::Subcommand;
+use katakv_client::client::{Client, Error, Reapplied, Reapply};
 use katakv_core::{Entry, EntryId, NodeId, Partition, Payload};
+use katakv_storage::disk::directory;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

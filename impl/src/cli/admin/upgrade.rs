@@ -4,8 +4,8 @@ use super::status::versions;
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::client::Error;
 use clap::Subcommand;
+use katakv_client::client::Error;
 
 /// Finish a rolling upgrade
 ///

@@ -2,8 +2,8 @@
 
 use crate::cli::config;
 use crate::cli::exit::CliError;
-use crate::config::ConfigFile;
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use katakv_server::config::ConfigFile;
 use std::ffi::OsString;
 use std::path::PathBuf;
 

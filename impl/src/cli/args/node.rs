@@ -2,9 +2,9 @@
 
 use super::config_file::ConfigFileArg;
 use crate::cli::exit::CliError;
-use crate::server::ServerConfig;
-use crate::wire::ClusterId;
+use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
+use katakv_server::server::ServerConfig;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
@@ -56,8 +56,8 @@ impl NodeArgs {
 mod tests {
     use super::*;
     use crate::cli::exit::Code;
-    use crate::config::EXAMPLE;
     use clap::Parser;
+    use katakv_server::config::EXAMPLE;
 
     #[derive(Debug, Parser)]
     struct Line {

@@ -1,8 +1,8 @@
 //! `--credentials`, and `--insecure` for servers.
 
 use crate::cli::exit::CliError;
-use crate::config::ConfigFile;
-use crate::security::{Credentials, SecuritySettings};
+use katakv_client::security::{Credentials, SecuritySettings};
+use katakv_server::config::ConfigFile;
 use std::path::PathBuf;
 
 #[derive(Debug, Default, clap::Args)]

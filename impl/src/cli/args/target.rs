@@ -2,12 +2,12 @@
 
 use super::config_file::ConfigFileArg;
 use super::security::CredentialsArgs;
-use crate::address::Address;
 use crate::cli::exit::CliError;
-use crate::client::{Client, ClientOptions, ReadPreference};
-use crate::config::ConfigFile;
-use crate::placement::{Nodes, Placement};
+use katakv_client::Address;
+use katakv_client::client::{Client, ClientOptions, ReadPreference};
+use katakv_client::placement::{Nodes, Placement};
 use katakv_core::REPLICAS;
+use katakv_server::config::ConfigFile;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 

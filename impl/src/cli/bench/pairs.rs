@@ -3,13 +3,13 @@
 use super::{Args, LocalCluster};
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::client::{Client, Error};
-use crate::node::disk_space::directory_bytes;
-use crate::node::driver::Driver;
-use crate::server::ServerConfig;
-use crate::session::Session;
+use katakv_client::client::{Client, Error};
+use katakv_client::session::Session;
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
 use katakv_core::{AckLevel, Op, PARTITIONS, Partition, Transaction};
+use katakv_node::disk_space::directory_bytes;
+use katakv_node::driver::Driver;
+use katakv_server::server::ServerConfig;
 use serde::Serialize;
 use std::mem;
 use std::time::{Duration, Instant};

@@ -5,7 +5,7 @@ use crate::bench::StoreClient;
 use crate::bench::systems::KataKv;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::node::disk_space::directory_bytes;
+use katakv_node::disk_space::directory_bytes;
 use serde::Serialize;
 use tokio::task::JoinSet;
 

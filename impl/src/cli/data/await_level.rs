@@ -5,7 +5,7 @@ use crate::cli::args::level::Level;
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::client::Error;
+use katakv_client::client::Error;
 
 /// Wait until a write has reached a level
 ///
@@ -40,5 +40,5 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
             ),
             error => error.into(),
         })?;
-    print::result(reached.summary(partition))
+    print::result(super::write::summary(&reached, partition))
 }

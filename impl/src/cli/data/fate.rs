@@ -5,7 +5,7 @@ use crate::cli::args::entry::EntryArgs;
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::client::FateReport;
+use katakv_client::client::FateReport;
 use katakv_core::Fate;
 
 /// Show what became of a write

@@ -3,8 +3,8 @@
 use super::ReadArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::client::GetResponse;
-use crate::session::Session;
+use katakv_client::client::GetResponse;
+use katakv_client::session::Session;
 use katakv_core::Partition;
 use serde_json::{Value, json};
 

@@ -15,7 +15,7 @@ pub(crate) mod write;
 
 use super::args::session::SessionArgs;
 use super::args::target::Target;
-use crate::client::ReadPreference;
+use katakv_client::client::ReadPreference;
 
 /// What `get` and `scan` have in common.
 #[derive(Debug, clap::Args)]

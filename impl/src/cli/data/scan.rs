@@ -3,8 +3,8 @@
 use super::ReadArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::client::Cursor;
-use crate::session::Session;
+use katakv_client::client::Cursor;
+use katakv_client::session::Session;
 use katakv_core::limits::SCAN_KEYS_MAX;
 use serde_json::json;
 

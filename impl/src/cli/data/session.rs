@@ -2,7 +2,7 @@
 
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::session::{self, Session};
+use katakv_client::session::{self, Session};
 use std::path::{Path, PathBuf};
 
 /// Combine session tokens

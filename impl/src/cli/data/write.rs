@@ -6,8 +6,8 @@ use crate::cli::args::target::Target;
 use crate::cli::args::ttl::Ttl;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::client::{Error, WriteResponse, put_with_ttl};
-use crate::session::Session;
+use katakv_client::client::{Error, WriteResponse, put_with_ttl};
+use katakv_client::session::Session;
 use katakv_core::{Bytes, Condition, EntryId, Op, Partition, Transaction};
 
 /// Set a key
@@ -187,7 +187,7 @@ impl WriteArgs {
             written.await.map_err(|error| with_key(error, &transaction))
         };
         let print = |written: WriteResponse, session: &Session| {
-            let details = format!("{}\ntoken {session}", written.summary(partition));
+            let details = format!("{}\ntoken {session}", summary(&written, partition));
             match written.value {
                 Some(value) => {
                     print::note(details);
@@ -219,11 +219,9 @@ fn with_key(error: Error, transaction: &Transaction) -> CliError {
     error
 }
 
-impl WriteResponse {
-    /// `e1:3 of p2 on 2 copies, acknowledged by n0`.
-    pub(crate) fn summary(&self, partition: Partition) -> String {
-        let WriteResponse { at, copies, node, .. } = self;
-        let plural = if *copies == 1 { "copy" } else { "copies" };
-        format!("{at} of {partition} on {copies} {plural}, acknowledged by {node}")
-    }
+/// `e1:3 of p2 on 2 copies, acknowledged by n0`.
+pub(super) fn summary(written: &WriteResponse, partition: Partition) -> String {
+    let WriteResponse { at, copies, node, .. } = written;
+    let plural = if *copies == 1 { "copy" } else { "copies" };
+    format!("{at} of {partition} on {copies} {plural}, acknowledged by {node}")
 }

@@ -2,10 +2,10 @@
 
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::placement::NODES_MAX;
-use crate::security::authority::{self, Wanted};
-use crate::wire::Role;
 use clap::value_parser;
+use katakv_client::placement::NODES_MAX;
+use katakv_client::security::authority::{self, Wanted};
+use katakv_client::wire::Role;
 use rustls::pki_types::ServerName;
 use std::path::PathBuf;
 

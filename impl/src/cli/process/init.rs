@@ -3,8 +3,8 @@
 use crate::cli::args::node::NodeArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use crate::disk::directory;
-use crate::node::driver::Driver;
+use katakv_node::driver::Driver;
+use katakv_storage::disk::directory;
 
 /// Create the data directory of a new node
 ///

@@ -1,14 +1,14 @@
 //! `router`: runs a router.
 
-use crate::address::Address;
 use crate::cli::args::config_file::ConfigFileArg;
 use crate::cli::args::security::ServerSecurityArgs;
 use crate::cli::args::target::nodes_of;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::process::shutdown;
-use crate::client::{ClientOptions, ReadPreference};
-use crate::config::ConfigFile;
-use crate::router::{Router, RouterConfig};
+use katakv_client::Address;
+use katakv_client::client::{ClientOptions, ReadPreference};
+use katakv_server::config::ConfigFile;
+use katakv_server::router::{Router, RouterConfig};
 use std::num::NonZeroU32;
 use std::time::Duration;
 

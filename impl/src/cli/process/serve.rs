@@ -1,6 +1,5 @@
 //! `serve`: runs a node.
 
-use crate::address::Address;
 use crate::cli::args::node::NodeArgs;
 use crate::cli::args::security::ServerSecurityArgs;
 use crate::cli::args::target::with_addresses;
@@ -8,11 +7,12 @@ use crate::cli::block_on;
 use crate::cli::config::raise_small_reserve;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::process::shutdown;
-use crate::net::listener::Listener;
-use crate::node::driver::Driver;
-use crate::node::event_log::EventLogConfig;
-use crate::server::{self, ServeError, ServerConfig};
+use katakv_client::Address;
 use katakv_core::PARTITIONS;
+use katakv_net::listener::Listener;
+use katakv_node::driver::Driver;
+use katakv_node::event_log::EventLogConfig;
+use katakv_server::server::{self, ServeError, ServerConfig};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -153,9 +153,9 @@ fn result(served: Result<(), ServeError>, rebuild: &str) -> Result<Code, CliErro
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::driver::OpenError;
-    use crate::store::StoreError;
     use katakv_core::Partition;
+    use katakv_node::driver::OpenError;
+    use katakv_storage::store::StoreError;
     use std::sync::Arc;
 
     /// Whatever keeps a process from starting may last for a while, as after a power failure.

@@ -1,7 +1,7 @@
 //! Reads operations from the cases.
 
 use crate::simulate::history::{Answer, Moment, Operation, Read, Request};
-use katakv::client::{
+use katakv_client::client::{
     AckLevel, Bytes, ClusterId, Condition, Cursor, EntryId, Epoch, Error, Fate, GetResponse, Index,
     LostRange, NodeId, Op, Partition, ScanResponse, Transaction, Versioned, WriteResponse, put_with_ttl,
 };

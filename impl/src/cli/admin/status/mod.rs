@@ -6,8 +6,8 @@ pub(super) mod versions;
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::{former, print};
-use crate::client::Error;
-use crate::ops::status;
+use katakv_client::client::Error;
+use katakv_server::ops::status;
 
 /// Show who leads each partition, and how far each node is
 ///

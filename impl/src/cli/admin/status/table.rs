@@ -1,8 +1,8 @@
 //! The state of a cluster as text.
 
-use crate::ops::status::partitions;
-use crate::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
+use katakv_client::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 use katakv_core::NodeId;
+use katakv_server::ops::status::partitions;
 use std::fmt::Write;
 
 pub(super) fn of(status: &ClusterStatus) -> String {
@@ -114,7 +114,7 @@ fn size(bytes: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::ClusterId;
+    use katakv_client::wire::ClusterId;
     use katakv_core::{Epoch, Membership, Partition};
 
     fn node(id: u8, epoch: u64, serving: bool) -> Option<Status> {

@@ -1,7 +1,7 @@
 //! The versions in a cluster, and what an upgrade waits for: as text, and as JSON.
 
-use crate::wire::greeting::Greeting;
-use crate::wire::{ClusterVersions, NodeVersions, UpgradeStep};
+use katakv_client::wire::greeting::Greeting;
+use katakv_client::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use serde_json::{Value, json};
 use std::fmt::Write;
 
@@ -28,9 +28,9 @@ pub(crate) fn table(versions: &ClusterVersions) -> String {
 
 fn waits_for(versions: &ClusterVersions) -> Option<String> {
     let (version, whom) = match versions.next_step()? {
-        UpgradeStep::Done(_) => return None,
         UpgradeStep::Nodes(version, nodes) => (version, versions.describe(&nodes)),
         UpgradeStep::Operator(version) => (version, "`katakv upgrade finish`".to_owned()),
+        _ => return None,
     };
     let promised = versions
         .nodes
@@ -59,13 +59,14 @@ pub(super) fn add_json(status: &mut Value, versions: Option<&ClusterVersions>) {
         node["version"] = known.map(of_node).into();
     }
     status["router_version"] = versions.and_then(|versions| versions.router).map(program).into();
-    let step = versions.and_then(ClusterVersions::next_step).map(|step| {
+    let step = versions.and_then(ClusterVersions::next_step).and_then(|step| {
         let (version, waits_for) = match step {
             UpgradeStep::Done(version) => (version, Vec::new()),
             UpgradeStep::Nodes(version, nodes) => (version, nodes.iter().map(ToString::to_string).collect()),
             UpgradeStep::Operator(version) => (version, vec!["operator".to_owned()]),
+            _ => return None,
         };
-        json!({ "version": version, "waits_for": waits_for })
+        Some(json!({ "version": version, "waits_for": waits_for }))
     });
     status["upgrade"] = step.into();
 }

@@ -1,17 +1,17 @@
 //! Where a local cluster is: its directory, its addresses and its configuration file.
 
-use crate::address::Address;
 use crate::cli::config;
 use crate::cli::exit::CliError;
-use crate::client::{Client, ClientOptions};
-use crate::disk::directory;
-use crate::node::driver::{Driver, OpenError};
-use crate::placement::{Nodes, Placement};
-use crate::security::Credentials;
-use crate::security::authority::{self, Wanted};
-use crate::server::ServerConfig;
-use crate::wire::ClusterId;
+use katakv_client::Address;
+use katakv_client::client::{Client, ClientOptions};
+use katakv_client::placement::{Nodes, Placement};
+use katakv_client::security::Credentials;
+use katakv_client::security::authority::{self, Wanted};
+use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, Partition};
+use katakv_node::driver::{Driver, OpenError};
+use katakv_server::server::ServerConfig;
+use katakv_storage::disk::directory;
 use std::fs::{self, File};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -207,7 +207,7 @@ fn make_credentials(data: &Path, nodes: u8) -> Result<Credentials, CliError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::security::Holder;
+    use katakv_client::security::Holder;
     use std::collections::BTreeSet;
 
     #[test]

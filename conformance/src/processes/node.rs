@@ -1,0 +1,61 @@
+//! What one of the processes runs: the server that `katakv serve` starts, without the command line around it.
+
+use super::nodes::CLUSTER;
+use katakv_core::{NodeId, REPLICAS};
+use katakv_node::event_log::EventLogConfig;
+use katakv_server::server::{self, ServerConfig};
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::net::SocketAddr;
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// Several on any machine, so that their iterations mix in the event log.
+const WORKERS: NonZeroUsize = NonZeroUsize::new(3).unwrap();
+
+/// How long a process may take to stop. Its parent may be gone, and then nobody is left to kill it.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What a process is told, as JSON in its one argument.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct NodeProcess {
+    pub id: NodeId,
+    pub addresses: [SocketAddr; REPLICAS],
+    pub data: PathBuf,
+    /// The directory of the event logs.
+    pub record: PathBuf,
+    pub checkpoint_bytes: u64,
+}
+
+impl NodeProcess {
+    pub fn config(&self) -> ServerConfig {
+        let mut config = ServerConfig::new(CLUSTER, self.id, self.addresses, self.data.clone());
+        config.checkpoint_bytes = self.checkpoint_bytes;
+        config.workers = WORKERS;
+        config.record = Some(EventLogConfig {
+            dir: self.record.clone(),
+            bytes_max: 1 << 30,
+        });
+        config
+    }
+
+    /// Serves until stdin ends. The system closes it, however the parent dies.
+    pub fn run(&self) -> anyhow::Result<()> {
+        tracing_subscriber::fmt()
+            .with_writer(io::stderr)
+            .with_ansi(false)
+            .init();
+        let (ended, stop) = tokio::sync::oneshot::channel::<()>();
+        std::thread::spawn(move || {
+            // An error ends it, too.
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            drop(ended);
+            std::thread::sleep(STOP_TIMEOUT);
+            std::process::exit(1);
+        });
+        let mut runtime = tokio::runtime::Builder::new_multi_thread();
+        let runtime = runtime.worker_threads(WORKERS.get()).enable_all().build()?;
+        Ok(runtime.block_on(server::serve(self.config(), async { drop(stop.await) }))?)
+    }
+}

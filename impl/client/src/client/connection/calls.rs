@@ -1,0 +1,236 @@
+//! The calls of one connection: the requests that wait to be sent, and those that wait for a reply.
+
+use super::IN_FLIGHT_MAX;
+use crate::wire::frame::FRAME_BYTES_MAX;
+use crate::wire::{ClientReply, ServerFrame};
+use katakv_platform::wait::Waiter;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::mem;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// Why a request got no reply.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CallError {
+    /// There is no connection. The request was not executed: ask another node, or later.
+    #[error("cannot connect: {0}")]
+    Unreachable(String),
+    /// The request is larger than a frame may be.
+    #[error("a frame of {bytes} bytes is too large; {FRAME_BYTES_MAX} are allowed")]
+    TooLarge {
+        /// Its size.
+        bytes: usize,
+    },
+    /// The connection broke or carried an invalid frame. Unless `sent`, ask another node.
+    #[error("the connection broke: {why}")]
+    Broken {
+        /// Whether the request may have been executed.
+        sent: bool,
+        /// What happened to the connection.
+        why: String,
+    },
+    /// No reply came in time. Unless `sent`, ask another node.
+    #[error("no reply within {} ms", within.as_millis())]
+    TimedOut {
+        /// Whether the request may have been executed.
+        sent: bool,
+        /// The timeout.
+        within: Duration,
+    },
+}
+
+impl CallError {
+    /// Whether the request may have been executed.
+    pub fn maybe_applied(&self) -> bool {
+        match self {
+            CallError::Unreachable(_) | CallError::TooLarge { .. } => false,
+            CallError::Broken { sent, .. } | CallError::TimedOut { sent, .. } => *sent,
+        }
+    }
+}
+
+/// Where a reply goes.
+type ReplySender = oneshot::Sender<Result<ClientReply, CallError>>;
+
+/// The calls of one connection that wait for their replies.
+#[derive(Debug, Default)]
+pub(crate) struct PendingCalls {
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    next: u64,
+    /// How many [`Call`]s there are.
+    calls: usize,
+    /// The frames that wait for the writer.
+    unsent: BTreeMap<u64, (Vec<u8>, ReplySender)>,
+    /// The requests that the writer has begun to write: [`IN_FLIGHT_MAX`] at most.
+    sent: BTreeMap<u64, ReplySender>,
+    writer: Waiter,
+    broken: Option<String>,
+    /// Whether the other end has shown that it speaks this version, or is being asked about that.
+    is_version_checked: bool,
+}
+
+impl State {
+    fn can_send(&self) -> bool {
+        !self.unsent.is_empty() && self.sent.len() < IN_FLIGHT_MAX
+    }
+
+    fn wake_writer(&mut self) {
+        if self.can_send() {
+            self.writer.wake();
+        }
+    }
+
+    /// Forgets a request that was sent.
+    fn finish(&mut self, id: u64) -> Option<ReplySender> {
+        let sender = self.sent.remove(&id);
+        self.wake_writer();
+        sender
+    }
+}
+
+impl PendingCalls {
+    /// Begins a call. If there are too many, its request waits for earlier ones.
+    pub(crate) fn begin(self: &Arc<Self>) -> Call {
+        self.begin_in(&mut self.state.lock())
+    }
+
+    /// Begins a call, if its request can be sent at once.
+    pub(crate) fn try_begin(self: &Arc<Self>) -> Option<Call> {
+        let mut state = self.state.lock();
+        (state.calls < IN_FLIGHT_MAX).then(|| self.begin_in(&mut state))
+    }
+
+    fn begin_in(self: &Arc<Self>, state: &mut State) -> Call {
+        let (calls, id) = (Arc::clone(self), state.next);
+        state.next += 1;
+        state.calls += 1;
+        Call { calls, id }
+    }
+
+    /// Waits until a request can be sent. Returns whether there are other calls, too.
+    pub(crate) async fn wait_for_request(&self) -> bool {
+        poll_fn(|context| {
+            let mut state = self.state.lock();
+            match state.can_send() {
+                true => Poll::Ready(state.calls > 1),
+                false => state.writer.wait(context),
+            }
+        })
+        .await
+    }
+
+    /// The frames that can be sent, the oldest first, until they have `bytes` bytes. They count as sent.
+    pub(crate) fn take_frames(&self, bytes: usize) -> Vec<u8> {
+        let (mut state, mut frames) = (self.state.lock(), Vec::new());
+        while frames.len() < bytes
+            && state.can_send()
+            && let Some((id, (frame, sender))) = state.unsent.pop_first()
+        {
+            state.sent.insert(id, sender);
+            match frames.is_empty() {
+                true => frames = frame,
+                false => frames.extend(frame),
+            }
+        }
+        frames
+    }
+
+    /// Passes a reply to its call, or drops it if the call was given up. A reply to a request that was never
+    /// made is an error.
+    pub(crate) fn answer(&self, frame: ServerFrame) -> Result<(), String> {
+        let mut state = self.state.lock();
+        if frame.id >= state.next {
+            return Err(format!("a reply to request {}, which was never made", frame.id));
+        }
+        state.is_version_checked = true;
+        let sender = state.finish(frame.id);
+        drop(state);
+        if let Some(sender) = sender {
+            let _ = sender.send(Ok(frame.reply));
+        }
+        Ok(())
+    }
+
+    /// The connection broke: ends every call. The first reason is kept.
+    pub(crate) fn fail(&self, why: &str) {
+        self.end(why, true);
+    }
+
+    /// The other end has said that it executed none of the calls: ends them.
+    pub(crate) fn reject_all(&self, why: &str) {
+        self.end(why, false);
+    }
+
+    fn end(&self, why: &str, may_have_applied: bool) {
+        let mut state = self.state.lock();
+        let why = state.broken.get_or_insert_with(|| why.to_owned()).clone();
+        let sent = mem::take(&mut state.sent).into_values();
+        let unsent = mem::take(&mut state.unsent).into_values();
+        let sent = sent.map(|sender| (sender, may_have_applied));
+        for (sender, sent) in sent.chain(unsent.map(|(_, sender)| (sender, false))) {
+            let why = why.clone();
+            let _ = sender.send(Err(CallError::Broken { sent, why }));
+        }
+    }
+
+    /// Whether no reply has ever come. It says so once: then the caller finds out why.
+    pub(crate) fn take_doubt_about_version(&self) -> bool {
+        !mem::replace(&mut self.state.lock().is_version_checked, true)
+    }
+
+    /// Whether the connection still works.
+    pub(crate) fn is_open(&self) -> bool {
+        self.state.lock().broken.is_none()
+    }
+}
+
+/// One request and its reply. Dropping it gives the request up.
+#[derive(Debug)]
+pub(crate) struct Call {
+    calls: Arc<PendingCalls>,
+    /// The number of the request.
+    pub(crate) id: u64,
+}
+
+impl Call {
+    /// Has `frame` sent, and waits for the reply, `within` at most.
+    pub(crate) async fn send(self, frame: Vec<u8>, within: Duration) -> Result<ClientReply, CallError> {
+        let (sender, reply) = oneshot::channel();
+        {
+            let mut state = self.calls.state.lock();
+            if let Some(why) = state.broken.clone() {
+                return Err(CallError::Broken { sent: false, why });
+            }
+            state.unsent.insert(self.id, (frame, sender));
+            state.wake_writer();
+        }
+        match tokio::time::timeout(within, reply).await {
+            Ok(reply) => reply.expect("only the end of this call drops its sender"),
+            Err(_) => {
+                // If it is still there, it will never be sent: the writer takes the same lock.
+                let sent = self.calls.state.lock().unsent.remove(&self.id).is_none();
+                Err(CallError::TimedOut { sent, within })
+            }
+        }
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        let mut state = self.calls.state.lock();
+        state.calls -= 1;
+        state.unsent.remove(&self.id);
+        state.finish(self.id);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,62 @@
+//! The client: sends operations to a cluster, directly or through a router, and advances the caller's
+//! session.
+//!
+//! It promises:
+//! - An acknowledged write is in the session. A read in the session includes it, or fails with LOST.
+//! - A write is executed once, however often it had to be sent. If nobody answers in time, the error says
+//!   whether the write may have been executed.
+//! - [`Client::confirm`] finds every acknowledged write of a session that a failover has lost. Call it before
+//!   the program ends, if it writes at level `leader`.
+//! - Every operation ends within its deadline, with a result or with one [`Error`] that names what was tried.
+//!
+//! ```no_run
+//! # use katakv_client as katakv;
+//! use katakv::client::{AckLevel, Client, ClientOptions, Session};
+//!
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! let client = Client::with_router("127.0.0.1:7100".parse()?, ClientOptions::default());
+//! let mut session = Session::default();
+//! client.put(&mut session, "greeting", "hello", AckLevel::Quorum).await?;
+//! assert_eq!(client.get(&mut session, "greeting").await?.value, Some("hello".into()));
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! The folder `examples` has a counter, a job queue, and a session that moves between two services. Keys and
+//! values can be `&str`, `String`, `&[u8]` or `Vec<u8>`.
+//!
+//! A request takes this way:
+//! - `operations/`: a method of [`Client`] makes the request, and turns the reply into a result and an
+//!   advance of the session;
+//! - `routing/`: [`Cluster`] finds the node that can answer, or leaves that to a router, whose own `Cluster`
+//!   does the same;
+//! - `connection/`: carries the request, and says whether it can have arrived when there is no reply.
+//!
+//! `admin/` has what operators ask for, and `former.rs` the deprecated names.
+
+pub(crate) mod admin;
+mod connection;
+mod former;
+mod operations;
+pub(crate) mod routing;
+
+pub use crate::client::admin::quarantine::{Reapplied, Reapply};
+pub use crate::client::connection::attempts::{AttemptError, Attempts};
+pub use crate::client::connection::calls::CallError;
+pub use crate::client::operations::cursor::{Cursor, InvalidCursor};
+pub use crate::client::operations::read::{FateReport, GetResponse, StaleGetResponse};
+pub use crate::client::operations::scan::ScanResponse;
+pub use crate::client::operations::write::{WriteResponse, put_with_ttl};
+pub use crate::client::routing::cluster::{ClientOptions, Cluster};
+pub use crate::client::routing::read_preference::{InvalidReadPreference, NoSuchNode, ReadPreference};
+pub use crate::session::Session;
+pub use crate::wire::{ClusterId, ClusterStatus, ClusterVersions, Error, NodeVersions, UpgradeStep};
+pub use connection::{CONNECT_TIMEOUT, Connection, IN_FLIGHT_MAX};
+pub use former::*;
+pub use katakv_core::{
+    AckLevel, Bytes, Condition, Entry, EntryId, Epoch, Fate, Index, LostRange, NodeId, Op, Partition,
+    Payload, Transaction, Versioned,
+};
+pub use operations::Client;
+#[doc(hidden)]
+pub use operations::keys::any_key_in;

@@ -1,0 +1,192 @@
+//! The operations of a client. Each makes one request, and says what the reply means to the caller's session.
+//!
+//! - `read.rs`: reads of one key, and questions about a write; `scan.rs` and `cursor.rs`: pages of many keys;
+//! - `confirm.rs`: finds out which writes of a session are lost;
+//! - `keys.rs`: puts keys into one partition, for transactions;
+//! - `write.rs`: writes; `write_ids.rs` numbers them, so that sending one again is harmless.
+
+mod confirm;
+pub(crate) mod cursor;
+pub(crate) mod keys;
+pub(crate) mod read;
+pub(crate) mod scan;
+pub(crate) mod write;
+pub(crate) mod write_ids;
+
+use crate::address::Address;
+use crate::client::connection::attempts::AttemptError;
+use crate::client::operations::write_ids::WriteIds;
+use crate::client::routing::answers::answers;
+use crate::client::routing::cluster::{ClientOptions, Cluster};
+use crate::client::routing::via_router::RouterClient;
+use crate::placement::Nodes;
+use crate::security::Credentials;
+use crate::wire::AccessToken;
+use crate::wire::{ClientReply, ClientRequest, ClusterId, ClusterVersions, Error, Response, UpgradeRequest};
+use katakv_core::{AckLevel, Partition, Reply, RequestBody};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A client of one cluster. Cheap to clone and to share: every operation takes `&self`.
+#[derive(Clone, Debug)]
+pub struct Client {
+    route: Route,
+    /// The second ones are for writes at level `all`. While a replica is away these stay open for long, and
+    /// would hold up the others.
+    write_ids: Arc<[WriteIds; 2]>,
+    options: ClientOptions,
+}
+
+#[derive(Clone, Debug)]
+enum Route {
+    Router(Arc<RouterClient>),
+    Nodes(Arc<Cluster>),
+}
+
+impl Client {
+    /// A client that goes through the router at `address`. The router decides which replica it prefers for
+    /// reads.
+    pub fn with_router(address: Address, options: ClientOptions) -> Client {
+        let router = RouterClient::new(address, None, options.timeout);
+        Client::new(Route::Router(Arc::new(router)), options)
+    }
+
+    /// A client that asks the nodes itself.
+    pub fn with_nodes(nodes: impl Into<Nodes>, options: ClientOptions) -> Client {
+        Client::new(Route::Nodes(Arc::new(Cluster::new(nodes, options))), options)
+    }
+
+    /// With these credentials, if any: for a cluster that uses TLS. Call it before the first request.
+    #[must_use]
+    pub fn with_credentials(self, credentials: impl Into<Option<Credentials>>) -> Client {
+        let route = match self.route {
+            Route::Router(router) => {
+                let router =
+                    RouterClient::new(router.address().clone(), credentials.into(), self.options.timeout);
+                Route::Router(Arc::new(router))
+            }
+            Route::Nodes(nodes) => {
+                let nodes = Cluster::clone(&nodes).with_credentials(credentials);
+                Route::Nodes(Arc::new(nodes))
+            }
+        };
+        Client::new(route, self.options)
+    }
+
+    fn new(route: Route, options: ClientOptions) -> Client {
+        Client {
+            route,
+            write_ids: Arc::default(),
+            options,
+        }
+    }
+
+    /// A client that sends the requests of others: each [`Client::with_token`] has its own access token, and all
+    /// share their connections and write ids.
+    #[doc(hidden)]
+    pub fn for_others(cluster: Cluster) -> Client {
+        let options = cluster.options;
+        Client::new(Route::Nodes(Arc::new(cluster.for_client(None))), options)
+    }
+
+    /// The same client with an access token.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_token(&self, token: AccessToken) -> Client {
+        let mut client = self.clone();
+        if let Route::Nodes(nodes) = &self.route {
+            client.route = Route::Nodes(Arc::new(nodes.for_client(Some(token))));
+        }
+        client
+    }
+
+    /// The same client with another deadline for each operation.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_timeout(&self, timeout: Duration) -> Client {
+        let mut client = self.clone();
+        client.options.timeout = timeout;
+        // A node that waits for half of it can still answer in time.
+        client.options.catch_up_timeout = client.options.catch_up_timeout.min(timeout / 2);
+        client.route = match &self.route {
+            Route::Router(router) => Route::Router(Arc::new(router.with_timeout(timeout))),
+            Route::Nodes(nodes) => Route::Nodes(Arc::new(nodes.with_options(client.options))),
+        };
+        client
+    }
+
+    fn write_ids(&self, level: AckLevel) -> &WriteIds {
+        &self.write_ids[usize::from(level == AckLevel::All)]
+    }
+
+    /// How long an operation may take.
+    #[doc(hidden)]
+    pub fn timeout(&self) -> Duration {
+        self.options.timeout
+    }
+
+    /// Has a node, or the router, execute a request. `cluster` is the one that it is for, if the session
+    /// knows.
+    pub(super) async fn send(
+        &self,
+        cluster: Option<ClusterId>,
+        request: ClientRequest,
+    ) -> Result<ClientReply, Error> {
+        match &self.route {
+            Route::Nodes(nodes) => nodes.send(cluster, request).await,
+            Route::Router(router) => router.send(cluster, request).await,
+        }
+    }
+
+    /// Has the nodes, or the router, answer a request about upgrades.
+    pub(super) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<ClusterVersions, Error> {
+        match &self.route {
+            Route::Nodes(nodes) => nodes.answer_upgrade(request).await,
+            Route::Router(router) => router.ask_about_upgrades(request).await,
+        }
+    }
+
+    /// Has a replica of `partition` answer.
+    async fn request(
+        &self,
+        cluster: Option<ClusterId>,
+        partition: Partition,
+        body: &RequestBody,
+    ) -> Result<Response, Error> {
+        // Checked here as well: a node closes the connection over a frame that is far too large, and then the
+        // outcome would seem unknown.
+        body.check(partition)?;
+        let wait_ms = u32::try_from(self.options.catch_up_timeout.as_millis()).unwrap_or(u32::MAX);
+        let reply = match &self.route {
+            Route::Nodes(nodes) => {
+                nodes.expect(cluster).await?;
+                return nodes.request(partition, body, wait_ms).await;
+            }
+            Route::Router(router) => {
+                let request = ClientRequest::Partition {
+                    partition,
+                    body: body.clone(),
+                    wait_ms,
+                };
+                router.send(cluster, request).await?
+            }
+        };
+        match reply {
+            ClientReply::Partition(Response {
+                node,
+                reply: Reply::Refused(refusal),
+                ..
+            }) => Err(Error::unanswered(format!("{node}: {refusal}"), false)),
+            ClientReply::Partition(response) if answers(body, &response.reply) => Ok(response),
+            _ => Err(Error::unanswered(
+                AttemptError::UnexpectedReply,
+                body.write_level().is_some(),
+            )),
+        }
+    }
+
+    /// The error for a reply that does not answer what was read.
+    pub(super) fn unexpected_reply() -> Error {
+        Error::unanswered(AttemptError::UnexpectedReply, false)
+    }
+}

@@ -1,0 +1,363 @@
+//! Writes: each has a sequence number of its own, so that it can be sent until it is answered, and is executed
+//! once.
+//!
+//! A number needs a client id, and to get one takes an entry on a majority. A write at level `leader` needs
+//! no majority: the level is there for moments in which the leader is alone. So a client that gets no id
+//! within a moment sends such a write without a number, and registers in the background. A write without a
+//! number is never sent a second time once it may have been executed: without a reply its outcome is
+//! unknown. At the other levels every write has a number.
+
+use super::Client;
+use super::keys::check_one_partition;
+use super::write_ids::{Allocation, WriteIdGuard};
+use crate::client::connection::attempts::AttemptError;
+use crate::session::Session;
+use crate::wire::{ClusterId, Error, Response};
+use katakv_core::{
+    AckLevel, Bytes, Condition, EntryId, IdempotentWrite, NodeId, Op, Outcome, Partition, Reply, RequestBody,
+    Transaction,
+};
+use katakv_platform::wait;
+use std::pin::pin;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How often a write may find that the partition has forgotten its client. Each time, more other clients
+/// registered in between than a partition remembers.
+const REGISTRATIONS_MAX: usize = 3;
+
+/// How long a write at level `leader` waits for its client's id. A leader with a majority gives it within a
+/// few round trips. One without steps down soon, by default after 400 ms.
+const REGISTRATION_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// How much longer than an operation's deadline a write waits for its number, so that a registration can say
+/// itself why it fails.
+const REGISTRATION_GRACE: Duration = Duration::from_secs(2);
+
+/// An acknowledged write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WriteResponse {
+    /// Its entry.
+    pub at: EntryId,
+    /// On how many replicas it is known to be durable.
+    pub copies: u8,
+    /// The leader that acknowledged it.
+    pub node: NodeId,
+    /// What its last increment or extension made: the number, or the length of the value.
+    pub value: Option<i64>,
+}
+
+impl Client {
+    /// Sets `key` to `value`; acknowledged at `level`.
+    pub async fn put(
+        &self,
+        session: &mut Session,
+        key: impl Into<Bytes>,
+        value: impl Into<Bytes>,
+        level: AckLevel,
+    ) -> Result<WriteResponse, Error> {
+        let (key, value) = (key.into(), value.into());
+        self.transact(session, Op::Put { key, value }, level).await
+    }
+
+    /// Sets `key` to `value`, which expires after `ttl` unless the key is changed before. By the clock of the
+    /// leader that accepts the write, it does not expire sooner.
+    pub async fn put_with_ttl(
+        &self,
+        session: &mut Session,
+        key: impl Into<Bytes>,
+        value: impl Into<Bytes>,
+        ttl: Duration,
+        level: AckLevel,
+    ) -> Result<WriteResponse, Error> {
+        let op = put_with_ttl(key.into(), value.into(), ttl);
+        self.transact(session, op, level).await
+    }
+
+    /// Removes `key`. Removing a key that does not exist succeeds.
+    pub async fn delete(
+        &self,
+        session: &mut Session,
+        key: impl Into<Bytes>,
+        level: AckLevel,
+    ) -> Result<WriteResponse, Error> {
+        self.transact(session, Op::Delete { key: key.into() }, level)
+            .await
+    }
+
+    /// Adds `by` to the decimal number in `key`, and returns the sum. A key that does not exist counts as 0. A
+    /// TTL stays as it is.
+    ///
+    /// Each replica reads and changes the number in one step, and once, however often the request has to be
+    /// sent. Fails with [`Error::NotANumber`] or [`Error::Overflow`] if there is no sum. Acknowledged at level
+    /// `quorum`.
+    pub async fn increment(
+        &self,
+        session: &mut Session,
+        key: impl Into<Bytes>,
+        by: i64,
+    ) -> Result<i64, Error> {
+        let op = Op::Increment { key: key.into(), by };
+        let written = self.transact(session, op, AckLevel::Quorum).await?;
+        written
+            .value
+            .ok_or_else(|| Error::unanswered(AttemptError::UnexpectedReply, true))
+    }
+
+    /// Adds `value` to the end of what `key` holds, and returns how many bytes that is then. A key that does not exist
+    /// counts as empty. A TTL stays as it is.
+    ///
+    /// As with [`Client::increment`], each replica does that in one step, and once. Fails with
+    /// [`Error::TooLong`] if the result would have more than 64 KiB. Then read the value and use
+    /// [`Client::compare_and_set`].
+    pub async fn extend(
+        &self,
+        session: &mut Session,
+        key: impl Into<Bytes>,
+        value: impl Into<Bytes>,
+    ) -> Result<u64, Error> {
+        let (key, value) = (key.into(), value.into());
+        let written = self
+            .transact(session, Op::Extend { key, value }, AckLevel::Quorum)
+            .await?;
+        written
+            .value
+            .and_then(|length| length.try_into().ok())
+            .ok_or_else(|| Error::unanswered(AttemptError::UnexpectedReply, true))
+    }
+
+    /// Sets `key` to `value` if its version is `expected`, which [`Client::get`] returns; `None` if the key
+    /// must not exist. Fails with [`Error::Conflict`] otherwise.
+    ///
+    /// Whether the condition holds is known once the write is committed and applied. So level `leader` waits
+    /// for a majority, too, and such a write is never lost.
+    pub async fn compare_and_set(
+        &self,
+        session: &mut Session,
+        key: impl Into<Bytes>,
+        expected: Option<EntryId>,
+        value: impl Into<Bytes>,
+        level: AckLevel,
+    ) -> Result<WriteResponse, Error> {
+        let (key, value) = (key.into(), value.into());
+        let condition = Condition {
+            key: key.clone(),
+            version: expected,
+        };
+        let transaction = Transaction {
+            conditions: vec![condition],
+            ops: vec![Op::Put { key, value }],
+        };
+        self.transact(session, transaction, level).await
+    }
+
+    /// Makes the changes of a transaction together, if all of its conditions hold; acknowledged at `level`.
+    ///
+    /// All keys must be in one partition. Of a key such as `claim:{job:17}` only the part in braces counts, so it is
+    /// beside `job:17`. With a
+    /// condition, an increment or an extension, level `leader` waits as in [`Client::compare_and_set`].
+    pub async fn transact(
+        &self,
+        session: &mut Session,
+        transaction: impl Into<Transaction>,
+        level: AckLevel,
+    ) -> Result<WriteResponse, Error> {
+        let transaction = transaction.into();
+        check_one_partition(&transaction)?;
+        let key = transaction.keys().next().cloned().unwrap_or_default();
+        let partition = Partition::of_key(&key);
+        let body = RequestBody::Transact { transaction, level };
+        // Before it waits for anything: what is too large must not stay in memory.
+        body.check(partition)?;
+        let read = |seen| RequestBody::Read {
+            key: key.clone(),
+            seen,
+        };
+        self.resolve_in_doubt(session, partition, read).await?;
+        let response = self.send_write(session.cluster(), partition, body, level).await?;
+        session.bind_cluster(response.cluster)?;
+        let node = response.node;
+        let (at, copies, outcome) = match response.reply {
+            Reply::Written { at, copies, outcome } => (at, copies, outcome),
+            Reply::Unknown { at } => {
+                return Err(Error::OutcomeUnknown {
+                    attempts: format!("{node} accepted it as {at} and then stepped down"),
+                    at: Some(at),
+                });
+            }
+            _ => return Err(Error::unanswered(AttemptError::UnexpectedReply, true)),
+        };
+        session.record_write(partition, at);
+        let value = match outcome {
+            Outcome::Done => None,
+            Outcome::Incremented { value } => Some(value),
+            Outcome::Extended { length } => i64::try_from(length).ok(),
+            Outcome::Conflict { condition, version } => {
+                return Err(Error::Conflict {
+                    at,
+                    condition,
+                    version,
+                });
+            }
+            Outcome::NotANumber { op } => return Err(Error::NotANumber { at, op }),
+            Outcome::Overflow { op } => return Err(Error::Overflow { at, op }),
+            Outcome::TooLong { op } => return Err(Error::TooLong { at, op }),
+        };
+        Ok(WriteResponse {
+            at,
+            copies,
+            node,
+            value,
+        })
+    }
+
+    /// Sends a write until it is answered: again and again under its number, or once without.
+    async fn send_write(
+        &self,
+        cluster: Option<ClusterId>,
+        partition: Partition,
+        body: RequestBody,
+        level: AckLevel,
+    ) -> Result<Response, Error> {
+        for _ in 0..REGISTRATIONS_MAX {
+            // The write itself is not sent yet. It may wait for others that register, or for the oldest open number.
+            let within = self.options.timeout.saturating_add(REGISTRATION_GRACE);
+            let in_time = wait::timeout(within, pin!(self.write_id_for(cluster, partition, level))).await;
+            let in_time = in_time.unwrap_or_else(|_| {
+                let attempts = format!("{partition} gave this client no write id in time");
+                Err(Error::Unavailable { attempts })
+            });
+            let Some(guard) = in_time? else {
+                return self.request(cluster, partition, &body).await;
+            };
+            let write = IdempotentWrite {
+                write_id: guard.write_id(),
+                transaction: body.transaction().cloned().unwrap_or_default(),
+            };
+            let idempotent = RequestBody::Idempotent { write, level };
+            let response = self.request(cluster, partition, &idempotent).await?;
+            match response.reply {
+                // No attempt was executed, so it may be sent under another id.
+                Reply::ClientExpired => guard.forget_client_id(),
+                _ => return Ok(response),
+            }
+        }
+        let attempts = format!("{partition} forgets clients as fast as this one registers");
+        Err(Error::Unavailable { attempts })
+    }
+
+    /// A number for a write at `level`, or `None` if it is to be sent without.
+    async fn write_id_for(
+        &self,
+        cluster: Option<ClusterId>,
+        partition: Partition,
+        level: AckLevel,
+    ) -> Result<Option<WriteIdGuard<'_>>, Error> {
+        if level != AckLevel::Leader || self.write_ids(level).is_registered(partition) {
+            return self.allocate_write_id(cluster, partition, level).await.map(Some);
+        }
+        self.register_in_background(cluster, partition, level);
+        let guard = self.allocate_write_id(cluster, partition, level);
+        match timeout(REGISTRATION_TIMEOUT, guard).await {
+            Ok(guard) => guard.map(Some),
+            Err(_) => Ok(None),
+        }
+    }
+
+    /// A number in `partition`. The client registers first if it has no id there.
+    async fn allocate_write_id(
+        &self,
+        cluster: Option<ClusterId>,
+        partition: Partition,
+        level: AckLevel,
+    ) -> Result<WriteIdGuard<'_>, Error> {
+        let write_ids = self.write_ids(level);
+        loop {
+            match write_ids.next(partition) {
+                Allocation::Allocated(guard) => return Ok(guard),
+                Allocation::Full(closed) => closed.await,
+                Allocation::Unregistered => {
+                    if let Some(_registration) = write_ids.lock_registration(partition).await {
+                        Box::pin(self.register(cluster, partition, level)).await?;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Registers while the client does something else, unless that is under way.
+    fn register_in_background(&self, cluster: Option<ClusterId>, partition: Partition, level: AckLevel) {
+        let Some(registration) = self.write_ids(level).try_lock_registration(partition) else {
+            return;
+        };
+        let client = self.clone();
+        tokio::spawn(async move {
+            let _registration = registration;
+            // If it fails, the next write tries again.
+            let _ = client.register(cluster, partition, level).await;
+        });
+    }
+
+    async fn register(
+        &self,
+        cluster: Option<ClusterId>,
+        partition: Partition,
+        level: AckLevel,
+    ) -> Result<(), Error> {
+        let response = self.request(cluster, partition, &RequestBody::Register).await;
+        match response {
+            Ok(Response {
+                reply: Reply::Written { at, .. },
+                ..
+            }) => {
+                self.write_ids(level).set_client_id(partition, at);
+                Ok(())
+            }
+            // Whatever became of the registration, the write was not sent.
+            Ok(Response {
+                reply: Reply::Unknown { .. },
+                node,
+                ..
+            }) => {
+                let attempts =
+                    format!("{node} accepted the registration of this client, and then stepped down");
+                Err(Error::Unavailable { attempts })
+            }
+            Ok(_) => Err(Client::unexpected_reply()),
+            Err(Error::OutcomeUnknown { attempts, .. }) => Err(Error::Unavailable { attempts }),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// The change that sets `key` to `value` for `ttl`. The leader says when the time begins.
+pub fn put_with_ttl(key: Bytes, value: Bytes, ttl: Duration) -> Op {
+    Op::PutWithTtl {
+        key,
+        value,
+        ttl_ms: u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX),
+        since_ms: 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::ClientOptions;
+    use katakv_core::{Epoch, Index, limits::VALUE_BYTES_MAX};
+    use std::net::SocketAddr;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_that_is_too_large_waits_for_nobody() {
+        let nobody = SocketAddr::from(([127, 0, 0, 1], 1));
+        let client = Client::with_nodes([nobody; 3], ClientOptions::default());
+        let mut session = Session::default();
+        // The first one is in doubt: a node would have to be asked.
+        for epoch in [1, 2] {
+            session.record_write(Partition::of_key(b"k"), EntryId::new(Epoch(epoch), Index(1)));
+        }
+        let value = vec![0_u8; VALUE_BYTES_MAX + 1];
+        let put = client.put(&mut session, "k", value, AckLevel::Quorum).await;
+        assert!(matches!(put, Err(Error::Invalid(_))), "{put:?}");
+    }
+}

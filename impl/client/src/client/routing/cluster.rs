@@ -1,0 +1,347 @@
+//! The nodes of a cluster, as a client or a router sees them.
+//!
+//! Beside the configuration it holds only caches, which may be lost at any time: connections, leaders, and
+//! the cluster's id.
+
+use super::answers::answers;
+use super::leader_cache::LeaderCache;
+use super::nearest::Nearest;
+use super::read_preference::ReadPreference;
+use crate::client::connection::attempts::{AttemptError, Attempts};
+use crate::client::connection::backoff::Backoff;
+use crate::client::connection::endpoint::CONNECTIONS_MAX;
+use crate::client::connection::endpoint::Endpoint;
+use crate::placement::{Nodes, Placement};
+use crate::security::{Credentials, Holder};
+use crate::wire::{
+    AccessToken, ClientReply, ClientRequest, ClusterId, ClusterStatus, Error, Response, Status, WrongCluster,
+};
+use katakv_core::{NodeId, Partition, RequestBody};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+/// How long operations may take, and which replica reads go to first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClientOptions {
+    /// How long an operation may take before it fails.
+    pub timeout: Duration,
+    /// How long a replica may wait to catch up with a session before the next one is asked.
+    pub catch_up_timeout: Duration,
+    /// Which replica is asked first for reads.
+    pub prefer: ReadPreference,
+}
+
+impl Default for ClientOptions {
+    fn default() -> ClientOptions {
+        ClientOptions {
+            timeout: Duration::from_secs(5),
+            catch_up_timeout: Duration::from_millis(200),
+            prefer: ReadPreference::Follower,
+        }
+    }
+}
+
+/// How much longer than a node's own wait its reply may take.
+const REPLY_GRACE: Duration = Duration::from_millis(500);
+
+/// The nodes of one cluster. Cheap to share: every operation takes `&self`.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    endpoints: Arc<[Arc<Endpoint>]>,
+    placement: Placement,
+    #[doc(hidden)]
+    pub leaders: Arc<LeaderCache>,
+    id: Arc<OnceLock<ClusterId>>,
+    pub(crate) options: ClientOptions,
+    caller: Caller,
+    /// What is known of distances, if reads prefer the nearest replica.
+    pub(crate) nearest: Option<Arc<Nearest>>,
+}
+
+/// Whose access token goes with the requests.
+#[derive(Clone, Copy, Debug)]
+enum Caller {
+    /// That of this process.
+    Own,
+    /// That of a router's client, if it has one.
+    Client(Option<AccessToken>),
+}
+
+impl Cluster {
+    /// The cluster of these nodes. It connects to a node when it first asks it.
+    pub fn new(nodes: impl Into<Nodes>, options: ClientOptions) -> Cluster {
+        let Nodes { addresses, placement } = nodes.into();
+        let nearest = (options.prefer == ReadPreference::Nearest)
+            .then(|| Arc::new(Nearest::new(placement.nodes().count())));
+        Cluster {
+            endpoints: addresses
+                .into_iter()
+                .map(|address| Arc::new(Endpoint::new(address, None)))
+                .collect(),
+            placement,
+            leaders: Arc::new(LeaderCache::new(placement)),
+            id: Arc::default(),
+            options,
+            caller: Caller::Own,
+            nearest,
+        }
+    }
+
+    /// With these credentials, if any. Each node must show its own certificate.
+    #[must_use]
+    pub fn with_credentials(self, credentials: impl Into<Option<Credentials>>) -> Cluster {
+        let credentials = credentials.into();
+        let secured = |(node, endpoint): (NodeId, &Arc<Endpoint>)| {
+            let security = credentials
+                .clone()
+                .map(|credentials| (credentials, Holder::Node(node)));
+            Arc::new(Endpoint::new(endpoint.address().clone(), security))
+        };
+        let endpoints = (0..)
+            .map(NodeId)
+            .zip(self.endpoints.iter())
+            .map(secured)
+            .collect();
+        Cluster { endpoints, ..self }
+    }
+
+    /// The same cluster, for the requests of a router's client. They have the client's access token, and
+    /// never the router's.
+    #[doc(hidden)]
+    pub fn for_client(&self, token: Option<AccessToken>) -> Cluster {
+        let caller = Caller::Client(token);
+        Cluster {
+            caller,
+            ..self.clone()
+        }
+    }
+
+    /// The same cluster with other deadlines.
+    pub(crate) fn with_options(&self, options: ClientOptions) -> Cluster {
+        Cluster {
+            options,
+            ..self.clone()
+        }
+    }
+
+    /// How many connections it opens at most. One to each node is for news of elections.
+    #[doc(hidden)]
+    pub fn connections_max(&self) -> usize {
+        self.endpoints.len() * (CONNECTIONS_MAX + 1)
+    }
+
+    /// Which nodes hold which partition.
+    pub fn placement(&self) -> &Placement {
+        &self.placement
+    }
+
+    /// Its id, if a node has reported it.
+    #[doc(hidden)]
+    pub fn id(&self) -> Option<ClusterId> {
+        self.id.get().copied()
+    }
+
+    pub(crate) fn endpoint(&self, node: NodeId) -> Result<&Arc<Endpoint>, AttemptError> {
+        self.endpoints
+            .get(usize::from(node.0))
+            .ok_or(AttemptError::NoSuchNode)
+    }
+
+    /// Has the right node execute a client's request. `expected` is the cluster that the request is for, if
+    /// the client knows.
+    pub async fn send(
+        &self,
+        expected: Option<ClusterId>,
+        request: ClientRequest,
+    ) -> Result<ClientReply, Error> {
+        request.check()?;
+        self.expect(expected).await?;
+        match request {
+            ClientRequest::Partition {
+                partition,
+                body,
+                wait_ms,
+            } => {
+                let response = self.request(partition, &body, wait_ms).await;
+                response.map(ClientReply::Partition)
+            }
+            ClientRequest::Status => Ok(ClientReply::ClusterStatus(self.cluster_status().await)),
+            ClientRequest::TransferLeadership { partition, to } => {
+                let elections = self.transfer_leadership(partition, to).await;
+                elections.map(ClientReply::Elected)
+            }
+            ClientRequest::Quarantine { node, .. } => match self.call(node, request).await {
+                Ok(ClientReply::Failed(error)) => Err(error),
+                Ok(reply) => Ok(reply),
+                Err(error) => Err(Error::unanswered(format!("{node}: {error}"), false)),
+            },
+            ClientRequest::SnapshotPage { .. } | ClientRequest::Watch { .. } => Err(Error::Invalid(
+                "a router cannot answer this: ask a node".to_owned(),
+            )),
+        }
+    }
+
+    /// Has a replica of `partition` answer: the leader, or any replica that can. Each may wait for `wait_ms`
+    /// before it answers `NotCaughtUp` or `NotYet`.
+    pub async fn request(
+        &self,
+        partition: Partition,
+        body: &RequestBody,
+        wait_ms: u32,
+    ) -> Result<Response, Error> {
+        match body.needs_leader() {
+            true => self.ask_leader(partition, body, wait_ms).await,
+            false => self.ask_replicas(partition, body, wait_ms).await,
+        }
+    }
+
+    /// Fails unless this is the cluster that a request is for, if it names one.
+    #[doc(hidden)]
+    pub async fn expect(&self, expected: Option<ClusterId>) -> Result<(), Error> {
+        let Some(own) = expected else { return Ok(()) };
+        let other = match self.id() {
+            Some(id) => id,
+            None => Box::pin(self.identify()).await?,
+        };
+        match own == other {
+            true => Ok(()),
+            false => Err(WrongCluster { own, other }.into()),
+        }
+    }
+
+    /// The cluster's id. Asks the nodes if none has reported it yet.
+    pub async fn identify(&self) -> Result<ClusterId, Error> {
+        let mut backoff = Backoff::new(self.options.timeout);
+        let mut attempts = Attempts::default();
+        loop {
+            for node in self.placement.nodes() {
+                if let Some(id) = self.id() {
+                    return Ok(id);
+                }
+                match self.status(node).await {
+                    Ok(_) => {}
+                    Err(AttemptError::Rejected(error)) => return Err(error),
+                    Err(error) => attempts.record(node, error),
+                }
+            }
+            if backoff.remaining().is_none() {
+                return Err(Error::unanswered(&attempts, false));
+            }
+            backoff.wait().await;
+        }
+    }
+
+    /// A node's status.
+    pub async fn status(&self, node: NodeId) -> Result<Status, AttemptError> {
+        let within = self.options.timeout.min(REPLY_GRACE);
+        match self.call_within(node, ClientRequest::Status, within).await? {
+            ClientReply::Status(status) => {
+                self.check_cluster(status.cluster)?;
+                Ok(status)
+            }
+            ClientReply::Failed(error @ Error::Invalid(_)) => Err(AttemptError::Rejected(error)),
+            _ => Err(AttemptError::UnexpectedReply),
+        }
+    }
+
+    /// The status of every node that answers.
+    async fn cluster_status(&self) -> ClusterStatus {
+        let mut asked = JoinSet::new();
+        for node in self.placement.nodes() {
+            let cluster = self.clone();
+            asked.spawn(async move { (node, cluster.status(node).await) });
+        }
+        let mut answers = asked.join_all().await;
+        answers.sort_unstable_by_key(|(node, _)| *node);
+        let mut cluster = ClusterStatus::default();
+        for (node, status) in answers {
+            let failure = status.as_ref().err().map(|error| format!("{node}: {error}"));
+            cluster.failures.extend(failure);
+            cluster.nodes.push(status.ok());
+        }
+        cluster
+    }
+
+    /// Sends a request to `node` itself, once.
+    pub async fn call(&self, node: NodeId, request: ClientRequest) -> Result<ClientReply, AttemptError> {
+        self.call_within(node, request, self.options.timeout).await
+    }
+
+    pub(crate) async fn call_within(
+        &self,
+        node: NodeId,
+        request: ClientRequest,
+        within: Duration,
+    ) -> Result<ClientReply, AttemptError> {
+        let endpoint = self.endpoint(node)?;
+        let reply = endpoint
+            .call(self.id(), self.token(endpoint), request, within)
+            .await;
+        reply.map_err(AttemptError::Failed)
+    }
+
+    /// The access token that goes with a request.
+    pub(crate) fn token(&self, endpoint: &Endpoint) -> Option<AccessToken> {
+        match self.caller {
+            Caller::Own => endpoint.own_token(),
+            Caller::Client(token) => token,
+        }
+    }
+
+    /// Has the replica of `partition` at `node` answer.
+    pub(crate) async fn ask(
+        &self,
+        node: NodeId,
+        partition: Partition,
+        body: &RequestBody,
+        wait_ms: u32,
+        within: Duration,
+    ) -> Result<Response, AttemptError> {
+        let request = ClientRequest::Partition {
+            partition,
+            body: body.clone(),
+            wait_ms,
+        };
+        match self.call_within(node, request, within).await? {
+            ClientReply::Partition(response) if answers(body, &response.reply) => {
+                self.check_cluster(response.cluster)?;
+                response
+                    .refused()
+                    .map_or(Ok(response), |refusal| Err(AttemptError::Refused(refusal)))
+            }
+            ClientReply::Failed(Error::WrongCluster(WrongCluster { other, .. })) => {
+                Err(AttemptError::WrongCluster(other))
+            }
+            ClientReply::Failed(error) => Err(AttemptError::Rejected(error)),
+            _ => Err(AttemptError::UnexpectedReply),
+        }
+    }
+
+    /// The first reply says which cluster this is. Nodes of another one are ignored.
+    #[doc(hidden)]
+    pub fn check_cluster(&self, cluster: ClusterId) -> Result<(), AttemptError> {
+        match *self.id.get_or_init(|| cluster) == cluster {
+            true => Ok(()),
+            false => Err(AttemptError::WrongCluster(cluster)),
+        }
+    }
+}
+
+/// How long to wait for the reply of a node that may itself wait for `wait`.
+pub(crate) fn with_grace(wait: Duration) -> Duration {
+    wait.saturating_add(REPLY_GRACE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A node keeps so many of its open files from its clients.
+    #[test]
+    fn its_connections_to_all_nodes_are_counted() {
+        let nobody = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
+        let cluster = Cluster::new([nobody; 3], ClientOptions::default());
+        assert_eq!(cluster.connections_max(), 3 * CONNECTIONS_MAX + 3);
+    }
+}

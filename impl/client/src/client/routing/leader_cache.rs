@@ -1,0 +1,211 @@
+//! The last known leader of each partition. It is a cache, and may be wrong or lost at any time. The
+//! node that is asked decides, so a wrong entry costs a redirect.
+//!
+//! There are two sources: the elections that nodes publish, and their replies. The core's [`Directory`]
+//! decides which one counts.
+
+use crate::placement::Placement;
+use katakv_core::{Directory, Elected, NodeId, PARTITIONS, Partition, REPLICAS, Refusal};
+use parking_lot::{Mutex, MutexGuard};
+
+#[derive(Debug)]
+pub struct LeaderCache {
+    placement: Placement,
+    directories: [Mutex<Directory>; PARTITIONS as usize],
+}
+
+impl LeaderCache {
+    pub(crate) fn new(placement: Placement) -> LeaderCache {
+        LeaderCache {
+            placement,
+            directories: Default::default(),
+        }
+    }
+
+    pub fn get(&self, partition: Partition) -> Option<NodeId> {
+        self.directory(partition).leader()
+    }
+
+    /// A reply said who leads, or that it is not known. A node that does not hold the partition is ignored:
+    /// the reply comes from outside.
+    pub fn set(&self, partition: Partition, leader: Option<NodeId>) {
+        let leader = leader.filter(|leader| self.placement.holds(*leader, partition));
+        self.directory(partition).correct(leader);
+    }
+
+    /// An election was published. One of an older epoch than is known changes nothing.
+    pub(crate) fn record_election(&self, partition: Partition, result: Elected) {
+        self.directory(partition).hear(result);
+    }
+
+    fn directory(&self, partition: Partition) -> MutexGuard<'_, Directory> {
+        self.directories[usize::from(partition.0)].lock()
+    }
+}
+
+/// The search for a partition's leader: the best hint first, then the replicas that were not asked in this
+/// round.
+#[derive(Debug)]
+pub(crate) struct LeaderSearch {
+    replicas: [NodeId; REPLICAS],
+    asked: [bool; REPLICAS],
+    hint: Option<NodeId>,
+    /// The leader that has refused a write because of a nearly full disk.
+    full: Option<NodeId>,
+}
+
+impl LeaderSearch {
+    pub(crate) fn new(replicas: [NodeId; REPLICAS], hint: Option<NodeId>) -> LeaderSearch {
+        LeaderSearch {
+            replicas,
+            asked: [false; REPLICAS],
+            hint,
+            full: None,
+        }
+    }
+
+    /// Whether the node that probably leads has no room.
+    pub(crate) fn is_full(&self) -> bool {
+        self.full.is_some() && self.full == self.hint
+    }
+
+    /// The node to ask next; `None` at the end of a round.
+    pub(crate) fn next(&mut self) -> Option<NodeId> {
+        let place_of = |hint| self.replicas.iter().position(|replica| *replica == hint);
+        let hinted = self.hint.and_then(place_of);
+        let place = hinted
+            .filter(|place| !self.asked[*place])
+            .or_else(|| self.asked.iter().position(|asked| !asked))?;
+        self.asked[place] = true;
+        Some(self.replicas[place])
+    }
+
+    fn set_hint(&mut self, leader: Option<NodeId>) {
+        self.hint = leader.or(self.hint);
+    }
+
+    /// `node` leads but cannot accept the write yet. Nobody else can, so the round ends, and the next one
+    /// begins there.
+    fn wait_for(&mut self, node: NodeId) {
+        self.hint = Some(node);
+        self.asked = [true; REPLICAS];
+    }
+
+    /// Goes on as a refusal of `node` says. Returns the leader that it names, or `None` if it says nothing
+    /// about that.
+    pub(crate) fn follow(&mut self, node: NodeId, refusal: &Refusal) -> Option<Option<NodeId>> {
+        let leader = match refusal {
+            Refusal::NotLeader { leader } => *leader,
+            Refusal::TransferringLeadership { to } => Some(*to),
+            Refusal::NotServing => {
+                self.wait_for(node);
+                return None;
+            }
+            Refusal::DiskFull if self.hint == Some(node) => {
+                self.full = self.hint;
+                return None;
+            }
+            // Any node may refuse so, not only the leader: the others are asked who that is.
+            _ => return None,
+        };
+        self.set_hint(leader);
+        Some(leader)
+    }
+
+    /// Begins a new round.
+    pub(crate) fn next_round(&mut self) {
+        self.asked = [false; REPLICAS];
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const REPLICAS_OF_IT: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
+
+    fn search(hint: Option<NodeId>) -> LeaderSearch {
+        LeaderSearch::new(REPLICAS_OF_IT, hint)
+    }
+
+    #[test]
+    fn follows_hints_and_asks_each_node_once_per_round() {
+        let mut search = search(Some(NodeId(1)));
+        assert_eq!(search.next(), Some(NodeId(1)));
+        search.set_hint(Some(NodeId(2)));
+        assert_eq!(search.next(), Some(NodeId(2)));
+        // Two nodes that point at each other end the round; they do not make a loop.
+        search.set_hint(Some(NodeId(1)));
+        assert_eq!(search.next(), Some(NodeId(0)));
+        assert_eq!(search.next(), None);
+        search.next_round();
+        assert_eq!(search.next(), Some(NodeId(1)));
+    }
+
+    #[test]
+    fn a_leader_that_needs_time_is_asked_again_after_the_pause() {
+        let mut search = search(None);
+        assert_eq!(search.next(), Some(NodeId(0)));
+        search.wait_for(NodeId(0));
+        assert_eq!(search.next(), None);
+        search.next_round();
+        assert_eq!(search.next(), Some(NodeId(0)));
+    }
+
+    #[test]
+    fn a_refusal_says_whom_to_ask_next() {
+        for (refusal, told, next) in [
+            (Refusal::NotLeader { leader: None }, Some(None), Some(NodeId(0))),
+            (
+                Refusal::TransferringLeadership { to: NodeId(2) },
+                Some(Some(NodeId(2))),
+                Some(NodeId(2)),
+            ),
+            (Refusal::Busy, None, Some(NodeId(0))),
+            (Refusal::NotServing, None, None),
+        ] {
+            let mut search = search(Some(NodeId(1)));
+            search.next();
+            assert_eq!(search.follow(NodeId(1), &refusal), told, "{refusal}");
+            assert_eq!(search.next(), next, "{refusal}");
+        }
+    }
+
+    /// A follower without room says nothing about the leader, and a former leader nothing about the next one.
+    #[test]
+    fn there_is_no_room_if_the_leader_has_none() {
+        let mut search = search(Some(NodeId(1)));
+        search.follow(NodeId(0), &Refusal::DiskFull);
+        assert!(!search.is_full());
+        search.follow(NodeId(1), &Refusal::DiskFull);
+        assert!(search.is_full());
+        search.follow(NodeId(2), &Refusal::NotServing);
+        assert!(!search.is_full());
+    }
+
+    #[test]
+    fn an_older_result_changes_nothing_and_an_answer_corrects_at_once() {
+        let (leaders, partition) = (LeaderCache::new(Placement::THREE_NODES), Partition(3));
+        let elected = |epoch: u64, leader: u8| Elected {
+            epoch: katakv_core::Epoch(epoch),
+            leader: NodeId(leader),
+        };
+        leaders.record_election(partition, elected(5, 2));
+        leaders.record_election(partition, elected(4, 1));
+        assert_eq!(leaders.get(partition), Some(NodeId(2)));
+        leaders.set(partition, Some(NodeId(0)));
+        leaders.record_election(partition, elected(5, 2));
+        assert_eq!(leaders.get(partition), Some(NodeId(0)));
+        leaders.record_election(partition, elected(6, 1));
+        assert_eq!(leaders.get(partition), Some(NodeId(1)));
+    }
+
+    #[test]
+    fn a_hint_at_a_node_that_does_not_exist_is_ignored() {
+        let mut search = search(Some(NodeId(200)));
+        assert_eq!(search.next(), Some(NodeId(0)));
+        let leaders = LeaderCache::new(Placement::THREE_NODES);
+        leaders.set(Partition(3), Some(NodeId(200)));
+        assert_eq!(leaders.get(Partition(3)), None);
+    }
+}

@@ -1,0 +1,22 @@
+//! The client of KataKV, and what it shares with the servers. Applications use it through the crate `katakv`.
+//!
+//! - [`client`]: sends operations to the right nodes, and retries them
+//! - [`session`]: what a client has seen, as a token
+//! - [`placement`]: which nodes hold which partition
+//! - `stream`: what carries frames, plain or encrypted
+//! - [`security`]: who may connect, and what they may do
+//! - [`wire`]: the frames on the network
+//! - `span`: how long a request takes where, for OpenTelemetry
+
+mod address;
+pub mod client;
+pub mod placement;
+pub mod security;
+pub mod session;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod span;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod stream;
+pub mod wire;
+
+pub use address::{Address, AddressError};

@@ -1,0 +1,290 @@
+//! Makes the credentials of a cluster: an authority, and a directory for each process.
+//!
+//! ```text
+//! authority/              ca.pem key.pem: with this key anybody can issue certificates
+//! tokens                  who may do what with an access token
+//! hosts                   where browsers and clients of Redis find the routers and nodes
+//! node0/ node1/ node2/    ca.pem cert.pem key.pem tokens
+//! router/                 ca.pem cert.pem key.pem
+//! read/ write/ admin/     ca.pem cert.pem key.pem token
+//! ```
+
+use super::files::{self, CA, CERTIFICATE, CredentialsError, KEY, TOKEN, TOKENS};
+use super::holder::Holder;
+use super::tokens::{TokenLine, Tokens};
+use crate::placement::NODES_MAX;
+use crate::wire::{AccessToken, Role};
+use katakv_core::NodeId;
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
+};
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+/// How long an authority lasts.
+const AUTHORITY_DAYS: u32 = 3650;
+/// Certificates are valid from so long ago: the machines' clocks may differ.
+const BACKDATED: Duration = DAY;
+
+const AUTHORITY: &str = "authority";
+const HOSTS: &str = "hosts";
+
+/// Which credentials a cluster needs.
+#[derive(Clone, Debug)]
+pub struct Wanted {
+    /// How many nodes there are.
+    pub nodes: u8,
+    /// Clients beside `read`, `write` and `admin`, which are always there.
+    pub clients: Vec<(String, Role)>,
+    /// The directories that get a new certificate, although they have one.
+    pub renew: Vec<String>,
+    /// How long a new certificate lasts.
+    pub days: u32,
+    /// The host names and IP addresses at which browsers and clients of Redis find the routers and nodes. Clients of
+    /// KataKV look at the holder alone.
+    pub hosts: Vec<String>,
+}
+
+/// Where `katakv dev` is found. These are always there.
+const LOCAL: [&str; 2] = ["localhost", "127.0.0.1"];
+
+impl Default for Wanted {
+    fn default() -> Wanted {
+        Wanted {
+            nodes: 3,
+            clients: Vec::new(),
+            renew: Vec::new(),
+            days: 365,
+            hosts: Vec::new(),
+        }
+    }
+}
+
+/// Why credentials cannot be made.
+#[derive(Debug, thiserror::Error)]
+pub enum AuthorityError {
+    #[error("cannot write {}: {why}", file.display())]
+    Write { file: PathBuf, why: io::Error },
+    #[error(transparent)]
+    Read(#[from] CredentialsError),
+    #[error("there is no `{name}` to renew. There are {known}")]
+    Unknown { name: String, known: String },
+    #[error("cannot make a certificate: {0}")]
+    Certificate(#[from] rcgen::Error),
+}
+
+/// Makes what is missing in `dir`, and renews what is asked for. Returns the names of the directories in
+/// which something is new.
+pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
+    let mut tokens = match dir.join(TOKENS).exists() {
+        true => files::read_tokens(&dir.join(TOKENS))?,
+        false => Tokens::default(),
+    };
+    for line in &mut tokens.0 {
+        let mut clients = wanted.clients.iter();
+        if let Some((_, role)) = clients.find(|(name, _)| *name == line.name) {
+            line.role = *role;
+        }
+    }
+    let hosts = hosts(dir, wanted)?;
+    let processes = processes(wanted, &tokens);
+    if let Some(name) = wanted
+        .renew
+        .iter()
+        .find(|name| processes.iter().all(|(of, _)| of != *name))
+    {
+        let known: Vec<&str> = processes.iter().map(|(name, _)| name.as_str()).collect();
+        let (name, known) = (name.clone(), known.join(", "));
+        return Err(AuthorityError::Unknown { name, known });
+    }
+    let (mut changed, mut authority) = (Vec::new(), None);
+    for (name, holder) in &processes {
+        let own = dir.join(name);
+        let has = |file: &str| own.join(file).exists();
+        let is_for_holder = files::holder_of(&own.join(CERTIFICATE)) == Some(*holder);
+        let mut is_new = !has(KEY) || !is_for_holder || wanted.renew.contains(name);
+        if is_new {
+            // Its key may be somewhere else. It is needed only here.
+            let (ca, issuer) = match &mut authority {
+                Some(known) => known,
+                unknown => unknown.insert(open_authority(&dir.join(AUTHORITY), &mut changed)?),
+            };
+            // A new certificate for the same key: so one file changes, and a process never reads half of a
+            // pair.
+            let key = if has(KEY) {
+                read_key(&own.join(KEY))?
+            } else {
+                // It would not fit the new key, if this were interrupted.
+                let _ = fs::remove_file(own.join(CERTIFICATE));
+                new_key(&own.join(KEY))?
+            };
+            let certificate = certificate(*holder, &hosts, wanted.days)?.signed_by(&key, issuer)?;
+            // While the authority is replaced, the file has both. The operator removes the old one at the end.
+            let accepted = fs::read_to_string(own.join(CA)).unwrap_or_default();
+            if !accepted.contains(ca.trim()) {
+                write(&own.join(CA), &format!("{accepted}{ca}"), PUBLIC)?;
+            }
+            write(&own.join(CERTIFICATE), &certificate.pem(), PUBLIC)?;
+        }
+        if let Holder::Client(role) = holder
+            && !has(TOKEN)
+        {
+            let token = AccessToken(rand::random());
+            tokens.0.retain(|line| line.name != *name);
+            tokens.0.push(TokenLine::new(name, *role, &token));
+            // First, so that a token is known if there is one, whenever this is interrupted.
+            write(&dir.join(TOKENS), &tokens.text(), PUBLIC)?;
+            write(&own.join(TOKEN), &format!("{}\n", hex::encode(token.0)), SECRET)?;
+            is_new = true;
+        }
+        changed.extend(is_new.then(|| name.clone()));
+    }
+    // Also of nodes that are not asked for this time.
+    let nodes = (0..NODES_MAX).map(|id| dir.join(format!("node{id}")));
+    for own in nodes.filter(|own| own.exists()).chain([dir.to_owned()]) {
+        let file = own.join(TOKENS);
+        // A node reads its files again when one of them has changed.
+        if fs::read_to_string(&file).ok() != Some(tokens.text()) {
+            write(&file, &tokens.text(), PUBLIC)?;
+        }
+    }
+    Ok(changed)
+}
+
+/// Where routers and nodes are found: what was wanted before, too, so that a renewal takes nothing away.
+fn hosts(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
+    let file = dir.join(HOSTS);
+    let before = match file.exists() {
+        true => files::read(&file)?,
+        false => String::new(),
+    };
+    let known = LOCAL.into_iter().chain(before.lines());
+    let mut hosts: Vec<String> = known.map(str::to_owned).chain(wanted.hosts.clone()).collect();
+    hosts.sort();
+    hosts.dedup();
+    let text: String = hosts.iter().map(|host| format!("{host}\n")).collect();
+    if text != before {
+        write(&file, &text, PUBLIC)?;
+    }
+    Ok(hosts)
+}
+
+/// Every directory, and who it is for.
+fn processes(wanted: &Wanted, tokens: &Tokens) -> Vec<(String, Holder)> {
+    let nodes = (0..wanted.nodes).map(|id| (format!("node{id}"), Holder::Node(NodeId(id))));
+    let mut processes: Vec<(String, Holder)> = nodes.collect();
+    processes.push(("router".to_owned(), Holder::Router));
+    let always = Role::ALL.map(|role| (role.to_string(), role));
+    let earlier = tokens.0.iter().map(|line| (line.name.clone(), line.role));
+    // A client may get another role than before.
+    for (name, role) in always.into_iter().chain(wanted.clients.clone()).chain(earlier) {
+        if processes.iter().all(|(of, _)| *of != name) {
+            processes.push((name, Holder::Client(role)));
+        }
+    }
+    processes
+}
+
+/// The authority in `dir`: its certificate, and what signs others. It is made if there is none.
+fn open_authority(
+    dir: &Path,
+    changed: &mut Vec<String>,
+) -> Result<(String, Issuer<'static, KeyPair>), AuthorityError> {
+    let mut params = CertificateParams::default();
+    params
+        .distinguished_name
+        .push(DnType::CommonName, "KataKV authority");
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    set_lifetime(&mut params, AUTHORITY_DAYS);
+    // Its last file.
+    if dir.join(CA).exists() {
+        let key = read_key(&dir.join(KEY))?;
+        return Ok((files::read(&dir.join(CA))?, Issuer::new(params, key)));
+    }
+    let key = new_key(&dir.join(KEY))?;
+    let text = params.self_signed(&key)?.pem();
+    write(&dir.join(CA), &text, PUBLIC)?;
+    changed.push(AUTHORITY.to_owned());
+    Ok((text, Issuer::new(params, key)))
+}
+
+fn new_key(file: &Path) -> Result<KeyPair, AuthorityError> {
+    // Not P-384, the default: it makes each handshake slow.
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+    write(file, &key.serialize_pem(), SECRET)?;
+    Ok(key)
+}
+
+fn read_key(file: &Path) -> Result<KeyPair, AuthorityError> {
+    // The parser's error could quote the key.
+    let key = KeyPair::from_pem(&files::read_secret(file)?);
+    key.map_err(|_| {
+        let (file, problem) = (file.to_owned(), "has no private key in PEM format".to_owned());
+        CredentialsError::Invalid { file, problem }.into()
+    })
+}
+
+fn certificate(holder: Holder, hosts: &[String], days: u32) -> Result<CertificateParams, rcgen::Error> {
+    let mut names = vec![holder.to_string()];
+    if !matches!(holder, Holder::Client(_)) {
+        names.extend(hosts.iter().cloned());
+    }
+    let mut params = CertificateParams::new(names)?;
+    params
+        .distinguished_name
+        .push(DnType::CommonName, holder.to_string());
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = match holder {
+        Holder::Client(_) => vec![ExtendedKeyUsagePurpose::ClientAuth],
+        // They accept connections, and open some.
+        Holder::Node(_) | Holder::Router => {
+            vec![
+                ExtendedKeyUsagePurpose::ServerAuth,
+                ExtendedKeyUsagePurpose::ClientAuth,
+            ]
+        }
+    };
+    // Otherwise it would follow from the key.
+    params.serial_number = Some(rand::random::<u64>().into());
+    set_lifetime(&mut params, days);
+    Ok(params)
+}
+
+fn set_lifetime(params: &mut CertificateParams, days: u32) {
+    let now = SystemTime::now();
+    params.not_before = (now - BACKDATED).into();
+    params.not_after = (now + DAY * days).into();
+}
+
+/// The permissions of a file that only its owner may read.
+const SECRET: u32 = 0o600;
+/// The permissions of any other file.
+const PUBLIC: u32 = 0o644;
+
+/// Replaces a file as a whole: a running process may read it at any time.
+fn write(file: &Path, text: &str, mode: u32) -> Result<(), AuthorityError> {
+    let temporary = file.with_extension("new");
+    let replace = || {
+        fs::create_dir_all(file.parent().unwrap_or(Path::new(".")))?;
+        // An earlier attempt may have left one, with other permissions.
+        let _ = fs::remove_file(&temporary);
+        let mut options = OpenOptions::new();
+        let mut new = options.write(true).create_new(true).mode(mode).open(&temporary)?;
+        new.write_all(text.as_bytes())?;
+        new.sync_all()?;
+        fs::rename(&temporary, file)
+    };
+    replace().map_err(|why| AuthorityError::Write {
+        file: file.to_owned(),
+        why,
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,246 @@
+//! The credentials of this process, as they are on the disk now.
+
+use super::files::{CredentialsError, Files, Version};
+use super::holder::Holder;
+use crate::wire::{AccessToken, Role};
+use parking_lot::Mutex;
+use rustls::pki_types::UnixTime;
+use rustls::{ClientConfig, ServerConfig};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+use std::thread;
+use std::time::{Duration, Instant};
+use std::{fmt, mem};
+
+/// How often the files are compared with what is in memory.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a certificate that ends soon is reported.
+const WARNING_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
+
+/// The credentials of this process. Cheap to clone.
+///
+/// They are read again when the files change: new connections use the new certificate, and a removed access
+/// token stops working within seconds, also on open connections. If the new files cannot be used, the old
+/// ones stay, and a warning says why.
+#[derive(Clone)]
+pub struct Credentials(Arc<Shared>);
+
+struct Shared {
+    dir: PathBuf,
+    holder: Holder,
+    files: Mutex<Arc<Files>>,
+}
+
+impl Credentials {
+    /// Reads the directory `dir`: `ca.pem`, `cert.pem` and `key.pem`, for a client also `token`.
+    ///
+    /// # Errors
+    /// [`CredentialsError`]
+    pub fn open(dir: impl Into<PathBuf>) -> Result<Credentials, CredentialsError> {
+        let dir = dir.into();
+        let version = Version::of(&dir);
+        let files = Files::read(&dir)?;
+        let shared = Arc::new(Shared {
+            holder: files.holder,
+            files: Mutex::new(Arc::new(files)),
+            dir: dir.clone(),
+        });
+        let weak = Arc::downgrade(&shared);
+        // A thread of its own: a disk that hangs must not stop connections.
+        let watcher = thread::Builder::new().name("credentials".to_owned());
+        let started = watcher.spawn(move || Watcher::new(version).run(&weak));
+        started.map_err(|why| CredentialsError::Read { file: dir, why })?;
+        Ok(Credentials(shared))
+    }
+
+    /// Who this process is.
+    pub fn holder(&self) -> Holder {
+        self.0.holder
+    }
+
+    /// The directory.
+    pub fn dir(&self) -> &Path {
+        &self.0.dir
+    }
+
+    /// For connections that this process opens.
+    pub(crate) fn client(&self) -> Arc<ClientConfig> {
+        Arc::clone(&self.0.files().client)
+    }
+
+    /// For connections that it accepts.
+    pub(crate) fn server(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.0.files().server)
+    }
+
+    /// For HTTPS.
+    pub(crate) fn https(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.0.files().https)
+    }
+
+    /// This process's own access token, if it has one.
+    pub(crate) fn token(&self) -> Option<AccessToken> {
+        self.0.files().token
+    }
+
+    /// The role that an access token gives here, if any.
+    #[doc(hidden)]
+    pub fn role(&self, token: &AccessToken) -> Option<Role> {
+        self.0.files().tokens.role(token)
+    }
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Credentials({} in {})", self.holder(), self.dir().display())
+    }
+}
+
+impl Shared {
+    fn files(&self) -> Arc<Files> {
+        Arc::clone(&self.files.lock())
+    }
+
+    /// Reads the files, and keeps the old ones if the new ones cannot be used: then the error says why.
+    fn reload(&self) -> Result<(), String> {
+        let dir = self.dir.display();
+        let files = Files::read(&self.dir).map_err(|error| error.to_string())?;
+        if files.holder != self.holder {
+            let (new, own) = (files.holder, self.holder);
+            return Err(format!(
+                "{dir} now has the certificate of {new}, and this is {own}"
+            ));
+        }
+        *self.files.lock() = Arc::new(files);
+        tracing::info!("read new credentials from {dir}");
+        Ok(())
+    }
+
+    /// When the certificate or its authority ends, if that is soon.
+    fn end(&self) -> Option<End> {
+        let left = self
+            .files()
+            .ends()?
+            .as_secs()
+            .checked_sub(UnixTime::now().as_secs());
+        Some(left.map_or(End::Past, |seconds| End::InDays(seconds / (24 * 60 * 60))))
+    }
+}
+
+/// When a certificate ends.
+#[derive(Debug, PartialEq, Eq)]
+enum End {
+    InDays(u64),
+    Past,
+}
+
+/// Follows the files.
+struct Watcher {
+    /// Of the files in memory.
+    loaded: Version,
+    /// Of the files at the last check.
+    seen: Version,
+    /// Of files that cannot be used, once that is reported.
+    reported: Option<Version>,
+    /// When the end of the certificate was checked last.
+    end_checked: Option<Instant>,
+}
+
+impl Watcher {
+    fn new(loaded: Version) -> Watcher {
+        Watcher {
+            loaded,
+            seen: loaded,
+            reported: None,
+            end_checked: None,
+        }
+    }
+
+    /// Runs until the credentials are dropped.
+    fn run(mut self, credentials: &Weak<Shared>) {
+        while let Some(shared) = credentials.upgrade() {
+            if let Some(why) = self.reload(&shared) {
+                tracing::warn!("keeping the old credentials: {why}");
+            }
+            let file = shared.dir.join(super::files::CERTIFICATE);
+            let what = format!("{}: the certificate or its authority", file.display());
+            match self.check_end(&shared, Instant::now()) {
+                Some(End::InDays(days)) => tracing::warn!("{what} ends in {days} days. Renew it"),
+                Some(End::Past) => tracing::error!("{what} has ended. Nobody accepts it: renew it"),
+                None => {}
+            }
+            drop(shared);
+            thread::sleep(CHECK_INTERVAL);
+        }
+    }
+
+    /// Reads files that have changed. If they cannot be used, it tries again each time, and says why once.
+    fn reload(&mut self, shared: &Shared) -> Option<String> {
+        let found = Version::of(&shared.dir);
+        // A file that is still being written changes once more.
+        if mem::replace(&mut self.seen, found) != found || found == self.loaded {
+            return None;
+        }
+        let Err(why) = shared.reload() else {
+            *self = Watcher::new(found);
+            return None;
+        };
+        (self.reported.replace(found) != Some(found)).then_some(why)
+    }
+
+    /// The end of the certificate, if it is soon and it is time to report it.
+    fn check_end(&mut self, shared: &Shared, now: Instant) -> Option<End> {
+        if self
+            .end_checked
+            .is_some_and(|checked| now - checked < WARNING_INTERVAL)
+        {
+            return None;
+        }
+        self.end_checked = Some(now);
+        shared.end()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::security::authority::{self, Wanted};
+    use std::fs;
+
+    /// Credentials whose certificate lasts so many days.
+    fn open(dir: &Path, days: u32) -> (Credentials, Watcher) {
+        let wanted = Wanted {
+            days,
+            ..Wanted::default()
+        };
+        authority::issue(dir, &wanted).unwrap();
+        let credentials = Credentials::open(dir.join("node0")).unwrap();
+        let watcher = Watcher::new(Version::of(credentials.dir()));
+        (credentials, watcher)
+    }
+
+    #[test]
+    fn new_files_of_another_process_are_not_taken_and_are_reported_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let (credentials, mut watcher) = open(dir.path(), 365);
+        for file in ["cert.pem", "key.pem"] {
+            let own = credentials.dir().join(file);
+            // A new file has a new inode, however coarse the clock is.
+            fs::rename(dir.path().join("node1").join(file), own).unwrap();
+        }
+        let [unsteady, first, again] = [(); 3].map(|()| watcher.reload(&credentials.0));
+        assert!(first.is_some_and(|why| why.contains("node-1.katakv")));
+        assert_eq!((unsteady, again), (None, None));
+    }
+
+    #[test]
+    fn the_end_of_a_certificate_is_announced_in_each_interval() {
+        let dir = tempfile::tempdir().unwrap();
+        let (credentials, mut watcher) = open(dir.path(), 10);
+        let now = Instant::now();
+        let mut check = |after| watcher.check_end(&credentials.0, now + after);
+        assert!(matches!(check(Duration::ZERO), Some(End::InDays(9 | 10))));
+        assert_eq!(check(WARNING_INTERVAL / 2), None);
+        assert!(check(WARNING_INTERVAL).is_some());
+    }
+}

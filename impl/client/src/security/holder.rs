@@ -1,0 +1,93 @@
+//! Who a certificate is for.
+
+use crate::wire::Role;
+use katakv_core::NodeId;
+use rustls::pki_types::{CertificateDer, ServerName};
+use std::fmt;
+
+/// Who a certificate is for. Its DNS name says so.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Holder {
+    /// `node-2.katakv`
+    Node(NodeId),
+    /// `router.katakv`
+    Router,
+    /// `write.client.katakv`
+    Client(Role),
+}
+
+impl Holder {
+    /// The holder that the certificate names. `None` if it names nobody, or more than one.
+    pub(crate) fn of(certificate: &CertificateDer<'_>) -> Option<Holder> {
+        let certificate = webpki::EndEntityCert::try_from(certificate).ok()?;
+        let mut holders = certificate.valid_dns_names().filter_map(Holder::named);
+        holders.next().filter(|_| holders.next().is_none())
+    }
+
+    /// The holder with this name, if there is one.
+    fn named(name: &str) -> Option<Holder> {
+        let stem = name.strip_suffix(".katakv")?;
+        let node = stem.strip_prefix("node-").and_then(|id| id.parse().ok());
+        let client = stem.strip_suffix(".client").and_then(|role| role.parse().ok());
+        let holder = node
+            .map(|id| Holder::Node(NodeId(id)))
+            .or(client.map(Holder::Client))
+            .unwrap_or(Holder::Router);
+        // One name for one holder: `node-02` and `node-+2` are nobody.
+        (holder.to_string() == name).then_some(holder)
+    }
+
+    /// What the certificate itself allows a client to do. Nodes and routers have no role: a stolen key of a
+    /// router gives no access to data.
+    #[doc(hidden)]
+    pub fn role(self) -> Option<Role> {
+        match self {
+            Holder::Client(role) => Some(role),
+            Holder::Node(_) | Holder::Router => None,
+        }
+    }
+
+    /// The name that the certificate at the other end must have.
+    pub(crate) fn server_name(self) -> ServerName<'static> {
+        ServerName::try_from(self.to_string()).expect("it is a DNS name")
+    }
+}
+
+impl fmt::Display for Holder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Holder::Node(node) => write!(f, "node-{}.katakv", node.0),
+            Holder::Router => f.write_str("router.katakv"),
+            Holder::Client(role) => write!(f, "{role}.client.katakv"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_holder_has_exactly_one_name() {
+        let clients = Role::ALL.map(Holder::Client);
+        for holder in [Holder::Node(NodeId(0)), Holder::Node(NodeId(29)), Holder::Router]
+            .into_iter()
+            .chain(clients)
+        {
+            assert_eq!(Holder::named(&holder.to_string()), Some(holder));
+        }
+        for nobody in [
+            "node-02.katakv",
+            "node-+2.katakv",
+            "node-300.katakv",
+            "*.katakv",
+            "*.client.katakv",
+            "root.client.katakv",
+            "katakv",
+            "node-2.katakv.example.com",
+            "node-2",
+        ] {
+            assert_eq!(Holder::named(nobody), None, "{nobody}");
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! Who may connect, and what they may do.
+//!
+//! Every process has a directory with its credentials. Its certificate names it: `node-2.katakv`,
+//! `router.katakv`, `write.client.katakv`. All certificates of a cluster come from one authority.
+//!
+//! - `holder.rs`: who a certificate is for
+//! - `tokens.rs`: which access token gives which role
+//! - `files.rs`: reads the directory; `credentials.rs`: keeps it in memory, and reads it again when it
+//!   changes
+//! - `settings.rs`: who may go without
+//! - `authority.rs`: makes credentials
+//!
+//! `stream` encrypts connections with them. Which role a request needs is in
+//! [`ClientRequest::role_needed`](crate::wire::ClientRequest::role_needed).
+
+#[cfg(any(test, feature = "authority"))]
+#[doc(hidden)]
+pub mod authority;
+mod credentials;
+mod files;
+mod holder;
+mod settings;
+mod tokens;
+
+pub use credentials::Credentials;
+pub use files::CredentialsError;
+pub use holder::Holder;
+#[doc(hidden)]
+pub use settings::warn_if_open;
+pub use settings::{SecurityError, SecuritySettings};

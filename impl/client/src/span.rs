@@ -1,0 +1,97 @@
+//! Spans, for OpenTelemetry: how long a request takes in each process that it passes, and on each disk.
+//!
+//! ```text
+//!   request            the client, until it has the reply
+//!     router           from the request to the reply
+//!       request        the same again: the router is a client, too
+//!         node         the leader, until it replies
+//!           log        its disk, until the record is synced
+//!           log        a follower's disk, from the message on
+//! ```
+//! Requests and messages carry the name of the span that they belong to. One that has none costs nothing.
+
+use opentelemetry::context::FutureExt;
+use opentelemetry::global;
+use opentelemetry::trace::{SpanContext, SpanId, TraceContextExt, TraceFlags, TraceId, TraceState, Tracer};
+use opentelemetry::{Context, KeyValue};
+use serde::{Deserialize, Serialize};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// How many requests of a batch have spans for its record.
+pub const PARENTS_MAX: usize = 8;
+
+/// Whether this process begins spans for requests that have none.
+static BEGINS: AtomicBool = AtomicBool::new(false);
+
+/// Names a span to another process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ParentSpan {
+    trace: [u8; 16],
+    span: [u8; 8],
+}
+
+/// It ends when it is dropped.
+#[derive(Debug, Default)]
+pub struct Span(Option<Context>);
+
+/// From now on, requests that have no span get one.
+pub fn begin_spans() {
+    BEGINS.store(true, Ordering::Relaxed);
+}
+
+impl Span {
+    /// Below the span in which this code runs, which may be the application's own.
+    pub(crate) fn here(name: &'static str) -> Span {
+        let current = Context::map_current(|current| {
+            let is_sampled = current.span().span_context().is_sampled();
+            is_sampled.then(|| current.clone())
+        });
+        match current {
+            Some(current) => Span::begin(name, &current),
+            None if BEGINS.load(Ordering::Relaxed) => Span::begin(name, &Context::new()),
+            None => Span::default(),
+        }
+    }
+
+    /// Below a span of another process, if there is one.
+    pub fn below(name: &'static str, parent: Option<ParentSpan>) -> Span {
+        let Some(ParentSpan { trace, span }) = parent else {
+            return Span::default();
+        };
+        let (trace, span) = (TraceId::from_bytes(trace), SpanId::from_bytes(span));
+        let parent = SpanContext::new(trace, span, TraceFlags::SAMPLED, true, TraceState::default());
+        Span::begin(name, &Context::new().with_remote_span_context(parent))
+    }
+
+    fn begin(name: &'static str, parent: &Context) -> Span {
+        let span = global::tracer("katakv").start_with_context(name, parent);
+        let context = parent.with_span(span);
+        Span(context.span().span_context().is_sampled().then_some(context))
+    }
+
+    /// Adds an attribute.
+    pub fn set_attribute(&self, key: &'static str, value: impl ToString) {
+        if let Some(context) = &self.0 {
+            context
+                .span()
+                .set_attribute(KeyValue::new(key, value.to_string()));
+        }
+    }
+
+    /// What another process needs to begin a span below it.
+    pub fn as_parent(&self) -> Option<ParentSpan> {
+        let context = self.0.as_ref()?.span().span_context().clone();
+        Some(ParentSpan {
+            trace: context.trace_id().to_bytes(),
+            span: context.span_id().to_bytes(),
+        })
+    }
+
+    /// Runs `task` in it.
+    pub async fn run<T>(self, task: impl Future<Output = T>) -> T {
+        match self.0 {
+            Some(context) => task.with_context(context).await,
+            None => task.await,
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! The two halves of a connection: encrypted if this process has credentials, otherwise plain.
+
+mod lookup;
+mod socket;
+
+pub use katakv_platform::tcp::{ReadHalf, WriteHalf};
+pub use lookup::Lookup;
+pub use socket::Socket;
+
+use crate::security::{Credentials, Holder};
+use std::io;
+use std::mem;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+/// Accepts a connection. With credentials, the other end must show a certificate of the same authority, and its
+/// holder is returned, too. Returns `None` if the other end closes at once, as port checks do.
+pub async fn accept(
+    socket: Socket,
+    credentials: Option<&Credentials>,
+) -> io::Result<Option<(ReadHalf, WriteHalf, Option<Holder>)>> {
+    let Some(credentials) = credentials else {
+        let (reader, writer) = socket.into_split()?;
+        return Ok(Some((reader, writer, None)));
+    };
+    let accepting = TlsAcceptor::from(credentials.server()).accept(socket.into_duplex()?);
+    let stream = match accepting.await {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+        accepted => accepted?,
+    };
+    let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    let holder = certificate.and_then(Holder::of);
+    let holder = holder.ok_or_else(|| io::Error::other("its certificate names no node, router or client"))?;
+    let (reader, writer) = encrypted(stream);
+    Ok(Some((reader, writer, Some(holder))))
+}
+
+/// Accepts a connection of somebody who needs no certificate: for HTTP, and for clients of Redis.
+pub async fn accept_anyone(
+    socket: Socket,
+    credentials: Option<&Credentials>,
+) -> io::Result<(ReadHalf, WriteHalf)> {
+    match credentials {
+        None => socket.into_split(),
+        Some(credentials) => {
+            let accepting = TlsAcceptor::from(credentials.https()).accept(socket.into_duplex()?);
+            Ok(encrypted(accepting.await?))
+        }
+    }
+}
+
+/// Goes on with a connection that this process has opened. With credentials, the other end must show the
+/// certificate of the given holder.
+pub async fn connect(
+    socket: Socket,
+    security: Option<&(Credentials, Holder)>,
+) -> io::Result<(ReadHalf, WriteHalf)> {
+    let Some((credentials, holder)) = security else {
+        return socket.into_split();
+    };
+    let connector = TlsConnector::from(credentials.client());
+    let connected = connector
+        .connect(holder.server_name(), socket.into_duplex()?)
+        .await;
+    let failed = |error: io::Error| io::Error::new(error.kind(), format!("no TLS with {holder}: {error}"));
+    Ok(encrypted(connected.map_err(failed)?))
+}
+
+/// Whether the other end did not accept the certificate of this process. Then it has read nothing else.
+pub(crate) fn is_certificate_rejected(error: &io::Error) -> bool {
+    use rustls::AlertDescription::{
+        AccessDenied, BadCertificate, CertificateExpired, CertificateRequired, CertificateRevoked,
+        CertificateUnknown, DecryptError, UnknownCA, UnsupportedCertificate,
+    };
+    let error = error
+        .get_ref()
+        .and_then(|error| error.downcast_ref::<rustls::Error>());
+    matches!(
+        error,
+        Some(rustls::Error::AlertReceived(
+            AccessDenied
+                | BadCertificate
+                | CertificateExpired
+                | CertificateRequired
+                | CertificateRevoked
+                | CertificateUnknown
+                | DecryptError
+                | UnknownCA
+                | UnsupportedCertificate
+        ))
+    )
+}
+
+fn encrypted<S>(stream: S) -> (ReadHalf, WriteHalf)
+where
+    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+{
+    let (reader, writer) = tokio::io::split(stream);
+    let writer = TlsWriter { writer, encrypted: 0 };
+    (Box::new(TlsReader(reader)), Box::new(writer))
+}
+
+/// Ends like a plain connection. TLS has a message of its own for the end, against truncation. Frames say how
+/// long they are, so nothing is cut off unnoticed.
+struct TlsReader<R>(R);
+
+impl<R: AsyncRead + Unpin> AsyncRead for TlsReader<R> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        match ready!(Pin::new(&mut self.0).poll_read(cx, buf)) {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
+            read => Poll::Ready(read),
+        }
+    }
+}
+
+/// As with a plain connection, a write is done when the system has the bytes. TLS alone would keep some until
+/// the next write or a flush.
+struct TlsWriter<W> {
+    writer: W,
+    /// How many bytes of the current write are encrypted, and not all with the system yet.
+    encrypted: usize,
+}
+
+impl<W: AsyncWrite + Unpin> AsyncWrite for TlsWriter<W> {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        if self.encrypted == 0 {
+            self.encrypted = ready!(Pin::new(&mut self.writer).poll_write(cx, buf))?;
+        }
+        ready!(Pin::new(&mut self.writer).poll_flush(cx))?;
+        Poll::Ready(Ok(mem::take(&mut self.encrypted)))
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.writer).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.writer).poll_shutdown(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::security::authority::{self, Wanted};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter, duplex};
+    use tokio::net::UnixStream;
+
+    #[tokio::test]
+    async fn what_a_slow_reader_has_yet_to_take_is_sent_once() {
+        let (own, mut other) = duplex(100);
+        // Like TLS, it takes everything, and passes on what the system has room for.
+        let (reader, mut writer) = encrypted(BufWriter::new(own));
+        let (first, second) = ([1; 60], [2; 60]);
+        let sending = async {
+            writer.write_all(&first).await.unwrap();
+            writer.write_all(&second).await.unwrap();
+            drop((reader, writer));
+        };
+        let mut received = Vec::new();
+        let (_, read) = tokio::join!(sending, other.read_to_end(&mut received));
+        read.unwrap();
+        assert_eq!(received, [first, second].concat());
+    }
+
+    /// The first is an operator's mistake, and is logged. The second is a port check.
+    #[tokio::test]
+    async fn a_client_that_does_not_speak_tls_is_an_error_and_a_silent_one_is_not() {
+        let dir = tempfile::tempdir().unwrap();
+        authority::issue(dir.path(), &Wanted::default()).unwrap();
+        let credentials = Credentials::open(dir.path().join("node0")).unwrap();
+        for (sent, is_error) in [(&b"GET / HTTP/1.1"[..], true), (b"", false)] {
+            let (mut client, server) = UnixStream::pair().unwrap();
+            client.write_all(sent).await.unwrap();
+            client.shutdown().await.unwrap();
+            let accepted = accept(Socket::Unix(server), Some(&credentials)).await;
+            assert_eq!(accepted.is_err(), is_error);
+        }
+    }
+
+    /// Fails each read.
+    struct Failing(io::ErrorKind);
+
+    impl AsyncRead for Failing {
+        fn poll_read(self: Pin<&mut Self>, _: &mut Context<'_>, _: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+            Poll::Ready(Err(self.0.into()))
+        }
+    }
+
+    /// A rejected certificate arrives as such an error.
+    #[tokio::test]
+    async fn only_a_missing_last_message_of_tls_is_no_error() {
+        let read = async |kind| TlsReader(Failing(kind)).read(&mut [0]).await.ok();
+        assert_eq!(read(io::ErrorKind::UnexpectedEof).await, Some(0));
+        assert_eq!(read(io::ErrorKind::InvalidData).await, None);
+    }
+}

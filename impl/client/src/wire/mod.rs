@@ -1,0 +1,46 @@
+//! What travels between nodes, routers and clients: frames on TCP connections.
+//!
+//! A connection begins with a [`Hello`]. A peer connection then carries [`NodeFrame`]s in one direction. A
+//! client connection carries [`ClientFrame`]s one way and [`ServerFrame`]s the other. Replies come in any
+//! order and are matched by number.
+//!
+//! Requests to a partition and their replies are the core's own types: `request.rs` and `reply.rs` only wrap
+//! them, beside the few requests that concern a node. Each needs a role (`role.rs`), which an access token
+//! can give (`access_token.rs`). `error.rs` says why an operation failed, `status.rs` how a node is.
+//! [`Items`] are the rows of a snapshot. `limits.rs` bounds messages and records, `frame.rs` the frames.
+//! [`greeting`] says how two programs agree on a version, and `upgrade.rs` what an operator asks about that.
+
+mod access_token;
+mod cluster_id;
+mod error;
+pub mod frame;
+pub mod greeting;
+mod hello;
+pub mod limits;
+mod peer;
+mod reply;
+mod request;
+mod role;
+mod status;
+mod upgrade;
+
+pub use access_token::AccessToken;
+pub use cluster_id::{ClusterId, InvalidClusterId, WrongCluster};
+pub use error::Error;
+pub use hello::Hello;
+#[doc(inline)]
+pub use katakv_codec::Items;
+pub use peer::{NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
+pub use reply::{ClientReply, Elections, QuarantinePage, Response, ServerFrame};
+pub use request::{ClientFrame, ClientRequest};
+pub use role::{InvalidRole, Role};
+pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
+pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
+pub use upgrade::{UpgradeFrame, UpgradeReply, UpgradeRequest};
+
+/// Its name before 0.1.0.
+#[deprecated(note = "use `InvalidClusterId`")]
+pub type NotAClusterId = InvalidClusterId;
+/// Its name before 0.1.0.
+#[deprecated(note = "use `QuarantinePage`")]
+pub type Quarantined = QuarantinePage;

@@ -1,0 +1,116 @@
+//! What is asked and answered about upgrades. A connection carries one such request after its greetings, and the
+//! reply.
+
+use super::greeting::Greeting;
+use super::{AccessToken, ClusterId, Error};
+use katakv_core::{NodeId, UpgradeState, WireVersion};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpgradeFrame {
+    /// The cluster that the request is for, if the client knows.
+    pub cluster: Option<ClusterId>,
+    pub token: Option<AccessToken>,
+    pub request: UpgradeRequest,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UpgradeRequest {
+    /// A node answers for itself, a router for all nodes.
+    Versions,
+    /// Never run a program without this version again. Nodes only; it needs the role `admin`.
+    Promise(WireVersion),
+    /// Finish the upgrade. Routers only.
+    Finish,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UpgradeReply {
+    Node(NodeVersions),
+    Cluster(ClusterVersions),
+    Failed(Error),
+}
+
+/// Which program a node runs, and which version it uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NodeVersions {
+    /// Its cluster.
+    pub cluster: ClusterId,
+    /// The node.
+    pub node: NodeId,
+    /// Its program.
+    pub program: Greeting,
+    /// What it has promised, and what it uses.
+    pub state: UpgradeState,
+}
+
+impl NodeVersions {
+    /// Those of a node that runs this program.
+    #[doc(hidden)]
+    pub fn own(cluster: ClusterId, node: NodeId, state: UpgradeState) -> NodeVersions {
+        let program = Greeting::OWN;
+        NodeVersions {
+            cluster,
+            node,
+            program,
+            state,
+        }
+    }
+}
+
+/// The versions in a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ClusterVersions {
+    /// The program of the router, if one was asked.
+    pub router: Option<Greeting>,
+    /// By node id: what the node has said, or why it did not answer.
+    pub nodes: Vec<Result<NodeVersions, String>>,
+}
+
+/// What an upgrade waits for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum UpgradeStep {
+    /// Nothing: every node that answers uses this version, and none speaks a later one.
+    Done(WireVersion),
+    /// These nodes do not speak the version, or do not answer.
+    Nodes(WireVersion, Vec<NodeId>),
+    /// Every node speaks the version. The operator has to confirm it.
+    Operator(WireVersion),
+}
+
+impl ClusterVersions {
+    /// What is missing until every node uses the newest version that one of them speaks. `None` if no node has answered.
+    pub fn next_step(&self) -> Option<UpgradeStep> {
+        let mut known = self.nodes.iter().flatten();
+        let newest = known.clone().map(|node| node.program.speaks.newest).max()?;
+        if known.all(|node| node.state.active == newest) {
+            return Some(UpgradeStep::Done(newest));
+        }
+        let speaks_it = |node: &NodeVersions| node.program.speaks.newest == newest;
+        let nodes = (0..).map(NodeId).zip(&self.nodes);
+        let missing = nodes.filter(|(_, node)| !node.as_ref().is_ok_and(speaks_it));
+        let missing: Vec<NodeId> = missing.map(|(id, _)| id).collect();
+        Some(match missing.is_empty() {
+            true => UpgradeStep::Operator(newest),
+            false => UpgradeStep::Nodes(newest, missing),
+        })
+    }
+
+    /// `n1, which runs 0.1.0 (version 12), and for n2, which does not answer`.
+    #[doc(hidden)]
+    pub fn describe(&self, nodes: &[NodeId]) -> String {
+        let one = |id: &NodeId| match &self.nodes[usize::from(id.0)] {
+            Ok(NodeVersions { program, .. }) => {
+                format!(
+                    "{id}, which runs {} (version {})",
+                    program.release, program.speaks
+                )
+            }
+            Err(why) => format!("{id}, which does not answer ({why})"),
+        };
+        nodes.iter().map(one).collect::<Vec<_>>().join(", and for ")
+    }
+}

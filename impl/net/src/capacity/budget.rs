@@ -1,0 +1,297 @@
+//! What connections share: places, and memory for requests and replies.
+//!
+//! A connection that makes progress finds room. When a budget is used up, the connection that has kept its
+//! share for longest without progress is closed, and its share is free at once. One address gets at most a
+//! part of a budget. When it needs more, one of its own connections is closed.
+
+use super::counters::{Bound, BoundCounters};
+use crate::handle::{CloseReason, ConnectionHandle};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A budget of places or bytes.
+#[derive(Debug)]
+pub struct Budget {
+    bound: Bound,
+    max: usize,
+    per_address_max: usize,
+    /// For how long a connection keeps its share without progress, even if others need it.
+    kept_for: Duration,
+    counters: BoundCounters,
+    /// Changed while `shares` is locked.
+    taken: AtomicUsize,
+    shares: Mutex<Shares>,
+}
+
+#[derive(Debug, Default)]
+struct Shares {
+    by_address: BTreeMap<IpAddr, usize>,
+    by_connection: BTreeMap<u64, Holder>,
+}
+
+/// A connection that has a share.
+#[derive(Debug)]
+struct Holder {
+    connection: Arc<ConnectionHandle>,
+    amount: usize,
+    /// Its last progress. `None` while it waits for this process, and not the other way round.
+    progress: Option<Instant>,
+}
+
+/// A part of a budget. Dropping it returns it.
+#[derive(Debug)]
+pub struct Share {
+    budget: Arc<Budget>,
+    connection: u64,
+    amount: usize,
+}
+
+impl Budget {
+    pub(crate) fn new(
+        bound: Bound,
+        (max, per_address_max): (usize, usize),
+        kept_for: Duration,
+        counters: BoundCounters,
+    ) -> Arc<Budget> {
+        Arc::new(Budget {
+            bound,
+            max,
+            per_address_max,
+            kept_for,
+            counters,
+            taken: AtomicUsize::new(0),
+            shares: Mutex::default(),
+        })
+    }
+
+    /// Takes a share for a connection. If there is no room, closes connections without progress. `None` if
+    /// all others make progress, or if this one is closed.
+    pub fn take(self: &Arc<Self>, connection: &Arc<ConnectionHandle>, amount: usize) -> Option<Share> {
+        let address = network_of(connection.addr);
+        let mut shares = self.shares.lock();
+        if !self.make_room(&mut shares, address, amount) || connection.is_closed() {
+            return None;
+        }
+        self.taken.fetch_add(amount, Ordering::Relaxed);
+        *shares.by_address.entry(address).or_default() += amount;
+        let holder = shares
+            .by_connection
+            .entry(connection.id)
+            .or_insert_with(|| Holder {
+                connection: Arc::clone(connection),
+                amount: 0,
+                progress: None,
+            });
+        holder.amount += amount;
+        holder.progress.get_or_insert_with(Instant::now);
+        Some(Share {
+            budget: Arc::clone(self),
+            connection: connection.id,
+            amount,
+        })
+    }
+
+    /// Whether a connection could take a share now.
+    pub fn has_room(&self, connection: &ConnectionHandle) -> bool {
+        self.taken.load(Ordering::Relaxed) < self.per_address_max
+            || self.make_room(&mut self.shares.lock(), network_of(connection.addr), 1)
+    }
+
+    /// Closes connections without progress until there is room. `false` if the others all make progress.
+    fn make_room(&self, shares: &mut Shares, address: IpAddr, amount: usize) -> bool {
+        loop {
+            let of_address = shares.by_address.get(&address).copied().unwrap_or(0);
+            let among = if of_address + amount > self.per_address_max {
+                Some(address)
+            } else if self.taken.load(Ordering::Relaxed) + amount > self.max {
+                None
+            } else {
+                return true;
+            };
+            self.counters.reached(self.bound);
+            let Some(stalled) = shares.longest_without_progress(among, self.kept_for) else {
+                return false;
+            };
+            stalled.close(match self.bound {
+                Bound::IncompleteRequests | Bound::UnreadReplies => CloseReason::Stalled,
+                _ => CloseReason::Idle,
+            });
+            self.release(shares, stalled.id, None);
+        }
+    }
+
+    /// Returns what a connection has, or a part of it, unless that was returned when it was closed.
+    fn release(&self, shares: &mut Shares, connection: u64, part: Option<usize>) {
+        let Some(holder) = shares.by_connection.get_mut(&connection) else {
+            return;
+        };
+        let amount = part.unwrap_or(holder.amount);
+        let address = network_of(holder.connection.addr);
+        holder.amount -= amount;
+        if holder.amount == 0 {
+            shares.by_connection.remove(&connection);
+        }
+        self.taken.fetch_sub(amount, Ordering::Relaxed);
+        if let Some(of_address) = shares.by_address.get_mut(&address) {
+            *of_address -= amount;
+            if *of_address == 0 {
+                shares.by_address.remove(&address);
+            }
+        }
+    }
+}
+
+impl Shares {
+    /// The connection whose last progress is the oldest, and older than `than`; of one address, if given.
+    fn longest_without_progress(
+        &self,
+        address: Option<IpAddr>,
+        than: Duration,
+    ) -> Option<Arc<ConnectionHandle>> {
+        let holders = self.by_connection.values();
+        let of_address = holders
+            .filter(|holder| address.is_none_or(|address| address == network_of(holder.connection.addr)));
+        let stalled = of_address.filter_map(|holder| Some((holder.progress?, &holder.connection)));
+        let (progress, connection) = stalled.min_by_key(|(progress, _)| *progress)?;
+        (progress.elapsed() >= than).then(|| Arc::clone(connection))
+    }
+}
+
+impl Share {
+    /// The connection has made progress.
+    pub fn progress(&self) {
+        self.set_progress(Some(Instant::now()));
+    }
+
+    /// The client has done its part. From now on the connection waits for this process, so it is not closed
+    /// to make room.
+    pub fn keep(&self) {
+        self.set_progress(None);
+    }
+
+    fn set_progress(&self, progress: Option<Instant>) {
+        if let Some(holder) = self.budget.shares.lock().by_connection.get_mut(&self.connection) {
+            holder.progress = progress;
+        }
+    }
+}
+
+impl Drop for Share {
+    fn drop(&mut self) {
+        let budget = &self.budget;
+        budget.release(&mut budget.shares.lock(), self.connection, Some(self.amount));
+    }
+}
+
+/// Who has an IPv6 address usually has the whole network of its first 64 bits.
+fn network_of(addr: SocketAddr) -> IpAddr {
+    match addr.ip().to_canonical() {
+        IpAddr::V6(addr) => Ipv6Addr::from_bits(addr.to_bits() >> 64 << 64).into(),
+        addr => addr,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::ConnectionError;
+
+    fn connection(addr: &str) -> Arc<ConnectionHandle> {
+        Arc::new(ConnectionHandle::new(addr.parse().unwrap()))
+    }
+
+    fn budget(kept_for: Duration) -> Arc<Budget> {
+        Budget::new(Bound::UnreadReplies, (10, 6), kept_for, BoundCounters::default())
+    }
+
+    #[test]
+    fn the_connection_without_progress_for_longest_makes_room() {
+        let budget = budget(Duration::ZERO);
+        let connections = ["10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"].map(connection);
+        let shares = connections
+            .each_ref()
+            .map(|connection| budget.take(connection, 3));
+        shares[0].as_ref().unwrap().progress();
+        let newcomer = connection("10.0.0.4:1");
+        assert!(budget.take(&newcomer, 3).is_some());
+        assert_eq!(
+            connections.map(|connection| connection.is_closed()),
+            [false, true, false]
+        );
+        drop(shares);
+        assert_eq!(
+            budget.taken.load(Ordering::Relaxed),
+            0,
+            "nothing is returned twice"
+        );
+        assert!(budget.shares.lock().by_address.is_empty());
+    }
+
+    #[test]
+    fn connections_that_make_progress_or_wait_for_this_process_keep_their_shares() {
+        let (working, newcomer) = (connection("10.0.0.1:1"), connection("10.0.0.2:1"));
+        let patient = budget(Duration::from_secs(3600));
+        let _share = patient.take(&working, 6).unwrap();
+        assert!(patient.take(&newcomer, 6).is_none());
+        let impatient = budget(Duration::ZERO);
+        let share = impatient.take(&working, 6).unwrap();
+        share.keep();
+        assert!(impatient.take(&newcomer, 6).is_none());
+        // Another request of the same connection is answered. The first one still waits.
+        drop(share);
+        let [share, answered] = [5, 1].map(|amount| impatient.take(&working, amount).unwrap());
+        share.keep();
+        drop(answered);
+        assert!(impatient.take(&newcomer, 6).is_none());
+        assert!(!working.is_closed());
+    }
+
+    #[tokio::test]
+    async fn who_holds_memory_without_progress_may_not_finish_and_who_holds_a_place_may() {
+        for (bound, may_finish) in [
+            (Bound::UnreadReplies, false),
+            (Bound::IncompleteRequests, false),
+            (Bound::Connections, true),
+        ] {
+            let budget = Budget::new(bound, (6, 6), Duration::ZERO, BoundCounters::default());
+            let (idle, newcomer) = (connection("10.0.0.1:1"), connection("10.0.0.2:1"));
+            let _share = budget.take(&idle, 6).unwrap();
+            assert!(budget.take(&newcomer, 6).is_some());
+            let closed = idle.closing().await;
+            assert_eq!(matches!(closed, ConnectionError::Idle), may_finish, "{closed}");
+        }
+    }
+
+    #[test]
+    fn an_address_that_has_its_part_leaves_room_for_others() {
+        let budget = budget(Duration::from_secs(3600));
+        let (full, other) = (connection("10.0.0.1:1"), connection("10.0.0.2:1"));
+        assert!(budget.has_room(&full));
+        let _share = budget.take(&full, 6).unwrap();
+        assert!(!budget.has_room(&full) && budget.has_room(&other));
+        let _rest = budget.take(&other, 4).unwrap();
+        assert!(!budget.has_room(&other));
+    }
+
+    #[test]
+    fn an_address_that_has_its_part_closes_its_own_connections() {
+        let budget = budget(Duration::ZERO);
+        let other = connection("10.0.0.1:1");
+        let _other = budget.take(&other, 4).unwrap();
+        let [first, second] = ["[2001:db8::1]:1", "[2001:db8::2]:1"].map(connection);
+        let _first = budget.take(&first, 6).unwrap();
+        assert!(budget.take(&second, 6).is_some());
+        assert!(first.is_closed() && !other.is_closed());
+        let [one, another] = ["[2001:db8:0:1::1]:1", "[2001:db8:0:2::1]:1"].map(connection);
+        assert_ne!(network_of(one.addr), network_of(another.addr));
+        assert!(
+            budget.take(&first, 1).is_none(),
+            "a closed connection gets nothing"
+        );
+    }
+}

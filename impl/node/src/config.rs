@@ -1,0 +1,238 @@
+//! The configuration of one node.
+
+use super::driver::DriverConfig;
+use super::error::ServeError;
+use super::event_log::EventLogConfig;
+use katakv_client::Address;
+use katakv_client::placement::Nodes;
+use katakv_client::security::{Credentials, Holder, SecuritySettings};
+use katakv_client::wire::ClusterId;
+use katakv_core::{Limits, NodeId, PARTITIONS, Partition};
+use katakv_net::capacity::ConnectionBounds;
+use katakv_platform as platform;
+use katakv_storage::store::MEMTABLE_BYTES_MAX;
+use katakv_storage::wal::{WalConfig, WalError};
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::slice;
+use std::time::Duration;
+
+/// The default of [`ServerConfig::checkpoint_bytes`]: 64 MiB.
+pub const CHECKPOINT_BYTES: u64 = 64 << 20;
+/// The default of [`ServerConfig::disk_reserve_bytes`]: 1 GiB. The store needs up to a third of it for a
+/// moment while it compacts its files.
+pub const DISK_RESERVE_BYTES: u64 = 1 << 30;
+/// The default of [`ServerConfig::balance_after`]. Long enough for a rolling restart to end.
+pub const BALANCE_AFTER: Duration = Duration::from_secs(60);
+/// The default of [`ServerConfig::ttl_keys_max`].
+pub const TTL_KEYS_MAX: u32 = 100_000;
+/// For how many election timeouts a restarted replica waits for peers that may know what it had promised: about a
+/// second. While a node is down, a restart of another one stops writes for so long.
+const RECALL_ATTEMPTS: u32 = 3;
+/// The largest [`ServerConfig::workers`]. With more than one for each partition, some would have nothing to
+/// do.
+pub const WORKERS_MAX: NonZeroUsize = NonZeroUsize::new(PARTITIONS as usize).expect("there are partitions");
+
+/// The default of [`ServerConfig::workers`]: one for every two cores, and at most [`WORKERS_MAX`]. The other
+/// cores are for the WAL, the sockets and the storage engine.
+pub fn workers_by_cores() -> NonZeroUsize {
+    let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
+    let half = NonZeroUsize::new(cores / 2).unwrap_or(NonZeroUsize::MIN);
+    half.min(WORKERS_MAX)
+}
+
+/// The configuration of one node.
+#[derive(Clone, Debug)]
+pub struct ServerConfig {
+    /// Its cluster.
+    pub cluster: ClusterId,
+    /// Which of `nodes` it is.
+    pub id: NodeId,
+    /// The nodes of the cluster, as they reach each other.
+    pub nodes: Nodes,
+    /// Where it listens for peers and clients. If this is empty, at its own address in `nodes`.
+    pub listen: Vec<Address>,
+    /// Its data directory. No other node may use it.
+    pub data: PathBuf,
+    /// Where it serves `/metrics`, `/livez` and `/readyz` over HTTP, if anywhere.
+    pub http: Option<Address>,
+    /// Where to listen for clients of Redis, if anywhere.
+    pub redis: Option<Address>,
+    /// Where clients of Redis reach the nodes, in order of their ids. If this is not empty, each node has the slots of
+    /// the partitions that it leads, for clients of Redis Cluster.
+    pub redis_nodes: Vec<Address>,
+    /// How long its timers run.
+    pub timing: Timing,
+    /// After how long a leader transfers its leadership to the node that should lead. `None` is never.
+    pub balance_after: Option<Duration>,
+    /// How many threads share the partitions.
+    pub workers: NonZeroUsize,
+    /// The bounds of each replica.
+    pub limits: Limits,
+    /// How many keys of a partition may have a TTL, while this node leads it. Each takes about 100 bytes of
+    /// memory, and the key.
+    pub ttl_keys_max: u32,
+    /// How the log lays out its files.
+    pub wal: WalConfig,
+    /// How many bytes of records are appended between two checkpoints. The log takes about twice as many on
+    /// the disk, and as many in memory.
+    pub checkpoint_bytes: u64,
+    /// Where to record what the node does, if anywhere.
+    pub record: Option<EventLogConfig>,
+    /// While less than this is free on the disk, the node rejects writes, except deletes. Below a quarter of
+    /// it, it rejects all. 0 is no reserve.
+    pub disk_reserve_bytes: u64,
+    /// Where its credentials are. It may go without on a loopback address.
+    pub security: SecuritySettings,
+    /// The bounds on its clients' connections.
+    pub connections: ConnectionBounds,
+}
+
+/// How long the timers of a replica run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timing {
+    /// How often a leader sends at least a heartbeat.
+    pub heartbeat: Duration,
+    /// A follower that hears no leader campaigns after a random time between `election_min` and
+    /// `election_max`. It should be several heartbeats long, or a single lost one could start an election.
+    pub election_min: Duration,
+    /// See `election_min`. The wider the range, the fewer elections have two candidates.
+    pub election_max: Duration,
+}
+
+impl Default for Timing {
+    fn default() -> Timing {
+        Timing {
+            heartbeat: Duration::from_millis(50),
+            election_min: Duration::from_millis(200),
+            election_max: Duration::from_millis(400),
+        }
+    }
+}
+
+impl ServerConfig {
+    /// A configuration with all defaults.
+    pub fn new(cluster: ClusterId, id: NodeId, nodes: impl Into<Nodes>, data: PathBuf) -> ServerConfig {
+        ServerConfig {
+            cluster,
+            id,
+            nodes: nodes.into(),
+            listen: Vec::new(),
+            data,
+            http: None,
+            redis: None,
+            redis_nodes: Vec::new(),
+            timing: Timing::default(),
+            balance_after: Some(BALANCE_AFTER),
+            workers: workers_by_cores(),
+            limits: Limits {
+                recall_attempts: RECALL_ATTEMPTS,
+                ..Limits::default()
+            },
+            ttl_keys_max: TTL_KEYS_MAX,
+            wal: WalConfig::default(),
+            checkpoint_bytes: CHECKPOINT_BYTES,
+            record: None,
+            disk_reserve_bytes: DISK_RESERVE_BYTES,
+            security: SecuritySettings::default(),
+            connections: ConnectionBounds::default(),
+        }
+    }
+
+    /// Checks everything except the credentials, before the node touches its disk.
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), ServeError> {
+        let name = self.id.to_string();
+        let own = self.listen()?.iter().map(|address| (name.as_str(), address));
+        let http = self.http.iter().map(|address| ("HTTP", address));
+        let redis = self.redis.iter().map(|address| ("the Redis protocol", address));
+        self.nodes
+            .check_addresses(Some(self.id), own.chain(http).chain(redis))?;
+        self.driver().check()?;
+        let is_on_network = |address: &Address| !matches!(address, Address::Unix(_));
+        let count = self.redis_nodes.len();
+        if count != 0 && (count != self.nodes.addresses.len() || !self.redis_nodes.iter().all(is_on_network))
+        {
+            return Err(ServeError::RedisNodes);
+        }
+        self.connections.check()?;
+        let Timing {
+            heartbeat,
+            election_min,
+            election_max,
+        } = self.timing;
+        if heartbeat.is_zero() || heartbeat >= election_min || election_min >= election_max {
+            return Err(ServeError::Timing(self.timing));
+        }
+        if self.workers > WORKERS_MAX {
+            return Err(ServeError::TooManyWorkers(self.workers));
+        }
+        // Every record has to fit into a segment: one that did not would end the node. The rest is for
+        // headers.
+        let (segment_bytes, min) = (self.wal.segment_bytes, platform::sizes().segment_bytes_min);
+        if segment_bytes < min {
+            return Err(WalError::SegmentTooSmall { segment_bytes, min }.into());
+        }
+        let (reserve_bytes, min) = (self.disk_reserve_bytes, self.disk_reserve_bytes_min());
+        if (1..min).contains(&reserve_bytes) {
+            return Err(ServeError::ReserveTooSmall { reserve_bytes, min });
+        }
+        Ok(())
+    }
+
+    /// Each quarter of the reserve has room for what the node may write before it looks at the disk again:
+    /// all that waits for the store, once as new tables and once when they are merged, and a segment of the log.
+    #[doc(hidden)]
+    pub fn disk_reserve_bytes_min(&self) -> u64 {
+        let store_bytes = 2 * MEMTABLE_BYTES_MAX as u64;
+        let quarter = self.wal.segment_bytes.saturating_add(store_bytes);
+        quarter.saturating_mul(4)
+    }
+
+    /// The node's credentials. `None` if it may go without.
+    #[doc(hidden)]
+    pub fn credentials(&self) -> Result<Option<Credentials>, ServeError> {
+        Ok(self.security.open(Holder::Node(self.id), self.own_addresses()?)?)
+    }
+
+    /// Everywhere it listens.
+    #[doc(hidden)]
+    pub fn own_addresses(&self) -> Result<impl Iterator<Item = &Address>, ServeError> {
+        Ok(self.listen()?.iter().chain(&self.http).chain(&self.redis))
+    }
+
+    /// Where it listens for peers and clients.
+    #[doc(hidden)]
+    pub fn listen(&self) -> Result<&[Address], ServeError> {
+        let own = self.nodes.addresses.get(usize::from(self.id.0));
+        let own = own.ok_or(ServeError::NoSuchNode(self.id))?;
+        Ok(match self.listen.as_slice() {
+            [] => slice::from_ref(own),
+            listen => listen,
+        })
+    }
+
+    /// Whether this node holds `partition`.
+    #[doc(hidden)]
+    pub fn holds(&self, partition: Partition) -> bool {
+        self.nodes.placement.holds(self.id, partition)
+    }
+
+    /// The other nodes that hold a partition of this one.
+    #[doc(hidden)]
+    pub fn peers(&self) -> impl Iterator<Item = (NodeId, &Address)> {
+        let peers = self.nodes.placement.peers_of(self.id);
+        peers.filter_map(|peer| Some((peer, self.nodes.addresses.get(usize::from(peer.0))?)))
+    }
+
+    /// The part for the driver.
+    pub fn driver(&self) -> DriverConfig {
+        DriverConfig {
+            cluster: self.cluster,
+            id: self.id,
+            placement: self.nodes.placement,
+            limits: self.limits,
+            wal: self.wal,
+        }
+    }
+}

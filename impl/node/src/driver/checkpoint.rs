@@ -1,0 +1,87 @@
+//! Keeps the logs short: compacts the replicas' logs, and replaces the records in the WAL by a checkpoint.
+//!
+//! The order matters. First the store is synced, and a log is compacted only up to what the store had applied
+//! then. Next, checkpoints of all partitions are appended to the WAL, also of idle ones: they share the
+//! segments, and a single old record would keep a segment for ever. Once the checkpoints are synced, all
+//! segments before the first of them can be purged.
+
+use super::{Driver, Replica};
+use katakv_client::wire::limits::APPEND_BYTES_MAX;
+use katakv_codec as codec;
+use katakv_core::{Index, Log, Partition, Role};
+use katakv_storage::store::SyncTicket;
+
+/// In the WAL a record's tag is its partition. This bit is set in records of checkpoints.
+const CHECKPOINT: u8 = 1 << 7;
+
+/// A compaction that waits until the store is synced.
+#[derive(Debug)]
+pub struct Compaction {
+    ticket: SyncTicket,
+    /// What each replica had applied when the sync was requested.
+    applied: Vec<Index>,
+}
+
+impl Driver {
+    /// Begins a compaction: requests a sync of the store.
+    pub fn begin_compaction(&self) -> Compaction {
+        Compaction {
+            applied: self.nodes.values().map(|node| node.applied().index).collect(),
+            ticket: self.stores.request_sync(),
+        }
+    }
+
+    /// Up to where each partition's log can be compacted, once the store is synced; `None` before that. About
+    /// `retained_bytes` of entries stay, and those after the index that `needed` returns. The caller then
+    /// gives the replicas `Input::Compact`.
+    pub fn compactable(
+        &self,
+        compaction: &Compaction,
+        retained_bytes: usize,
+        needed: impl Fn(Partition) -> Option<Index>,
+    ) -> Option<Vec<(Partition, Index)>> {
+        let up_to = |((partition, node), applied): ((&Partition, &Replica), &Index)| {
+            let to = node.log().compaction_point(retained_bytes).min(*applied);
+            (*partition, needed(*partition).map_or(to, |needed| needed.min(to)))
+        };
+        let replicas = self.nodes.iter().zip(&compaction.applied);
+        self.stores
+            .synced(compaction.ticket)
+            .then(|| replicas.map(up_to).collect())
+    }
+
+    /// The last entry that all followers have which are catching up: they will need the entries after it. A
+    /// follower that misses heartbeats does not count, because nobody knows when it will return.
+    pub fn needed_by_followers(&self, partition: Partition) -> Option<Index> {
+        let node = self.node(partition);
+        let Role::Leader(leadership) = node.role() else {
+            return None;
+        };
+        let allowed = node.config().limits.quorum_heartbeats.max(1);
+        let progress = leadership.progress.iter();
+        let catching_up =
+            progress.filter(|progress| !progress.probing && progress.missed_heartbeats < allowed);
+        catching_up.map(|progress| progress.matched).min()
+    }
+
+    /// Records for the WAL that replace all earlier ones of this driver's partitions. `None` if a leader's
+    /// snapshot has arrived since `compaction` began: the store may not be synced up to it. Then begin
+    /// another compaction.
+    pub fn checkpoint(&self, compaction: Compaction) -> Option<Vec<(u8, Vec<u8>)>> {
+        let mut records = Vec::new();
+        for ((partition, node), applied) in self.nodes.iter().zip(&compaction.applied) {
+            if node.log().compacted().index > *applied {
+                return None;
+            }
+            for record in node.checkpoint(APPEND_BYTES_MAX)? {
+                records.push((partition.0 | CHECKPOINT, codec::encode(&record)));
+            }
+        }
+        Some(records)
+    }
+}
+
+/// The partition of a record in the WAL, and whether the record belongs to a checkpoint.
+pub(super) fn decode_tag(tag: u8) -> (u8, bool) {
+    (tag & !CHECKPOINT, tag & CHECKPOINT != 0)
+}

@@ -1,0 +1,141 @@
+//! The errors of the driver, and what to do about each.
+
+use katakv_client::wire::limits::LimitError;
+use katakv_codec::DecodeError;
+use katakv_core::{NodeId, Partition, RecoverError, Violation};
+use katakv_storage::store::StoreError;
+use katakv_storage::wal::WalError;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Why a node does not open. Its durable data is unchanged, except that a torn tail may have been cut.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each message explains its fields")]
+pub enum OpenError {
+    /// The placement has no partition on this node. Correct the configuration.
+    #[error("{0} is not one of the nodes that the configuration names. Correct it")]
+    NoSuchNode(NodeId),
+    /// The node was initialized under another placement. Correct the configuration: the node's votes and
+    /// acknowledgements are for the partitions that it held then.
+    #[error(
+        "the node in {} was initialized under another placement. A cluster keeps its placement for ever: \
+         correct the configuration, or restore a backup into a new cluster",
+        dir.display()
+    )]
+    PlacementChanged { dir: PathBuf },
+    /// The directory belongs to another node or cluster. Configure this node's own directory.
+    #[error(
+        "{}: the log belongs to {found}, this node is {expected}. Configure this node's own directory",
+        dir.display()
+    )]
+    OtherNode {
+        dir: PathBuf,
+        expected: String,
+        found: String,
+    },
+    /// A limit of the configuration is out of range. Correct it.
+    #[error(transparent)]
+    Limit(#[from] LimitError),
+    /// The data directory cannot be created. Check its parent.
+    #[error("cannot create {}: {source}. Check its parent directory", dir.display())]
+    Directory { dir: PathBuf, source: io::Error },
+    /// A directory that should be checked does not exist. Name the data directory of a node.
+    #[error(
+        "{} does not exist, or this user may not read it. Is this the data directory of a node that has run?",
+        dir.display()
+    )]
+    NoSuchDirectory { dir: PathBuf },
+    /// The directory holds no data of a node. If the node has never run, use `katakv init`. If it has lost
+    /// its data, use `katakv rebuild`.
+    #[error(
+        "{} holds no node's data. If this node has never run, begin with `katakv init`. If it has lost its \
+         disk, use `katakv rebuild`: a node that forgot its votes must not start as a new one",
+        dir.display()
+    )]
+    NotInitialized { dir: PathBuf },
+    /// A part of the directory is missing: synced data is lost. Rebuild the node.
+    #[error("{} is missing: this node has lost data", part.display())]
+    MissingPart { part: PathBuf },
+    /// The directory is a copy. It lacks what the node has promised since.
+    #[error(
+        "{} is a copy of the directory where this node has run. The copy lacks every vote and \
+         acknowledgement that the node has given since. If you have moved the directory, and the node has not \
+         run anywhere since, start it once with --moved",
+        dir.display()
+    )]
+    Copy { dir: PathBuf },
+    /// A new node should be initialized in a directory that is not empty. Serve from it, or choose another
+    /// one.
+    #[error("{} is not empty. Serve from it, rebuild it, or choose another directory", dir.display())]
+    AlreadyInitialized { dir: PathBuf },
+    /// The log does not open: see the error. [`WalError::Refused`] holds a [`RecordError`].
+    #[error(transparent)]
+    Wal(#[from] WalError),
+    /// The store does not open: see the error.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The store fails: see the error.
+    #[error(transparent)]
+    StoreFailed(#[from] Arc<StoreError>),
+    /// Log and store contradict each other: one of them is not this node's, or has lost synced data. Keep the
+    /// directory, and rebuild the replica from its peers.
+    #[error("{}: {partition}: {source}. Rebuild this replica from its peers", dir.display())]
+    Recover {
+        dir: PathBuf,
+        partition: Partition,
+        source: RecoverError,
+    },
+}
+
+impl OpenError {
+    /// For `map_err`: an operation on the directory `dir` failed.
+    pub(super) fn directory(dir: &Path) -> impl Fn(io::Error) -> OpenError {
+        |source| OpenError::Directory {
+            dir: dir.to_owned(),
+            source,
+        }
+    }
+
+    /// Whether the node has lost durable data, so that it has to be rebuilt.
+    pub fn needs_rebuild(&self) -> bool {
+        match self {
+            OpenError::Wal(error) => matches!(
+                error,
+                WalError::Damaged { .. } | WalError::MissingSegment { .. } | WalError::Refused { .. }
+            ),
+            OpenError::Store(error) => error.needs_rebuild(),
+            OpenError::StoreFailed(error) => error.needs_rebuild(),
+            OpenError::MissingPart { .. } | OpenError::Copy { .. } | OpenError::Recover { .. } => true,
+            _ => false,
+        }
+    }
+}
+
+/// Why an intact record of the log is not accepted.
+#[derive(Debug, thiserror::Error)]
+pub enum RecordError {
+    /// It belongs to a partition that does not exist.
+    #[error("there is no such partition")]
+    NoSuchPartition,
+    /// It cannot be decoded.
+    #[error("it is not a record of this version: {0}")]
+    Decode(#[from] DecodeError),
+    /// It does not follow from the records before it.
+    #[error("it contradicts the records before it: {0}")]
+    Recover(#[from] RecoverError),
+}
+
+/// Why an input was not handled.
+#[derive(Debug, thiserror::Error)]
+pub enum HandleError {
+    /// No well-behaved peer sends this message. Nothing has changed: close the peer's connection.
+    #[error(transparent)]
+    Violation(#[from] Violation),
+    /// The message is larger than any valid one. Nothing has changed: close the peer's connection.
+    #[error(transparent)]
+    Limit(#[from] LimitError),
+    /// The store has failed. End the node: nothing that it says from now on can be trusted.
+    #[error(transparent)]
+    Store(Arc<StoreError>),
+}

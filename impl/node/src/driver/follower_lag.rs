@@ -1,0 +1,61 @@
+//! How far followers are behind, as far as their leader knows.
+
+use super::Replica;
+use katakv_client::wire::FollowerLag;
+use katakv_core::{AckLevel, Index, Log, Role};
+
+/// From how many entries their average size is estimated. It keeps a status cheap when a follower is far
+/// behind: anybody may ask for one, again and again.
+const SAMPLED_ENTRIES_MAX: u64 = 32;
+
+/// How far each follower is behind; none if the replica does not lead.
+pub(super) fn followers(node: &Replica) -> Vec<FollowerLag> {
+    let Role::Leader(leadership) = node.role() else {
+        return Vec::new();
+    };
+    let followers = node.config().peers.into_iter().zip(&leadership.progress);
+    followers
+        .map(|(follower, progress)| FollowerLag {
+            node: follower,
+            entries: node.log().last().index.0 - progress.matched.0,
+            bytes: bytes_after(node.log(), progress.matched),
+        })
+        .collect()
+}
+
+/// How many entries are acknowledged at level `leader` and not committed; 0 if the replica does not lead.
+pub(super) fn unreplicated(node: &Replica) -> u64 {
+    let acknowledged = node.reached_to(AckLevel::Leader).unwrap_or_default();
+    acknowledged.0.saturating_sub(node.commit().0)
+}
+
+/// About how many bytes the entries after `after` take that the log still holds.
+fn bytes_after(log: &impl Log, after: Index) -> u64 {
+    let first = after.max(log.compacted().index).next().0;
+    let entries = log.last().index.0.saturating_sub(first - 1);
+    let sampled = entries.min(SAMPLED_ENTRIES_MAX);
+    let bytes = (first..first + sampled).filter_map(|index| log.entry(Index(index)));
+    let bytes: u64 = bytes.map(|entry| entry.bytes() as u64).sum();
+    bytes * entries / sampled.max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{Entry, EntryId, Epoch, MemLog, Payload};
+
+    #[test]
+    fn what_a_follower_lacks_is_counted_or_estimated() {
+        let mut log = MemLog::default();
+        for index in 1..=3 * SAMPLED_ENTRIES_MAX {
+            log.append(Entry {
+                id: EntryId::new(Epoch(1), Index(index)),
+                payload: Payload::Barrier,
+            });
+        }
+        let (last, one) = (log.last().index, log.entry(Index(1)).unwrap().bytes() as u64);
+        for missing in [0, 1, 2, SAMPLED_ENTRIES_MAX, 3 * SAMPLED_ENTRIES_MAX] {
+            assert_eq!(bytes_after(&log, Index(last.0 - missing)), missing * one);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Checks the disk of a stopped node more thoroughly than a start does.
+//!
+//! A start reads the whole log, but of the store only the position of each partition. This reads every key as
+//! well, and checks that the entry which wrote it is in the partition's epoch history. It changes nothing in
+//! the log. The store's engine opens its files as at any start.
+
+use super::checkpoint::decode_tag;
+use super::open::LogReplay;
+use super::{OpenError, version_file};
+use katakv_core::{EntryId, HardState, Index, Limits, Log, Partition, RecoverError, Store};
+use katakv_storage::disk::disk;
+use katakv_storage::store::{FIRST_EPOCH_MIN, SnapshotCheck, StoreError, Stores};
+use katakv_storage::wal::{Identity, RecoveryReport, Wal, WalConfig};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// What a node's disk holds.
+#[derive(Debug)]
+pub struct Inspection {
+    /// Which node the disk belongs to.
+    pub identity: Identity,
+    /// The log. It is intact, except perhaps for a torn tail that the next start cuts.
+    pub wal: RecoveryReport,
+    /// Each partition that the node holds, in order. If nothing was purged, those that it does not hold look
+    /// like new ones, and are here, too.
+    pub partitions: Vec<PartitionInspection>,
+}
+
+impl Inspection {
+    /// Whether no partition has a fault.
+    pub fn is_valid(&self) -> bool {
+        self.partitions
+            .iter()
+            .all(|partition| partition.fault().is_none())
+    }
+}
+
+/// What the disk holds of a partition.
+#[derive(Debug)]
+pub struct PartitionInspection {
+    /// The partition.
+    pub partition: Partition,
+    /// The durable epoch and vote.
+    pub hard: HardState,
+    /// The last compacted entry.
+    pub compacted: EntryId,
+    /// The last entry of the log.
+    pub last: EntryId,
+    /// The last entry that the store has applied.
+    pub applied: EntryId,
+    /// What the store holds, or why it cannot be read.
+    pub store: Result<SnapshotCheck, StoreError>,
+    /// How many other snapshots the store has, whole or in part. The next start removes them.
+    pub unused_snapshots: usize,
+    /// Whether log and store belong together.
+    pub log_matches_store: Result<(), RecoverError>,
+}
+
+impl PartitionInspection {
+    /// What is wrong with it, as text.
+    pub fn fault(&self) -> Option<String> {
+        match (&self.log_matches_store, &self.store) {
+            (Err(error), _) => Some(error.to_string()),
+            (_, Err(error)) => Some(error.to_string()),
+            (_, Ok(SnapshotCheck { foreign: 0, .. })) => None,
+            (_, Ok(SnapshotCheck { foreign, .. })) => Some(format!(
+                "{foreign} keys have versions that are not in the partition's history"
+            )),
+        }
+    }
+}
+
+/// Reads all data of a stopped node in `dir`.
+///
+/// # Errors
+/// [`OpenError`], as when the node starts.
+pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
+    version_file::read(dir)?;
+    let (wal, store) = (dir.join("wal"), dir.join("store"));
+    for part in [&wal, &store] {
+        if !disk().metadata(part).is_ok_and(|part| part.is_dir) {
+            return Err(OpenError::NoSuchDirectory { dir: part.clone() });
+        }
+    }
+    let identity = Wal::identity(&wal)?;
+    let mut log = LogReplay::new(Limits::default().quarantine);
+    let mut recorded = BTreeSet::new();
+    let replay = |lsn, tag, payload: &[u8]| {
+        recorded.insert(decode_tag(tag).0);
+        Ok(log.replay(lsn, tag, payload)?)
+    };
+    let scanned = Wal::scan(&wal, identity, WalConfig::default(), replay)?;
+    let (stores, partitions) = Stores::open(&store, identity)?;
+    let mut inspections = Vec::new();
+    for ((partition, recovery), store) in Partition::all().zip(log.finish()).zip(partitions) {
+        let applied = store.applied();
+        let log_matches_store = recovery.agrees_with(applied);
+        // A purge leaves a checkpoint of each partition that the node holds.
+        let has_nothing = applied == EntryId::ZERO && !recorded.contains(&partition.0);
+        if has_nothing && log_matches_store.is_err() {
+            continue;
+        }
+        let generations = stores.generations(partition)?;
+        let unused = generations.iter().filter(|name| **name != store.generation());
+        let (hard, log) = recovery.state();
+        let is_in_history = |entry: EntryId| {
+            let is_known = log.epoch_at(entry.index) == Some(entry.epoch) || log.has_forgotten(entry);
+            // A key that has come from before 0.1.0 is older than the whole history.
+            let first = log.epoch_at(Index(1)).unwrap_or_default();
+            (entry.index <= applied.index && is_known) || (first >= FIRST_EPOCH_MIN && entry.epoch < first)
+        };
+        inspections.push(PartitionInspection {
+            partition,
+            hard,
+            compacted: log.compacted(),
+            last: log.last(),
+            applied,
+            unused_snapshots: unused.count(),
+            store: stores.snapshot(partition).check(is_in_history),
+            log_matches_store,
+        });
+    }
+    Ok(Inspection {
+        identity,
+        wal: scanned.report().clone(),
+        partitions: inspections,
+    })
+}

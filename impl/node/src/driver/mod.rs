@@ -1,0 +1,251 @@
+//! The driver runs the replicas of one node: it is the only caller of the protocol's `step`. It owns the
+//! replicas, their logs and their stores, takes inputs, and returns what to do.
+//!
+//! It has no sockets, no clock and no thread that decides anything. So its caller decides what happens when:
+//! the partition workers with real time and connections, the conformance suite with a schedule of its own.
+//! Both run the same code, from the bytes of the log to the bytes of the next record.
+//!
+//! # What the caller has to do
+//! - Execute the [`Output`]s in order. [`Output::Append`] goes to the [`Wal`](katakv_storage::wal::Wal) that
+//!   [`Driver::open`] returns. Once the records are synced, give the partition `Input::Synced`.
+//! - Check client requests with [`RequestBody::check`](katakv_core::RequestBody::check) before they become an
+//!   `Input`.
+//! - End the node when [`Driver::handle`] returns [`HandleError::Store`].
+//!
+//! # Where things are
+//! `open.rs` recovers the replicas from log and store, `initialize.rs` makes the directory of a new or
+//! rebuilt node, `origin.rs` tells it from a copy, and `inspect.rs` checks one. `replica_log.rs` is a
+//! replica's log in memory, `checkpoint.rs` keeps it and the WAL short. `output.rs` turns effects into bytes,
+//! `follower_lag.rs` reports how far followers are behind.
+//!
+//! # Example
+//! ```
+//! use katakv::node::driver::{Driver, DriverConfig, Output};
+//! use katakv::placement::Placement;
+//! use katakv::wal::WalConfig;
+//! use katakv::wire::ClusterId;
+//! use katakv_core::{Epoch, Input, Limits, Message, NodeId, Partition, Timer};
+//!
+//! let data_dir = tempfile::tempdir()?;
+//! let config = DriverConfig {
+//!     cluster: ClusterId(7),
+//!     id: NodeId(0),
+//!     placement: Placement::THREE_NODES,
+//!     limits: Limits::default(),
+//!     wal: WalConfig::default(),
+//! };
+//! let mut outputs = Vec::new();
+//! let (mut driver, mut wal) = Driver::open(data_dir.path(), config, &mut outputs)?;
+//! assert_eq!(outputs.len(), 10, "each partition arms its election timer");
+//!
+//! // Partition 3 hears no leader and asks its peers whether they would vote for it. One says yes, so it
+//! // campaigns. Its own vote goes to the log, and the vote requests leave once that is synced.
+//! driver.handle(Partition(3), Input::Timeout(Timer::Election), &mut outputs)?;
+//! outputs.clear();
+//! let (from, message) = (NodeId(1), Message::PreVoted { epoch: Epoch::ZERO });
+//! driver.handle(Partition(3), Input::Receive { from, message }, &mut outputs)?;
+//! for output in outputs.drain(..) {
+//!     if let Output::Append { partition, record } = output {
+//!         wal.append(partition.0, &record)?;
+//!     }
+//! }
+//! wal.sync()?;
+//! driver.handle(Partition(3), Input::Synced(1), &mut outputs)?;
+//! assert!(matches!(outputs[..], [Output::Send { .. }, Output::Send { .. }]));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+pub(crate) mod checkpoint;
+pub(crate) mod error;
+pub(crate) mod follower_lag;
+pub(crate) mod initialize;
+pub(crate) mod inspect;
+pub(crate) mod open;
+#[doc(hidden)]
+pub mod origin;
+pub(crate) mod output;
+pub mod replica_log;
+#[cfg(test)]
+pub(crate) mod tests;
+#[doc(hidden)]
+pub mod version_file;
+
+pub use checkpoint::Compaction;
+pub use error::{HandleError, OpenError, RecordError};
+pub use inspect::{Inspection, PartitionInspection, inspect};
+pub use open::{DriverConfig, owner_of};
+pub use output::{OutgoingSnapshot, Output};
+
+use katakv_client::wire::{ClusterId, PartitionStatus, QuarantinePage};
+use katakv_core::{
+    Effect, EntryId, Input, Message, Node, NodeId, PARTITIONS, Partition, SnapshotData, Sound, step,
+};
+use katakv_storage::store::{PartitionStore, Stores};
+use replica_log::ReplicaLog;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A replica in production.
+pub type Replica = Node<ReplicaLog, PartitionStore>;
+
+/// The replicas of one node, or some of them: see [`Driver::split`].
+#[derive(Debug)]
+pub struct Driver {
+    cluster: ClusterId,
+    id: NodeId,
+    nodes: BTreeMap<Partition, Replica>,
+    /// Of all partitions, shared with the other drivers of the node.
+    stores: Arc<Stores>,
+    /// By partition: the names of snapshots that came in and may be garbage soon.
+    received: [Vec<u64>; PARTITIONS as usize],
+    /// Empty between two calls; it keeps its memory.
+    effects: Vec<Effect>,
+}
+
+impl Driver {
+    /// Gives a replica an input, and appends to `outputs` what to do, in order.
+    ///
+    /// # Errors
+    /// [`HandleError`]; `outputs` is unchanged then.
+    ///
+    /// # Panics
+    /// If the caller reports more records as synced than were appended, or names a partition that this driver
+    /// does not have.
+    pub fn handle(
+        &mut self,
+        partition: Partition,
+        input: Input,
+        outputs: &mut Vec<Output>,
+    ) -> Result<(), HandleError> {
+        let node = self.nodes.get_mut(&partition).expect(OWN);
+        if let Input::Receive { from, message } = &input {
+            if let Message::Snapshot { snapshot, .. } = message
+                && let SnapshotData::Stored(name) = snapshot.state
+            {
+                self.received[usize::from(partition.0)].push(name);
+            }
+            if let Err(error) = validate_message(node, *from, message) {
+                self.discard_snapshots(partition);
+                return Err(error);
+            }
+        }
+        step(&Sound, node, input, &mut self.effects);
+        self.discard_snapshots(partition);
+        // To the protocol a failed read looks like a missing key. So no effect of this step may leave.
+        if let Some(failure) = self.stores.failure() {
+            self.effects.clear();
+            return Err(HandleError::Store(failure));
+        }
+        let effects = self.effects.drain(..);
+        outputs.extend(effects.map(|effect| Output::new(partition, effect, &self.stores)));
+        Ok(())
+    }
+
+    /// Whether a replica would accept a peer's message now.
+    ///
+    /// # Errors
+    /// [`HandleError`], as [`Driver::handle`] would refuse it.
+    pub fn would_accept(
+        &self,
+        partition: Partition,
+        from: NodeId,
+        message: &Message,
+    ) -> Result<(), HandleError> {
+        validate_message(self.node(partition), from, message)
+    }
+
+    /// Discards snapshots that came in and that the replica has refused or replaced. While one waits for the
+    /// disk, it discards none: after a crash the record of any of them may be the last one in the log.
+    fn discard_snapshots(&mut self, partition: Partition) {
+        let received = &mut self.received[usize::from(partition.0)];
+        let node = &self.nodes[&partition];
+        if received.is_empty() || node.staged().is_some() {
+            return;
+        }
+        for name in received.drain(..) {
+            if name != node.store().generation() {
+                self.stores.staging().discard(partition, name);
+            }
+        }
+    }
+
+    /// The stores of all partitions of the node.
+    pub fn stores(&self) -> &Stores {
+        &self.stores
+    }
+
+    /// The replica of `partition`, which this driver must have.
+    pub fn node(&self, partition: Partition) -> &Replica {
+        self.nodes.get(&partition).expect(OWN)
+    }
+
+    /// The partitions of its replicas, in order.
+    pub fn partitions(&self) -> impl Iterator<Item = Partition> + use<> {
+        let mut is_held = [false; PARTITIONS as usize];
+        for partition in self.nodes.keys() {
+            is_held[usize::from(partition.0)] = true;
+        }
+        Partition::all().filter(move |partition| is_held[usize::from(partition.0)])
+    }
+
+    /// Splits it into `count` drivers, so that each can run on a thread of its own. `worker` says which of
+    /// them gets a partition. They share the stores.
+    pub fn split(self, count: usize, worker: impl Fn(Partition) -> usize) -> Vec<Driver> {
+        let part = |_| Driver {
+            nodes: BTreeMap::new(),
+            stores: Arc::clone(&self.stores),
+            received: self.received.clone(),
+            effects: Vec::new(),
+            ..self
+        };
+        let mut drivers: Vec<Driver> = (0..count).map(part).collect();
+        for (partition, node) in self.nodes {
+            drivers[worker(partition)].nodes.insert(partition, node);
+        }
+        drivers
+    }
+
+    /// The rolled-back entries of `partition` from `from` on that can never be committed any more.
+    pub fn quarantine(&self, partition: Partition, from: EntryId) -> QuarantinePage {
+        let (count_max, bytes_max) = (
+            katakv_client::wire::limits::QUARANTINE_ENTRIES_MAX,
+            katakv_client::wire::limits::QUARANTINE_BYTES_MAX,
+        );
+        let (entries, next) = self.node(partition).quarantine(from, count_max, bytes_max);
+        QuarantinePage {
+            cluster: self.cluster,
+            node: self.id,
+            entries,
+            next,
+        }
+    }
+
+    /// The status of each of its replicas, in the order of the partitions. It has no clock: how long they have
+    /// known their leaders is for the caller to add.
+    pub fn status(&self) -> Vec<PartitionStatus> {
+        let of = |(partition, node): (&Partition, &Replica)| PartitionStatus {
+            partition: *partition,
+            epoch: node.epoch(),
+            leader: node.leader(),
+            leader_for_ms: 0,
+            serving: node.serving(),
+            last: katakv_core::Log::last(node.log()),
+            durable: node.durable(),
+            commit: node.commit(),
+            applied: node.applied(),
+            membership: node.membership(),
+            recalling: node.is_recalling(),
+            unreplicated: follower_lag::unreplicated(node),
+            followers: follower_lag::followers(node),
+        };
+        self.nodes.iter().map(of).collect()
+    }
+}
+
+const OWN: &str = "the caller names a partition of this driver";
+
+/// Checks that the message is within the limits, and that a well-behaved peer can have sent it.
+fn validate_message(node: &Replica, from: NodeId, message: &Message) -> Result<(), HandleError> {
+    katakv_client::wire::limits::check_message(message)?;
+    Ok(node.validate(from, message)?)
+}

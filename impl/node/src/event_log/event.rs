@@ -1,0 +1,104 @@
+//! The events of an event log.
+
+use katakv_client::wire::ClusterId;
+use katakv_codec as codec;
+use katakv_core::{Epoch, EpochHistory, Input, MemLog, MemStore, Node, NodeId, Partition, RequestId, Timer};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// An input of the node, or something that it did. It is generic over what is large, so that recording can
+/// borrow it. Borrowed and owned events have the same bytes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the fields are named after their types")]
+pub enum Event<I = Input, N = Box<Node<MemLog, MemStore>>> {
+    /// The process has opened the node's directory. This is the first event of a file. A `Recovered` for each
+    /// partition of the node follows.
+    Started { cluster: ClusterId, node: NodeId },
+    /// A replica after recovery. It has the content of its store only if its log is compacted: otherwise the
+    /// log has all.
+    Recovered { partition: Partition, replica: N },
+    /// The driver got an input.
+    Input { partition: Partition, input: I },
+    /// The driver refused the last input, because no well-behaved peer sends it. Nothing has changed.
+    Refused,
+    /// A record went to the WAL.
+    Appended { partition: Partition, record: Checksum },
+    /// A message went to the connection to a peer.
+    Sent {
+        partition: Partition,
+        to: NodeId,
+        message: Checksum,
+    },
+    /// A client was answered.
+    Replied { request: RequestId, reply: Checksum },
+    /// A request could not be answered yet, and was deferred.
+    Deferred { request: RequestId },
+    /// A partition's timer was restarted.
+    Armed { partition: Partition, timer: Timer },
+    /// All effects so far are executed.
+    EffectsExecuted,
+    /// Recording has ended. A file without this event at its end was cut off, for instance by `kill -9`.
+    Ended(End),
+    /// A snapshot went to the task that sends it page by page. `state` is [`Checksum::of_state`].
+    SnapshotSent {
+        partition: Partition,
+        to: NodeId,
+        state: Checksum,
+    },
+}
+
+/// Why recording has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum End {
+    /// The node was stopped in good order.
+    Stopped,
+    /// The files reached their limit; the node continued.
+    Limit,
+}
+
+impl fmt::Display for End {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            End::Stopped => "the node was stopped",
+            End::Limit => "the limit on its size was reached",
+        })
+    }
+}
+
+/// The checksum of an encoded value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Checksum {
+    /// The length of the encoding.
+    pub bytes: u32,
+    /// Its CRC-32C.
+    pub crc: u32,
+}
+
+impl Checksum {
+    /// Of bytes.
+    pub fn of_bytes(bytes: &[u8]) -> Checksum {
+        Checksum {
+            bytes: bytes.len() as u32,
+            crc: crc32c::crc32c(bytes),
+        }
+    }
+
+    /// Of a value's encoding. It uses the memory of `scratch`.
+    pub fn of<T: Serialize>(value: &T, scratch: &mut Vec<u8>) -> Checksum {
+        scratch.clear();
+        codec::encode_into(scratch, value);
+        Checksum::of_bytes(scratch)
+    }
+
+    /// Of a snapshot: the sender's epoch and the epoch history. The data is not part of it, because each
+    /// store has its own name for that.
+    pub fn of_state(epoch: Epoch, epoch_history: &EpochHistory, scratch: &mut Vec<u8>) -> Checksum {
+        Checksum::of(&(epoch, epoch_history), scratch)
+    }
+}
+
+impl fmt::Display for Checksum {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} bytes with checksum {:08x}", self.bytes, self.crc)
+    }
+}

@@ -1,0 +1,255 @@
+//! The files of an event log: one for each start of a node.
+//!
+//! ```text
+//! n0-00000001.events    from the first recorded start of node 0 to its end
+//! n0-00000002.events    from its second start
+//!
+//! file  := magic 8 | version 4 | block ...        a block holds encoded events: see `blocks.rs`
+//! ```
+//! A killed process may leave the beginning of a block at the end of the file. Everything else that is wrong
+//! is damage, and the error says where.
+
+use super::event::Event;
+use katakv_codec::{self as codec, DecodeError};
+use katakv_core::NodeId;
+use katakv_storage::blocks::{self, BlockError};
+use serde::Serialize;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, BufReader, Read, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+const MAGIC: [u8; 8] = *b"katakvTP";
+/// The version of the events and of everything in them. It changes when the bytes of any do.
+const VERSION: u32 = 7;
+const FILE_HEADER_BYTES: u64 = 12;
+
+/// Why an event log cannot be read or created.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each message explains its fields")]
+pub enum EventLogError {
+    /// The operating system refused an operation. Check the directory and its disk.
+    #[error("{}: {source}", file.display())]
+    Io { file: PathBuf, source: io::Error },
+    /// This is not an event log. Name the directory that `--record` got.
+    #[error("{}: not the event log of a node", file.display())]
+    NotAnEventLog { file: PathBuf },
+    /// Another version of the program wrote it. Use that version.
+    #[error("{}: version {found}, where this build reads {VERSION}. Use the version of the program that wrote it", file.display())]
+    UnknownVersion { file: PathBuf, found: u32 },
+    /// Bytes in the middle have changed. The blocks before are good.
+    #[error("{}: block {block} (at byte {offset}) is damaged", file.display())]
+    Damaged {
+        file: PathBuf,
+        block: usize,
+        offset: u64,
+    },
+    /// An intact block holds something that is no event.
+    #[error("{}: event {event} does not decode: {source}", file.display())]
+    Decode {
+        file: PathBuf,
+        event: usize,
+        source: DecodeError,
+    },
+    /// A file is missing between others of the same node.
+    #[error("{}: missing, though there are later ones", file.display())]
+    Missing { file: PathBuf },
+}
+
+impl EventLogError {
+    pub(super) fn io(file: &Path) -> impl Fn(io::Error) -> EventLogError {
+        |source| EventLogError::Io {
+            file: file.to_owned(),
+            source,
+        }
+    }
+}
+
+/// The event logs of `node` in `dir`, in the order of its starts.
+///
+/// # Errors
+/// [`EventLogError::Io`] or [`EventLogError::Missing`].
+pub fn files(dir: &Path, node: NodeId) -> Result<Vec<PathBuf>, EventLogError> {
+    let prefix = format!("{node}-");
+    let mut found = Vec::new();
+    for entry in fs::read_dir(dir).map_err(EventLogError::io(dir))? {
+        let name = entry.map_err(EventLogError::io(dir))?.file_name();
+        let number = name.to_str().and_then(|name| {
+            let number = name.strip_prefix(&prefix)?.strip_suffix(".events")?;
+            number.parse::<u32>().ok()
+        });
+        found.extend(number);
+    }
+    found.sort_unstable();
+    let mut numbers = found.iter().zip(1..);
+    if let Some((_, missing)) = numbers.find(|(number, expected)| *number != expected) {
+        let file = path(dir, node, missing);
+        return Err(EventLogError::Missing { file });
+    }
+    Ok(found.into_iter().map(|number| path(dir, node, number)).collect())
+}
+
+fn path(dir: &Path, node: NodeId, number: u32) -> PathBuf {
+    dir.join(format!("{node}-{number:08}.events"))
+}
+
+/// Writes a new file, block by block.
+#[derive(Debug)]
+pub struct EventLogWriter {
+    file: File,
+}
+
+impl EventLogWriter {
+    /// Creates the file of `node`'s next start in `dir`, and the directory if it is missing.
+    ///
+    /// # Errors
+    /// [`EventLogError`]: nothing is recorded.
+    pub fn create(dir: &Path, node: NodeId) -> Result<EventLogWriter, EventLogError> {
+        // They hold everything that clients write.
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+        created.map_err(EventLogError::io(dir))?;
+        let path = path(dir, node, files(dir, node)?.len() as u32 + 1);
+        let create = || {
+            // The directory may be older, and open to other users.
+            let mut file = File::options()
+                .write(true)
+                .create_new(true)
+                .mode(0o600)
+                .open(&path)?;
+            file.write_all(&MAGIC)?;
+            file.write_all(&VERSION.to_le_bytes())?;
+            Ok(file)
+        };
+        let file = create().map_err(EventLogError::io(&path))?;
+        Ok(EventLogWriter { file })
+    }
+
+    /// Adds a block of encoded events.
+    ///
+    /// # Errors
+    /// The operating system's error. Then the file ends with an incomplete block.
+    pub fn block(&mut self, events: &[u8]) -> io::Result<()> {
+        blocks::write(&mut self.file, events)
+    }
+
+    /// Adds events as one block. Tests use this to make or change an event log.
+    ///
+    /// # Errors
+    /// As [`EventLogWriter::block`].
+    pub fn events<I: Serialize, N: Serialize>(&mut self, events: &[Event<I, N>]) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        for event in events {
+            codec::encode_into(&mut bytes, event);
+        }
+        self.block(&bytes)
+    }
+}
+
+/// Reads one file, event by event.
+#[derive(Debug)]
+pub struct EventLogReader {
+    path: PathBuf,
+    file: BufReader<File>,
+    /// Where the next block begins.
+    offset: u64,
+    blocks: usize,
+    events: usize,
+    block: Vec<u8>,
+    /// Where the next event begins in `block`.
+    position: usize,
+    is_truncated: bool,
+}
+
+impl EventLogReader {
+    /// Opens a file.
+    ///
+    /// # Errors
+    /// [`EventLogError`].
+    pub fn open(path: &Path) -> Result<EventLogReader, EventLogError> {
+        let file = File::open(path).map_err(EventLogError::io(path))?;
+        let mut file = BufReader::with_capacity(1 << 18, file);
+        let mut header = Vec::new();
+        let read = (&mut file).take(FILE_HEADER_BYTES).read_to_end(&mut header);
+        read.map_err(EventLogError::io(path))?;
+        let version = header
+            .strip_prefix(&MAGIC)
+            .and_then(|version| version.try_into().ok());
+        match version.map(u32::from_le_bytes) {
+            Some(VERSION) => Ok(EventLogReader {
+                path: path.to_owned(),
+                file,
+                offset: FILE_HEADER_BYTES,
+                blocks: 0,
+                events: 0,
+                block: Vec::new(),
+                position: 0,
+                is_truncated: false,
+            }),
+            Some(found) => Err(EventLogError::UnknownVersion {
+                file: path.to_owned(),
+                found,
+            }),
+            None => Err(EventLogError::NotAnEventLog {
+                file: path.to_owned(),
+            }),
+        }
+    }
+
+    /// The next event, or `None` at the end.
+    ///
+    /// # Errors
+    /// [`EventLogError`].
+    pub fn next_event(&mut self) -> Result<Option<Event>, EventLogError> {
+        while self.position == self.block.len() {
+            if !self.next_block()? {
+                return Ok(None);
+            }
+        }
+        let decoded = codec::decode_prefix(&self.block[self.position..]);
+        let (event, read) = decoded.map_err(|source| EventLogError::Decode {
+            file: self.path.clone(),
+            event: self.events,
+            source,
+        })?;
+        self.position += read;
+        self.events += 1;
+        Ok(Some(event))
+    }
+
+    fn next_block(&mut self) -> Result<bool, EventLogError> {
+        match blocks::read(&mut self.file, u32::MAX) {
+            Ok(Some(block)) => {
+                self.offset += blocks::HEADER_BYTES + block.len() as u64;
+                self.blocks += 1;
+                (self.block, self.position) = (block, 0);
+                Ok(true)
+            }
+            Ok(None) => Ok(false),
+            Err(BlockError::Truncated) => {
+                self.is_truncated = true;
+                Ok(false)
+            }
+            Err(BlockError::Damaged) => Err(EventLogError::Damaged {
+                file: self.path.clone(),
+                block: self.blocks,
+                offset: self.offset,
+            }),
+            Err(BlockError::Io(source)) => Err(EventLogError::io(&self.path)(source)),
+        }
+    }
+
+    /// Whether the file ends within a block.
+    pub fn is_truncated(&self) -> bool {
+        self.is_truncated
+    }
+
+    /// The file.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// How many events were read.
+    pub fn events(&self) -> usize {
+        self.events
+    }
+}

@@ -1,0 +1,211 @@
+//! The recorder encodes the events of one partition worker, iteration by iteration.
+
+use super::event::{Checksum, Event};
+use super::file::{EventLogError, EventLogWriter, files};
+use super::shared::SharedLog;
+use crate::driver::{Driver, DriverConfig, OutgoingSnapshot};
+use crate::error::ServeError;
+use katakv_client::wire::PeerFrame;
+use katakv_codec as codec;
+use katakv_core::{
+    EntryId, Input, Log, MemStore, Message, NodeId, Partition, Reply, RequestId, SnapshotData, Store, Timer,
+};
+use serde::Serialize;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Reserved for the file's header and the last event.
+const LAST_BYTES: u64 = 64;
+
+/// Where and how much to record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EventLogConfig {
+    /// The directory. The nodes of a cluster may share it.
+    pub dir: PathBuf,
+    /// How many bytes all files of this node there may take. Recording ends at this limit.
+    pub bytes_max: u64,
+}
+
+/// Records one node, or one of its workers after [`Recorder::split`]. The default one records nothing.
+#[derive(Debug, Default)]
+pub struct Recorder {
+    /// The events of this iteration.
+    buffer: Vec<u8>,
+    /// Memory for checksums.
+    scratch: Vec<u8>,
+    /// The messages of this iteration that have entries. Mostly another follower gets the same.
+    recent_sums: Vec<(PeerFrame, Checksum)>,
+    /// `None` if nothing is recorded, or nothing more.
+    shared: Option<Arc<SharedLog>>,
+}
+
+impl Recorder {
+    fn new(shared: Option<Arc<SharedLog>>) -> Recorder {
+        Recorder {
+            buffer: Vec::new(),
+            scratch: Vec::new(),
+            recent_sums: Vec::new(),
+            shared,
+        }
+    }
+
+    /// Begins with the node as it is after recovery.
+    ///
+    /// # Errors
+    /// [`ServeError::Record`] or [`ServeError::Store`].
+    pub fn start(
+        config: &EventLogConfig,
+        node: &DriverConfig,
+        driver: &Driver,
+    ) -> Result<Recorder, ServeError> {
+        let mut used = LAST_BYTES;
+        if config.dir.exists() {
+            for file in files(&config.dir, node.id)? {
+                used += fs::metadata(&file).map_err(EventLogError::io(&file))?.len();
+            }
+        }
+        let writer = EventLogWriter::create(&config.dir, node.id)?;
+        let shared = SharedLog::new(writer, config.bytes_max.saturating_sub(used));
+        let mut recorder = Recorder::new(Some(Arc::new(shared)));
+        recorder.put(&Event::<Input, ()>::Started {
+            cluster: node.cluster,
+            node: node.id,
+        });
+        for partition in driver.partitions() {
+            let replica = driver.node(partition);
+            let applied = replica.applied();
+            let data = match replica.log().compacted() {
+                EntryId::ZERO => Default::default(),
+                _ => driver.stores().dump(partition).map_err(ServeError::Store)?,
+            };
+            let quarantine = replica.store().quarantined(EntryId::ZERO, usize::MAX, usize::MAX);
+            let replica = replica.to_mem(MemStore::new(applied, data, quarantine), SnapshotData::clone);
+            recorder.put(&Event::<Input, _>::Recovered { partition, replica });
+        }
+        Ok(recorder)
+    }
+
+    /// The driver is about to get an input.
+    pub fn input(&mut self, partition: Partition, input: &Input) {
+        self.put(&Event::<&Input, ()>::Input { partition, input });
+    }
+
+    /// The driver has refused the input.
+    pub fn refused(&mut self) {
+        self.put(&Event::<Input, ()>::Refused);
+    }
+
+    /// Records are about to go to the WAL, in this order.
+    pub fn appended(&mut self, records: &[(u8, Vec<u8>)]) {
+        if self.shared.is_none() {
+            return;
+        }
+        for (partition, record) in records {
+            self.put(&Event::<Input, ()>::Appended {
+                partition: Partition(*partition),
+                record: Checksum::of_bytes(record),
+            });
+        }
+    }
+
+    /// Messages are about to go to the connection to `to`, in this order.
+    pub fn sent(&mut self, to: NodeId, frames: &[PeerFrame]) {
+        if self.shared.is_none() {
+            return;
+        }
+        for frame in frames {
+            let message = self.sum_of(frame);
+            self.put(&Event::<Input, ()>::Sent {
+                partition: frame.partition,
+                to,
+                message,
+            });
+        }
+    }
+
+    /// The checksum of a message. Followers share entries in memory, so comparing is cheaper than encoding
+    /// again.
+    fn sum_of(&mut self, frame: &PeerFrame) -> Checksum {
+        let has_entries = matches!(&frame.message, Message::Append { entries, .. } if !entries.is_empty());
+        let known = || self.recent_sums.iter().find(|(other, _)| other == frame);
+        if let Some((_, sum)) = has_entries.then(known).flatten() {
+            return *sum;
+        }
+        let sum = Checksum::of(&frame.message, &mut self.scratch);
+        if has_entries {
+            self.recent_sums.push((frame.clone(), sum));
+        }
+        sum
+    }
+
+    /// A snapshot is about to go to the task that sends it.
+    pub fn snapshot_sent(&mut self, outgoing: &OutgoingSnapshot) {
+        let state = Checksum::of_state(outgoing.epoch, &outgoing.epoch_history, &mut self.scratch);
+        let (partition, to) = (outgoing.partition, outgoing.to);
+        self.put(&Event::<Input, ()>::SnapshotSent { partition, to, state });
+    }
+
+    /// A client is about to get a reply.
+    pub fn replied(&mut self, request: RequestId, reply: &Reply) {
+        if self.shared.is_some() {
+            let reply = Checksum::of(reply, &mut self.scratch);
+            self.put(&Event::<Input, ()>::Replied { request, reply });
+        }
+    }
+
+    /// A request was deferred.
+    pub fn deferred(&mut self, request: RequestId) {
+        self.put(&Event::<Input, ()>::Deferred { request });
+    }
+
+    /// A timer was restarted.
+    pub fn armed(&mut self, partition: Partition, timer: Timer) {
+        self.put(&Event::<Input, ()>::Armed { partition, timer });
+    }
+
+    /// All effects so far are executed, except that the messages are yet to leave. The iteration must have
+    /// its place in the log before a peer can react to them.
+    pub fn effects_executed(&mut self) {
+        self.put(&Event::<Input, ()>::EffectsExecuted);
+        self.recent_sums.clear();
+        self.end_iteration();
+    }
+
+    /// Makes one recorder for each of `count` workers of the node.
+    pub fn split(mut self, count: usize) -> Vec<Recorder> {
+        self.end_iteration();
+        let shared = self.shared.take();
+        (0..count).map(|_| Recorder::new(shared.clone())).collect()
+    }
+
+    /// The node stops in good order, after a whole iteration. The last recorder ends the log.
+    pub fn stopped(mut self) {
+        self.end_iteration();
+        if let Some(shared) = self.shared.take().and_then(Arc::into_inner) {
+            shared.stop();
+        }
+    }
+
+    fn put<I: Serialize, N: Serialize>(&mut self, event: &Event<I, N>) {
+        if self.shared.is_some() {
+            codec::encode_into(&mut self.buffer, event);
+        }
+    }
+
+    /// Adds the events of this iteration to the node's log, all of them or none. An iteration without effects
+    /// calls this directly.
+    pub(crate) fn end_iteration(&mut self) {
+        self.shared.take_if(|shared| !shared.push(&self.buffer));
+        self.buffer.clear();
+    }
+}
+
+impl Drop for Recorder {
+    /// The node has failed: the file ends with the events that led to that.
+    fn drop(&mut self) {
+        if let Some(shared) = &self.shared {
+            shared.fail(&self.buffer);
+        }
+    }
+}

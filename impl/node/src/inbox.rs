@@ -1,0 +1,177 @@
+//! The inbox brings events to the partition workers: one channel to each.
+//!
+//! The channels have no bound of their own, but what goes in has. Messages and requests hold a share of a
+//! budget until they are handled. The WAL cannot report more records than the workers have submitted.
+
+use super::gather::Gather;
+use super::reply_slot::{ReplySlot, Responder};
+use katakv_client::wire::{ClientReply, ClientRequest, DiskUsage, PartitionStatus, PeerFrame, Status};
+use katakv_core::{NodeId, Partition, Reply, RequestId};
+use katakv_net::handle::ConnectionHandle;
+use katakv_storage::wal::{GroupResult, Synced};
+use std::sync::Arc;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+
+/// Something that a worker has to handle.
+pub enum Event {
+    /// A peer has sent a message.
+    Peer {
+        from: NodeId,
+        frame: PeerFrame,
+        /// Closed if the message is invalid.
+        connection: Arc<ConnectionHandle>,
+        /// Its share of the budget.
+        permit: OwnedSemaphorePermit,
+    },
+    /// A connection to or from this peer is new.
+    Connected(NodeId),
+    /// A client has sent a request.
+    Client {
+        request: ClientRequest,
+        reply_slot: ReplySlot,
+    },
+    /// Add the state of the worker's partitions.
+    Gather(Arc<Gather>),
+    /// The page of a scan was read.
+    Page { request: RequestId, reply: Reply },
+    /// Records are synced.
+    Synced(Vec<Synced>),
+    /// The WAL has failed.
+    WalFailed,
+    /// The node is about to stop and transfers its leadership. Each worker drops `done` once it leads
+    /// nothing.
+    TransferLeadership { done: Arc<oneshot::Sender<()>> },
+    /// The worker has to end.
+    Stop,
+}
+
+/// Sends events to the workers. It never blocks. Once the workers have ended, it does nothing.
+#[derive(Clone, Debug)]
+pub struct Inbox(Arc<[UnboundedSender<Event>]>);
+
+impl Inbox {
+    /// For so many workers, with the receiver of each.
+    pub fn new(workers: usize) -> (Inbox, Vec<UnboundedReceiver<Event>>) {
+        let (senders, receivers): (Vec<_>, _) = (0..workers).map(|_| unbounded_channel()).unzip();
+        (Inbox(senders.into()), receivers)
+    }
+
+    /// How many workers there are.
+    pub(crate) fn workers(&self) -> usize {
+        self.0.len()
+    }
+
+    /// The index of the worker that has a partition.
+    pub(crate) fn worker_of(&self, partition: Partition) -> usize {
+        usize::from(partition.0) % self.workers()
+    }
+
+    /// A peer has sent a message.
+    pub fn push_message(
+        &self,
+        from: NodeId,
+        frame: PeerFrame,
+        connection: Arc<ConnectionHandle>,
+        permit: OwnedSemaphorePermit,
+    ) {
+        let worker = self.worker_of(frame.partition);
+        let event = Event::Peer {
+            from,
+            frame,
+            connection,
+            permit,
+        };
+        self.send(worker, event);
+    }
+
+    /// A connection to or from this peer is new.
+    pub(crate) fn connected(&self, peer: NodeId) {
+        self.broadcast(|| Event::Connected(peer));
+    }
+
+    /// A client has sent a request. One that belongs to no partition goes to the first worker.
+    pub(crate) fn push_request(&self, request: ClientRequest, reply_slot: ReplySlot) {
+        let worker = request
+            .partition()
+            .map_or(0, |partition| self.worker_of(partition));
+        self.send(worker, Event::Client { request, reply_slot });
+    }
+
+    /// Replies with the node's status, once every worker has added its partitions.
+    pub(crate) fn status(&self, disk_usage: DiskUsage, reply_slot: ReplySlot) {
+        let Responder { cluster, node } = reply_slot.responder;
+        self.gather(move |partitions| {
+            reply_slot.send(ClientReply::Status(Status {
+                cluster,
+                node,
+                disk_usage,
+                partitions,
+            }));
+        });
+    }
+
+    /// Calls `callback` with the state of all partitions.
+    pub fn gather(&self, callback: impl FnOnce(Vec<PartitionStatus>) + Send + 'static) {
+        let gather = Arc::new(Gather::new(self.workers(), Box::new(callback)));
+        self.broadcast(|| Event::Gather(Arc::clone(&gather)));
+    }
+
+    /// The page of a scan was read for `worker`.
+    pub(crate) fn push_scan_page(&self, worker: usize, request: RequestId, reply: Reply) {
+        self.send(worker, Event::Page { request, reply });
+    }
+
+    /// The WAL has reported.
+    pub fn push_wal_result(&self, result: GroupResult) {
+        match result {
+            GroupResult::Synced { synced, .. } => {
+                let mut parts = vec![Vec::new(); self.workers()];
+                for synced in synced {
+                    parts[self.worker_of(Partition(synced.partition))].push(synced);
+                }
+                let parts = parts.into_iter().enumerate();
+                for (worker, part) in parts.filter(|(_, part)| !part.is_empty()) {
+                    self.send(worker, Event::Synced(part));
+                }
+            }
+            GroupResult::Failed => self.broadcast(|| Event::WalFailed),
+        }
+    }
+
+    /// Transfers the leadership of all partitions. `done` is dropped when this node leads none any more.
+    pub fn transfer_leadership(&self, done: oneshot::Sender<()>) {
+        let done = Arc::new(done);
+        self.broadcast(|| Event::TransferLeadership {
+            done: Arc::clone(&done),
+        });
+    }
+
+    /// Ends all workers.
+    pub fn stop(&self) {
+        self.broadcast(|| Event::Stop);
+    }
+
+    fn broadcast(&self, event: impl Fn() -> Event) {
+        for worker in 0..self.workers() {
+            self.send(worker, event());
+        }
+    }
+
+    fn send(&self, worker: usize, event: Event) {
+        let _ = self.0[worker].send(event);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_workers_share_the_partitions() {
+        let (inbox, _events) = Inbox::new(3);
+        let mut partitions = [0; 3];
+        Partition::all().for_each(|partition| partitions[inbox.worker_of(partition)] += 1);
+        assert_eq!(partitions, [4, 3, 3]);
+    }
+}

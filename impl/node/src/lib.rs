@@ -1,0 +1,30 @@
+//! One node: the replicas of its partitions, and the threads around them.
+//!
+//! - `driver` runs the protocol, without sockets and clocks; `worker` is the thread around a driver.
+//! - `service` is the node's side of the connections that it accepts.
+//! - `inbox` brings events to the workers; `peer_connection` and `reply_slot` take messages and replies away.
+//! - `snapshots` sends and receives snapshots page by page.
+//! - `event_log` records what the node does; `metrics`, `worker_progress` and `gather` are for operators.
+//! - `upgrade` has the version that the node uses.
+//! - `config`, `bounds` and `disk_space` are its limits, `error` says why it ends.
+
+#![allow(missing_docs, reason = "for the other crates of the store alone")]
+
+pub mod bounds;
+pub mod config;
+pub mod disk_space;
+#[warn(missing_docs)]
+pub mod driver;
+pub mod error;
+#[warn(missing_docs)]
+pub mod event_log;
+pub(crate) mod gather;
+pub mod inbox;
+pub mod metrics;
+pub mod peer_connection;
+pub(crate) mod reply_slot;
+pub mod service;
+pub mod snapshots;
+pub mod upgrade;
+pub mod worker;
+pub(crate) mod worker_progress;

@@ -1,0 +1,236 @@
+//! The metrics of a node, in the format that Prometheus scrapes.
+//!
+//! Workers and the WAL thread feed the histograms. The gauges show the state of the partitions at the time of
+//! a scrape.
+
+use super::worker_progress::WorkerProgress;
+use katakv_client::wire::PartitionStatus;
+use katakv_net::capacity::counters::{BoundCounters, metrics_text};
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::{Registry, Unit};
+use std::time::Duration;
+
+/// The kinds of requests that have metrics of their own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Kind {
+    Write,
+    Read,
+    LinearizableRead,
+    Other,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct KindLabel {
+    kind: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct PartitionLabel {
+    partition: u8,
+}
+
+/// Name, help and value of a gauge.
+type PartitionGauge = (&'static str, &'static str, fn(&PartitionStatus) -> u64);
+
+/// The gauges of each partition.
+const GAUGES: [PartitionGauge; 7] = [
+    ("epoch", "The replica's epoch", |status| status.epoch.0),
+    (
+        "serving",
+        "1 if this node leads the partition and serves",
+        |status| status.serving.into(),
+    ),
+    (
+        "voter",
+        "1 if this replica votes and acknowledges; 0 while it is rebuilt, or has just restarted",
+        |status| status.counts().into(),
+    ),
+    ("last_index", "The last index in the log", |status| {
+        status.last.index.0
+    }),
+    ("durable_index", "The last index that is synced here", |status| {
+        status.durable.0
+    }),
+    ("commit_index", "The last index known to be committed", |status| {
+        status.commit.0
+    }),
+    ("applied_index", "The last index applied", |status| {
+        status.applied.index.0
+    }),
+];
+
+/// The names that gauges had before 0.1.0, each with its name of today.
+const FORMER_GAUGES: [(&str, &str); 4] = [
+    ("last", "last_index"),
+    ("durable", "durable_index"),
+    ("committed", "commit_index"),
+    ("applied", "applied_index"),
+];
+
+/// The metrics of a node.
+pub struct Metrics {
+    /// How often each bound was reached.
+    pub bounds: BoundCounters,
+    /// Whether the workers get on.
+    pub progress: WorkerProgress,
+    registry: Registry,
+    sync: Histogram,
+    requests: Family<KindLabel, Histogram, fn() -> Histogram>,
+    read_wait: Histogram,
+    no_leader: Histogram,
+    /// As in [`GAUGES`].
+    gauges: [Family<PartitionLabel, Gauge>; GAUGES.len()],
+}
+
+impl Default for Metrics {
+    fn default() -> Metrics {
+        let mut registry = Registry::with_prefix("katakv");
+        let mut timed = |name: &str, help: &str| {
+            let histogram = histogram();
+            registry.register_with_unit(name, help, Unit::Seconds, histogram.clone());
+            histogram
+        };
+        let sync = timed("wal_sync", "How long a group commit took, including its sync");
+        let read_wait = timed(
+            "read_wait",
+            "How long a session read waited for this replica to catch up",
+        );
+        let no_leader = timed(
+            "no_leader",
+            "How long this node knew no leader of a partition, which is how long an election takes",
+        );
+        let help = "Deprecated: use katakv_no_leader_seconds";
+        registry.register_with_unit("leaderless", help, Unit::Seconds, no_leader.clone());
+        let requests = Family::new_with_constructor(histogram as fn() -> Histogram);
+        registry.register_with_unit(
+            "request",
+            "How long a request took, from its batch to its reply",
+            Unit::Seconds,
+            requests.clone(),
+        );
+        let gauges = GAUGES.map(|(name, help, _)| {
+            let gauge = Family::default();
+            registry.register(name, help, Family::clone(&gauge));
+            if let Some((former, _)) = FORMER_GAUGES.iter().find(|(_, today)| *today == name) {
+                registry.register(*former, format!("Deprecated: use katakv_{name}"), gauge.clone());
+            }
+            gauge
+        });
+        let bounds = BoundCounters::default();
+        bounds.register(&mut registry);
+        Metrics {
+            bounds,
+            progress: WorkerProgress::default(),
+            registry,
+            sync,
+            requests,
+            read_wait,
+            no_leader,
+            gauges,
+        }
+    }
+}
+
+impl Metrics {
+    /// A group commit has ended.
+    pub(crate) fn synced(&self, took: Duration) {
+        self.sync.observe(took.as_secs_f64());
+    }
+
+    /// A request got its reply.
+    pub(crate) fn answered(&self, kind: Kind, took: Duration) {
+        let kind = match kind {
+            Kind::Write => "write",
+            Kind::Read => "read",
+            Kind::LinearizableRead => "linearizable_read",
+            Kind::Other => "other",
+        };
+        let requests = self.requests.get_or_create(&KindLabel { kind });
+        requests.observe(took.as_secs_f64());
+    }
+
+    /// A session read had to wait.
+    pub(crate) fn read_waited(&self, waited: Duration) {
+        self.read_wait.observe(waited.as_secs_f64());
+    }
+
+    /// A partition has a leader again.
+    pub(crate) fn leader_found(&self, after: Duration) {
+        self.no_leader.observe(after.as_secs_f64());
+    }
+
+    /// The text for a scrape, with the gauges of `partitions`.
+    pub fn text(&self, partitions: &[PartitionStatus]) -> String {
+        for status in partitions {
+            let partition = status.partition.0;
+            for (gauge, (_, _, value)) in self.gauges.iter().zip(GAUGES) {
+                let value = i64::try_from(value(status)).unwrap_or(i64::MAX);
+                gauge.get_or_create(&PartitionLabel { partition }).set(value);
+            }
+        }
+        metrics_text(&self.registry)
+    }
+}
+
+/// With buckets from 16 µs to 17 s, each twice as large as the one before.
+fn histogram() -> Histogram {
+    Histogram::new(exponential_buckets(16e-6, 2.0, 21))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{EntryId, Epoch, Index, Partition};
+    use katakv_net::capacity::counters::Bound;
+
+    #[test]
+    fn the_dashboard_asks_for_metrics_that_exist() {
+        let metrics = Metrics::default();
+        metrics.answered(Kind::Write, Duration::ZERO);
+        let text = metrics.text(&[PartitionStatus::example(Partition(0), Epoch(1))]);
+        let dashboard = include_str!("../../deploy/grafana.json");
+        let is_name = |letter: char| letter.is_ascii_lowercase() || letter == '_';
+        let names = dashboard.split(|letter| !is_name(letter));
+        let names: Vec<&str> = names.filter(|word| word.starts_with("katakv_")).collect();
+        assert!(names.len() > 10, "{names:?}");
+        for name in names {
+            let exists = text
+                .lines()
+                .any(|line| line.split(['{', ' ']).next() == Some(name));
+            assert!(exists, "there is no {name} in\n{text}");
+        }
+    }
+
+    #[test]
+    fn the_text_has_histograms_and_gauges() {
+        let metrics = Metrics::default();
+        metrics.synced(Duration::from_millis(1));
+        metrics.answered(Kind::Write, Duration::from_millis(2));
+        metrics.bounds.reached(Bound::Connections);
+        let mut status = PartitionStatus::example(Partition(3), Epoch(2));
+        (status.serving, status.recalling) = (true, true);
+        status.last = EntryId::new(Epoch(2), Index(13));
+        let text = metrics.text(&[status]);
+        for line in [
+            "katakv_wal_sync_seconds_count 1",
+            "katakv_request_seconds_count{kind=\"write\"} 1",
+            "katakv_epoch{partition=\"3\"} 2",
+            "katakv_serving{partition=\"3\"} 1",
+            "katakv_voter{partition=\"3\"} 0",
+            "katakv_last_index{partition=\"3\"} 13",
+            "katakv_durable_index{partition=\"3\"} 12",
+            "katakv_commit_index{partition=\"3\"} 11",
+            "katakv_bound_reached_total{bound=\"connections\"} 1",
+            "katakv_bound_reached_total{bound=\"requests\"} 0",
+            "katakv_applied_index{partition=\"3\"} 10",
+        ] {
+            assert!(
+                text.lines().any(|other| other == line),
+                "{line} is not in\n{text}"
+            );
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! How a node replies to a request.
+
+use katakv_client::span::Span;
+use katakv_client::wire::{ClientReply, ClusterId, Response};
+use katakv_core::{NodeId, Refusal, Reply};
+use katakv_net::replies::ReplyPermit;
+use tokio::sync::OwnedSemaphorePermit;
+
+/// Who replies.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Responder {
+    pub(crate) cluster: ClusterId,
+    pub(crate) node: NodeId,
+}
+
+impl Responder {
+    pub(crate) fn response(self, reply: impl Into<Reply>) -> ClientReply {
+        ClientReply::Partition(Response {
+            cluster: self.cluster,
+            node: self.node,
+            reply: reply.into(),
+        })
+    }
+}
+
+/// Where the reply to one request goes.
+pub struct ReplySlot {
+    pub(crate) responder: Responder,
+    pub(crate) reply: ReplyPermit,
+    /// The request's share of the budget for requests in flight.
+    pub(crate) permit: Option<OwnedSemaphorePermit>,
+    /// It ends with the reply.
+    pub(crate) span: Span,
+}
+
+impl ReplySlot {
+    /// Replies with a replica's answer, or with why there is none.
+    pub(crate) fn reply(self, reply: impl Into<Reply>) {
+        let reply = self.responder.response(reply);
+        self.send(reply);
+    }
+
+    /// Replies with anything else.
+    pub(crate) fn send(self, reply: ClientReply) {
+        self.reply.send(reply, || self.responder.response(Refusal::Busy));
+    }
+}
+
+#[cfg(test)]
+impl ReplySlot {
+    /// Of a request that is the only one, and what takes its reply.
+    pub(crate) fn alone() -> (ReplySlot, impl FnMut() -> Option<ClientReply>) {
+        let (reply, answer) = ReplyPermit::alone(usize::MAX);
+        let slot = ReplySlot {
+            responder: Responder {
+                cluster: ClusterId(7),
+                node: NodeId(1),
+            },
+            reply,
+            permit: None,
+            span: Span::default(),
+        };
+        (slot, answer)
+    }
+}

@@ -1,0 +1,133 @@
+//! A client's requests to this node: the partition workers answer them, in any order.
+
+use super::connection::Shared;
+use crate::bounds;
+use crate::disk_space::need_room;
+use crate::peer_connection::have_room;
+use crate::reply_slot::ReplySlot;
+use katakv_client::security::Holder;
+use katakv_client::span::Span;
+use katakv_client::wire::{
+    AccessToken, ClientFrame, ClientReply, ClientRequest, ClusterId, Error, Role, WrongCluster,
+};
+use katakv_core::{Partition, Refusal, RequestBody};
+use katakv_net::capacity::budget::Share;
+use katakv_net::capacity::counters::Bound;
+use katakv_net::exchange::Service;
+use katakv_net::replies::ReplyPermit;
+use tokio::task::JoinSet;
+
+/// A client of this node.
+pub struct NodeService<'a> {
+    pub shared: &'a Shared,
+    /// Whose certificate the client has shown.
+    pub holder: Option<Holder>,
+}
+
+impl Service for NodeService<'_> {
+    const IN_FLIGHT_MAX: usize = bounds::REQUESTS_PER_CONNECTION_MAX;
+
+    fn handle(&self, frame: ClientFrame, memory: Vec<Share>, reply: ReplyPermit, _: &mut JoinSet<()>) {
+        let shared = self.shared;
+        let ClientFrame {
+            cluster,
+            token,
+            request,
+            span,
+            ..
+        } = frame;
+        let span = Span::below("node", span);
+        span.set_attribute("node", shared.responder().node);
+        let permit = shared.admission.admit(&request);
+        // From here on it counts as a request in flight.
+        drop(memory);
+        let busy = || {
+            permit.is_none().then(|| {
+                shared.capacity.counters.reached(Bound::Requests);
+                shared.responder().response(Refusal::Busy)
+            })
+        };
+        let denied = request
+            .role_needed()
+            .and_then(|needed| deny(shared, self.holder, token, needed));
+        let rejected = denied
+            .map(ClientReply::Failed)
+            .or_else(|| reject(shared, cluster, &request))
+            .or_else(busy);
+        let reply_slot = ReplySlot {
+            responder: shared.responder(),
+            reply,
+            permit,
+            span,
+        };
+        match (rejected, request) {
+            (Some(reply), _) => reply_slot.send(reply),
+            (None, ClientRequest::Status) => shared.inbox.status(shared.disk_space.disk_usage(), reply_slot),
+            (None, request) => shared.inbox.push_request(request, reply_slot),
+        }
+    }
+
+    fn closing(&self) -> impl Future<Output = ()> + Send {
+        self.shared.closing.begun()
+    }
+}
+
+/// The error for a request that neither the certificate of the connection nor the access token allows.
+pub(super) fn deny(
+    shared: &Shared,
+    holder: Option<Holder>,
+    token: Option<AccessToken>,
+    needed: Role,
+) -> Option<Error> {
+    let credentials = shared.credentials.as_ref()?;
+    let allows = |role: Option<Role>| role >= Some(needed);
+    let is_allowed =
+        allows(holder.and_then(Holder::role)) || allows(token.and_then(|token| credentials.role(&token)));
+    (!is_allowed).then_some(Error::PermissionDenied { needed })
+}
+
+/// The error for a request that is for another cluster.
+pub(super) fn wrong_cluster(shared: &Shared, cluster: Option<ClusterId>) -> Option<Error> {
+    let other = shared.config.cluster;
+    let own = cluster.filter(|cluster| *cluster != other)?;
+    Some(WrongCluster { own, other }.into())
+}
+
+/// Why the node does not execute a request, if it does not: first what will never change, busy or not.
+fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) -> Option<ClientReply> {
+    let id = shared.config.id;
+    if let Some(error) = wrong_cluster(shared, cluster) {
+        return Some(ClientReply::Failed(error));
+    }
+    if let Err(error) = request.check() {
+        return Some(ClientReply::Failed(error.into()));
+    }
+    if let ClientRequest::Quarantine { node, .. } = request
+        && *node != id
+    {
+        let why = format!("this is {id}, not {node}: the addresses are out of order");
+        return Some(ClientReply::Failed(Error::Invalid(why)));
+    }
+    let other = request
+        .partition()
+        .filter(|partition| !shared.config.holds(*partition));
+    if let Some(partition) = other {
+        let replicas = shared.config.nodes.placement.replicas(partition);
+        return Some(shared.responder().response(Refusal::WrongNode { replicas }));
+    }
+    if let ClientRequest::Partition { partition, body, .. } = request
+        && !(shared.disk_space.has_room_for(body) && followers_have_room(shared, *partition, body))
+    {
+        shared.capacity.counters.reached(Bound::DiskSpace);
+        return Some(shared.responder().response(Refusal::DiskFull));
+    }
+    None
+}
+
+/// Whether a follower takes what a request writes. One that does not would not take any delete after it, either.
+pub fn followers_have_room(shared: &Shared, partition: Partition, body: &RequestBody) -> bool {
+    let replicas = shared.config.nodes.placement.replicas(partition);
+    let connections = shared.peer_connections.iter();
+    !need_room(body.ops(), body.transaction())
+        || have_room(connections.filter(|connection| replicas.contains(&connection.peer)))
+}

@@ -1,0 +1,139 @@
+//! One incoming connection of a node, from its hello to its end.
+
+use super::client::NodeService;
+use super::peer::{self, InboundPeers};
+use super::upgrade;
+use crate::config::ServerConfig;
+use crate::disk_space::DiskSpace;
+use crate::inbox::Inbox;
+use crate::peer_connection::PeerConnection;
+use crate::reply_slot::Responder;
+use crate::snapshots::SnapshotChannels;
+use crate::upgrade::Upgrade;
+use katakv_client::security::{Credentials, Holder};
+use katakv_client::stream::Socket;
+use katakv_client::wire::{Hello, UpgradeReply};
+use katakv_net::admission::{Admission, try_acquire};
+use katakv_net::capacity::{Capacity, Place};
+use katakv_net::closing::Closing;
+use katakv_net::error::ConnectionError;
+use katakv_net::exchange;
+use katakv_net::handle::ConnectionHandle;
+use katakv_net::opening::{self, Opened, Purpose};
+use katakv_platform::wait::seldom;
+use std::sync::Arc;
+
+/// What all connections share.
+pub struct Shared {
+    pub config: ServerConfig,
+    /// Without them, everybody may do everything.
+    pub credentials: Option<Credentials>,
+    pub inbox: Inbox,
+    /// Where snapshot parts go.
+    pub snapshots: SnapshotChannels,
+    /// Whether there is room on the disk.
+    pub disk_space: Arc<DiskSpace>,
+    pub capacity: Arc<Capacity>,
+    pub admission: Admission,
+    /// The newest connection of each peer.
+    pub peers: InboundPeers,
+    /// The outgoing connections to peers.
+    pub peer_connections: Vec<Arc<PeerConnection>>,
+    /// The version that the node uses.
+    pub upgrade: Arc<Upgrade>,
+    /// Given when the node stops.
+    pub closing: Closing,
+}
+
+impl Shared {
+    pub(crate) fn responder(&self) -> Responder {
+        Responder {
+            cluster: self.config.cluster,
+            node: self.config.id,
+        }
+    }
+}
+
+/// Serves a connection until it ends.
+pub async fn serve(
+    socket: Socket,
+    connection: Arc<ConnectionHandle>,
+    place: Place,
+    shared: Arc<Shared>,
+) -> Result<(), ConnectionError> {
+    let opened = tokio::select! {
+        biased;
+        opened = opening::open(socket, shared.credentials.as_ref(), &connection) => opened?,
+        () = shared.closing.begun() => return Ok(()),
+    };
+    // A port check sends nothing.
+    let Some(Opened {
+        reader,
+        writer,
+        holder,
+        greeting,
+        purpose,
+    }) = opened
+    else {
+        return Ok(());
+    };
+    let hello = match purpose {
+        Purpose::Hello(hello) => hello,
+        Purpose::Upgrade(frame) => {
+            let executed = upgrade::execute(&shared, holder, frame);
+            let reply = async {
+                executed
+                    .await
+                    .map_or_else(UpgradeReply::Failed, UpgradeReply::Node)
+            };
+            return opening::answer(writer, &connection, reply).await;
+        }
+    };
+    let own = shared.config.cluster;
+    match hello {
+        // A node of another cluster would vote in this one, and replicate into it.
+        Hello::Peer { cluster, .. } if cluster != own => {
+            Err(ConnectionError::WrongCluster { own, found: cluster })
+        }
+        // It would take what this node has stored for what the other one has.
+        Hello::Peer { from, to, .. } if to != shared.config.id => {
+            let own = shared.config.id;
+            Err(ConnectionError::WrongNode { own, from, to })
+        }
+        Hello::Peer { from, .. } => {
+            // Otherwise any client could vote for a node, or replace all data.
+            if let Some(holder) = holder.filter(|holder| *holder != Holder::Node(from)) {
+                return Err(ConnectionError::Impostor { from, holder });
+            }
+            let peer_connection = shared
+                .peer_connections
+                .iter()
+                .find(|peer_connection| peer_connection.peer == from);
+            let peer_connection = peer_connection.ok_or(ConnectionError::NotAPeer(from))?;
+            let version = shared.upgrade.greeting().agree(greeting)?;
+            // A peer offers nothing older than what it uses.
+            let used = greeting.speaks.oldest;
+            let adopted = shared.upgrade.change(move |state| state.adopt(used)).await;
+            adopted.map_err(std::io::Error::other)?;
+            peer_connection.notify_reachable();
+            let _permit =
+                try_acquire(&shared.admission.peers, 1).ok_or(ConnectionError::TooManyConnections)?;
+            // Clients cannot take the places of peers.
+            drop(place);
+            tokio::select! {
+                biased;
+                closed = seldom(connection.closing()) => Err(closed),
+                read = peer::read((reader, writer), from, &connection, &shared) => read,
+                () = seldom(shared.closing.begun()) => Ok(()),
+                () = seldom(shared.upgrade.outgrows(version)) => Ok(()),
+            }
+        }
+        Hello::Client => {
+            let service = NodeService {
+                shared: &shared,
+                holder,
+            };
+            exchange::serve((reader, writer), &connection, place, &shared.capacity, &service).await
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! A node's side of the connections that it accepts.
+//!
+//! `connection` finds out who has connected. Then `client` has requests executed, `peer` passes on messages, or
+//! `upgrade` answers requests about versions.
+
+pub mod client;
+pub mod connection;
+pub mod peer;
+mod upgrade;

@@ -1,0 +1,180 @@
+//! A peer's connection to this node: its messages go to the partition worker.
+
+use super::connection::Shared;
+use crate::snapshots::IncomingPart;
+use katakv_client::stream::WriteHalf;
+use katakv_client::wire::limits::{self, LimitError, kib};
+use katakv_client::wire::{NodeFrame, SnapshotPart, frame};
+use katakv_core::{Entry, EntryId, Message, NodeId, PARTITIONS};
+use katakv_net::error::ConnectionError;
+use katakv_net::exchange::Reader;
+use katakv_net::handle::{CloseReason, ConnectionHandle};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::io::AsyncWriteExt;
+
+/// The newest connection of each peer. A peer has one at a time. An older one is dead, and this node has not
+/// heard of it: it is closed, or dead connections would add up.
+#[derive(Debug, Default)]
+pub struct InboundPeers {
+    connections: Mutex<BTreeMap<NodeId, Arc<ConnectionHandle>>>,
+}
+
+impl InboundPeers {
+    fn set(&self, peer: NodeId, connection: &Arc<ConnectionHandle>) {
+        if let Some(older) = self.connections.lock().insert(peer, Arc::clone(connection)) {
+            older.close(CloseReason::Replaced);
+        }
+    }
+}
+
+/// Reads until the peer closes the connection or sends something invalid. Tells the peer when this node's
+/// disk is nearly full, and when it has space again.
+pub(crate) async fn read(
+    (mut reader, mut writer): (Reader, WriteHalf),
+    from: NodeId,
+    connection: &Arc<ConnectionHandle>,
+    shared: &Shared,
+) -> Result<(), ConnectionError> {
+    shared.peers.set(from, connection);
+    // After the older connection is closed: what the peer had sent there must not follow its questions here.
+    shared.inbox.connected(from);
+    let mut was_low = false;
+    while let Some(frame) = frame::read_buffered::<NodeFrame>(&mut reader).await? {
+        let is_low = shared.disk_space.is_low();
+        if is_low != was_low {
+            writer.write_all(&[u8::from(is_low)]).await?;
+            was_low = is_low;
+        }
+        let (partition, bytes) = match &frame {
+            // A snapshot comes page by page, in `SnapshotPart`s.
+            NodeFrame::Message(frame) if matches!(frame.message, Message::Snapshot { .. }) => {
+                return Err(LimitError::InlineSnapshot.into());
+            }
+            NodeFrame::Message(frame) => {
+                limits::check_message(&frame.message)?;
+                (frame.partition, message_bytes(&frame.message))
+            }
+            NodeFrame::Snapshot(frame) => (frame.partition, snapshot_part_bytes(&frame.part)),
+        };
+        // What is larger than the whole budget would wait for ever, and all peers behind it.
+        if bytes > frame::FRAME_BYTES_MAX {
+            return Err(LimitError::Page { bytes }.into());
+        }
+        if partition.0 >= PARTITIONS {
+            return Err(ConnectionError::NoSuchPartition(partition));
+        }
+        if !shared.config.holds(partition) {
+            return Err(ConnectionError::PartitionNotHeld(partition));
+        }
+        // While the worker is behind, the connection is not read. The peer drops what it cannot send.
+        let permit = Arc::clone(&shared.admission.messages).acquire_many_owned(kib(bytes));
+        let permit = permit.await.map_err(|_| ConnectionError::Stopping)?;
+        let connection = Arc::clone(connection);
+        match frame {
+            NodeFrame::Message(frame) => shared.inbox.push_message(from, frame, connection, permit),
+            NodeFrame::Snapshot(frame) => {
+                shared.disk_space.check();
+                if shared.disk_space.is_low() && is_incoming(&frame.part) {
+                    // The leader gets no reply, gives up, and begins again later.
+                    continue;
+                }
+                let incoming = IncomingPart {
+                    from,
+                    frame,
+                    connection,
+                    permit,
+                };
+                shared.snapshots.incoming(incoming);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Whether the part is to be stored here.
+fn is_incoming(part: &SnapshotPart) -> bool {
+    matches!(part, SnapshotPart::Begin { .. } | SnapshotPart::Page { .. })
+}
+
+/// A bound on the memory that a part takes.
+fn snapshot_part_bytes(part: &SnapshotPart) -> usize {
+    const OVERHEAD: usize = 64;
+    OVERHEAD
+        + match part {
+            // Of each epoch it has the last entry.
+            SnapshotPart::Begin { epoch_history, .. } => epoch_history.runs() * size_of::<EntryId>(),
+            SnapshotPart::Page { items, .. } => items.memory_bytes(),
+            SnapshotPart::Stored { .. } | SnapshotPart::Rejected => 0,
+        }
+}
+
+/// A bound on the memory that a message takes.
+pub(crate) fn message_bytes(message: &Message) -> usize {
+    const OVERHEAD: usize = 64;
+    OVERHEAD
+        + match message {
+            Message::Append { entries, .. } => entries.iter().map(Entry::bytes).sum(),
+            _ => 0,
+        }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{Bytes, Epoch, EpochHistory, Index};
+
+    #[test]
+    fn a_page_of_a_snapshot_takes_memory_for_each_of_its_rows() {
+        let bytes = |rows, value: usize| {
+            let row = (Bytes::from(vec![0; 100]), Bytes::from(vec![0; value]));
+            snapshot_part_bytes(&SnapshotPart::Page {
+                number: 1,
+                items: vec![row; rows].into_iter().collect(),
+                is_last: false,
+            })
+        };
+        let empty = bytes(0, 0);
+        assert!(empty > 0 && bytes(1, 0) > 100 + empty);
+        assert_eq!(bytes(1, 1000), 1000 + bytes(1, 0));
+        assert_eq!(bytes(9, 1000) - empty, 9 * (bytes(1, 1000) - empty));
+    }
+
+    #[test]
+    fn the_beginning_of_a_snapshot_takes_memory_for_each_epoch() {
+        let bytes = |epochs: u64| {
+            let mut epoch_history = EpochHistory::default();
+            for number in 1..=epochs {
+                epoch_history.append(EntryId::new(Epoch(number), Index(number)));
+            }
+            let epoch = Epoch(epochs);
+            snapshot_part_bytes(&SnapshotPart::Begin { epoch, epoch_history })
+        };
+        assert_eq!(bytes(1000) - bytes(0), 1000 * size_of::<EntryId>());
+    }
+
+    #[test]
+    fn the_newest_connection_of_a_peer_stays() {
+        let peers = InboundPeers::default();
+        let connection = || Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into()));
+        let [older, newer, other] = [connection(), connection(), connection()];
+        peers.set(NodeId(1), &older);
+        peers.set(NodeId(2), &other);
+        peers.set(NodeId(1), &newer);
+        let closed = [older, newer, other].map(|connection| connection.is_closed());
+        assert_eq!(closed, [true, false, false]);
+    }
+
+    /// While its disk is nearly full, a node takes in no snapshot. It still sends its own.
+    #[test]
+    fn acknowledgements_of_a_snapshot_are_not_to_be_stored() {
+        let page = SnapshotPart::Page {
+            number: 1,
+            items: Default::default(),
+            is_last: false,
+        };
+        assert!(is_incoming(&page));
+        assert!(!is_incoming(&SnapshotPart::Stored { number: 1 }) && !is_incoming(&SnapshotPart::Rejected));
+    }
+}

@@ -1,0 +1,330 @@
+//! The sending task: sends snapshots of this node's store page by page, as fast as the receivers store
+//! them. It also serves pages to clients.
+
+use super::client_reads::{ClientSnapshots, PageRequest};
+use super::pages::Pages;
+use super::{CHECK_INTERVAL, PAGES_IN_FLIGHT_MAX, TRANSFERS_MAX, connection_to};
+use crate::driver::OutgoingSnapshot;
+use crate::peer_connection::{EncodedPart, PeerConnection};
+use crate::reply_slot::ReplySlot;
+use katakv_client::wire::{SnapshotFrame, SnapshotPart};
+use katakv_core::{Epoch, Index, NodeId, Partition};
+use katakv_platform as platform;
+use parking_lot::Mutex;
+use rand::Rng;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{Instant, timeout};
+
+pub(crate) enum Event {
+    Start(OutgoingSnapshot),
+    /// A receiver has stored the pages up to number `stored`, or has rejected the transfer.
+    Acknowledged {
+        from: NodeId,
+        transfer: u64,
+        stored: Option<u64>,
+    },
+    /// A client wants a page.
+    Page(PageRequest, ReplySlot),
+}
+
+/// The last index of each snapshot that is being sent. The receiver will need the log after it.
+#[derive(Debug, Default)]
+pub(crate) struct ActiveTransfers(Mutex<BTreeMap<(Partition, NodeId), Index>>);
+
+impl ActiveTransfers {
+    /// The last index of the oldest snapshot of `partition` that is being sent.
+    pub(crate) fn oldest(&self, partition: Partition) -> Option<Index> {
+        let transfers = self.0.lock();
+        let of_partition = (partition, NodeId(0))..=(partition, NodeId(u8::MAX));
+        transfers.range(of_partition).map(|(_, last)| *last).min()
+    }
+}
+
+pub(super) struct SnapshotSender {
+    peer_connections: Vec<Arc<PeerConnection>>,
+    active_transfers: Arc<ActiveTransfers>,
+    client_snapshots: ClientSnapshots,
+    transfers: Vec<Transfer>,
+    last_transfer: u64,
+}
+
+struct Transfer {
+    partition: Partition,
+    epoch: Epoch,
+    /// The last entry of the snapshot.
+    last: Index,
+    peer: Arc<PeerConnection>,
+    /// How many connections there were when it began. A later one ends it: pages may be lost, and the receiver may have
+    /// restarted.
+    connections: u64,
+    id: u64,
+    pages: Pages,
+    /// How many of them the receiver has stored.
+    stored: u64,
+    /// The last page was sent.
+    is_sent: bool,
+    /// The receiver has stored all pages. The transfer stays active for a moment: a message that the receiver
+    /// sent before it had the snapshot may still arrive, and ask for another one.
+    is_complete: bool,
+    last_heard: Instant,
+}
+
+impl SnapshotSender {
+    pub(super) fn new(
+        peer_connections: Vec<Arc<PeerConnection>>,
+        active_transfers: Arc<ActiveTransfers>,
+    ) -> SnapshotSender {
+        SnapshotSender {
+            peer_connections,
+            active_transfers,
+            client_snapshots: ClientSnapshots::default(),
+            transfers: Vec::new(),
+            // A random start, so that an earlier process has not used the same ids.
+            last_transfer: platform::rng().random(),
+        }
+    }
+
+    pub(super) async fn run(mut self, mut events: UnboundedReceiver<Event>) {
+        loop {
+            match timeout(CHECK_INTERVAL, events.recv()).await {
+                Ok(Some(Event::Start(outgoing))) => self.start(outgoing).await,
+                Ok(Some(Event::Acknowledged {
+                    from,
+                    transfer,
+                    stored,
+                })) => self.acknowledged(from, transfer, stored).await,
+                Ok(Some(Event::Page(request, reply_slot))) => {
+                    self.client_snapshots.read_page(request, reply_slot).await;
+                }
+                Ok(None) => return,
+                Err(_) => {}
+            }
+            self.transfers.retain(Transfer::is_active);
+            self.client_snapshots.drop_unused();
+            let transfers = self.transfers.iter();
+            let active = transfers.map(|transfer| ((transfer.partition, transfer.to()), transfer.last));
+            *self.active_transfers.0.lock() = active.collect();
+        }
+    }
+
+    /// Starts a transfer. The protocol repeats itself, so a transfer of the same epoch continues instead.
+    async fn start(&mut self, outgoing: OutgoingSnapshot) {
+        let OutgoingSnapshot {
+            to,
+            partition,
+            epoch,
+            epoch_history,
+            snapshot,
+        } = outgoing;
+        let Some(peer) = connection_to(&self.peer_connections, to).cloned() else {
+            return;
+        };
+        self.transfers.retain(Transfer::is_active);
+        let is_same = |transfer: &Transfer| (transfer.to(), transfer.partition) == (to, partition);
+        let mut transfers = self.transfers.iter();
+        if transfers.any(|transfer| is_same(transfer) && transfer.epoch == epoch) {
+            return;
+        }
+        self.transfers.retain(|transfer| !is_same(transfer));
+        let to_same_node = |transfer: &&Transfer| transfer.to() == to && !transfer.is_complete;
+        if self.transfers.iter().filter(to_same_node).count() >= TRANSFERS_MAX {
+            // The protocol will ask again.
+            return;
+        }
+        self.last_transfer = self.last_transfer.wrapping_add(1);
+        tracing::info!(%to, %partition, last = %epoch_history.last(), "sending a snapshot");
+        let transfer = Transfer {
+            pages: Pages::new(snapshot, partition, self.last_transfer),
+            partition,
+            epoch,
+            last: epoch_history.last().index,
+            connections: peer.connections(),
+            peer,
+            id: self.last_transfer,
+            stored: 0,
+            is_sent: false,
+            is_complete: false,
+            last_heard: Instant::now(),
+        };
+        let begin = EncodedPart::new(SnapshotFrame {
+            partition,
+            transfer: transfer.id,
+            part: SnapshotPart::Begin { epoch, epoch_history },
+        });
+        if transfer.peer.send_snapshot_part(&begin) {
+            self.transfers.push(transfer);
+            self.send_more(self.transfers.len() - 1).await;
+        }
+    }
+
+    async fn acknowledged(&mut self, from: NodeId, id: u64, stored: Option<u64>) {
+        let is_it = |transfer: &Transfer| (transfer.to(), transfer.id) == (from, id);
+        let Some(index) = self.transfers.iter().position(is_it) else {
+            return;
+        };
+        let transfer = &mut self.transfers[index];
+        match stored {
+            Some(stored) if transfer.stored <= stored && stored <= transfer.pages.taken() => {
+                transfer.stored = stored;
+                transfer.last_heard = Instant::now();
+                self.send_more(index).await;
+            }
+            _ => {
+                let partition = transfer.partition;
+                tracing::info!(to = %from, %partition, "a snapshot was rejected");
+                self.transfers.swap_remove(index);
+            }
+        }
+    }
+
+    /// Sends as many pages as may be in flight. Ends the transfer if it cannot continue.
+    async fn send_more(&mut self, index: usize) {
+        let transfer = &mut self.transfers[index];
+        while !transfer.is_sent && transfer.pages.taken() - transfer.stored < PAGES_IN_FLIGHT_MAX {
+            if !transfer.send_page().await {
+                self.transfers.swap_remove(index);
+                return;
+            }
+        }
+        if transfer.is_sent && transfer.pages.taken() == transfer.stored {
+            transfer.is_complete = true;
+            let (to, partition) = (transfer.to(), transfer.partition);
+            tracing::info!(%to, %partition, pages = transfer.pages.taken(), "a snapshot was sent");
+        }
+    }
+}
+
+impl Transfer {
+    fn to(&self) -> NodeId {
+        self.peer.peer
+    }
+
+    /// Whether the transfer continues. Logs if it has timed out.
+    fn is_active(&self) -> bool {
+        if self.connections != self.peer.connections() {
+            return false;
+        }
+        let (to, partition) = (self.to(), self.partition);
+        let silent_for = self.last_heard.elapsed();
+        if self.is_complete {
+            return silent_for <= CHECK_INTERVAL;
+        }
+        let timed_out = silent_for > platform::sizes().transfer_page_timeout;
+        if timed_out {
+            tracing::warn!(%to, %partition, "the receiver of a snapshot does not answer: giving up");
+        }
+        !timed_out
+    }
+
+    /// Returns `false` if the page cannot be read or sent.
+    async fn send_page(&mut self) -> bool {
+        match self.pages.next().await {
+            Ok((page, is_last)) => {
+                self.is_sent = is_last;
+                self.peer.send_snapshot_part(&page)
+            }
+            Err(error) => {
+                tracing::error!(%error, "cannot read a snapshot");
+                false
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{Epoch, EpochHistory};
+    use katakv_storage::store;
+
+    /// A transfer: to whom, of which partition, and of which epoch.
+    type Request = (u8, u8, u64);
+
+    /// Starts transfers to two peers, the `later` ones after both have connected again. Returns which ones
+    /// are under way.
+    async fn start(requests: &[Request], later: &[Request]) -> Vec<Request> {
+        let data_dir = tempfile::tempdir().unwrap();
+        let (stores, _partitions) = store::test_support::open(data_dir.path());
+        let peers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
+        peers.iter().for_each(|peer| peer.set_connected(true));
+        let mut sender = SnapshotSender::new(peers.to_vec(), Arc::default());
+        for (place, (to, partition, epoch)) in requests.iter().chain(later).enumerate() {
+            if place == requests.len() {
+                peers.iter().for_each(|peer| peer.set_connected(false));
+                peers.iter().for_each(|peer| peer.set_connected(true));
+            }
+            let partition = Partition(*partition);
+            let outgoing = OutgoingSnapshot {
+                to: NodeId(*to),
+                partition,
+                epoch: Epoch(*epoch),
+                epoch_history: EpochHistory::default(),
+                snapshot: stores.snapshot(partition),
+            };
+            sender.start(outgoing).await;
+        }
+        let transfers = sender.transfers.iter();
+        transfers
+            .map(|transfer| (transfer.to().0, transfer.partition.0, transfer.epoch.0))
+            .collect()
+    }
+
+    #[tokio::test]
+    async fn a_node_gets_few_snapshots_at_a_time_and_those_of_the_newest_leader() {
+        let two = [(1, 3, 5), (1, 4, 5)];
+        assert_eq!(
+            start(&[two[0], two[1], (1, 6, 5), (2, 6, 5)], &[]).await,
+            [two[0], two[1], (2, 6, 5)]
+        );
+        assert_eq!(
+            start(&[two[0], two[1], (1, 3, 6)], &[]).await,
+            [two[1], (1, 3, 6)]
+        );
+    }
+
+    /// The receiver may have restarted, and would never ask for the next page.
+    #[tokio::test]
+    async fn a_transfer_ends_with_its_connection() {
+        assert_eq!(start(&[(1, 3, 5), (1, 4, 5)], &[(1, 6, 5)]).await, [(1, 6, 5)]);
+    }
+
+    #[test]
+    fn the_log_is_kept_from_the_oldest_snapshot_on_its_way() {
+        let transfers = ActiveTransfers::default();
+        let key = |partition, to| (Partition(partition), NodeId(to));
+        let active = [(key(2, 1), 3), (key(3, 0), 9), (key(3, 255), 7), (key(4, 1), 1)];
+        *transfers.0.lock() = active.map(|(key, last)| (key, Index(last))).into();
+        assert_eq!(transfers.oldest(Partition(3)), Some(Index(7)));
+        assert_eq!(transfers.oldest(Partition(5)), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_transfer_goes_on_for_as_long_as_the_receiver_answers() {
+        let data_dir = tempfile::tempdir().unwrap();
+        let (stores, _partitions) = store::test_support::open(data_dir.path());
+        let (to, partition) = (NodeId(1), Partition(3));
+        let peer = Arc::new(PeerConnection::new(to));
+        peer.set_connected(true);
+        let mut sender = SnapshotSender::new(vec![peer], Arc::default());
+        let outgoing = OutgoingSnapshot {
+            to,
+            partition,
+            epoch: Epoch(5),
+            epoch_history: EpochHistory::default(),
+            snapshot: stores.snapshot(partition),
+        };
+        sender.start(outgoing).await;
+        let id = sender.transfers[0].id;
+        for _ in 0..3 {
+            tokio::time::advance(platform::sizes().transfer_page_timeout).await;
+            sender.acknowledged(to, id, Some(0)).await;
+            assert!(sender.transfers[0].is_active());
+        }
+        tokio::time::advance(2 * platform::sizes().transfer_page_timeout).await;
+        assert!(!sender.transfers[0].is_active());
+        sender.acknowledged(to, id, Some(2)).await;
+        assert!(sender.transfers.is_empty(), "it has sent only one page");
+    }
+}

@@ -1,0 +1,111 @@
+//! The version that this node uses. [`UpgradeState`] decides; this makes it durable, and asks the other nodes.
+
+use super::driver::version_file;
+use katakv_client::client::Cluster;
+use katakv_client::wire::greeting::{Greeting, SPOKEN};
+use katakv_core::{UpgradeState, WireVersion};
+use katakv_platform::blocking;
+use katakv_storage::wal::{Identity, WalError};
+use parking_lot::Mutex;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// The first pause between two rounds of questions to all nodes. It doubles each time.
+const ASK_PAUSE_MIN: Duration = Duration::from_millis(20);
+/// The longest such pause.
+const ASK_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// How far this node is in an upgrade.
+#[derive(Debug)]
+pub struct Upgrade {
+    dir: PathBuf,
+    identity: Identity,
+    /// What the disk has.
+    state: watch::Sender<UpgradeState>,
+    /// Locked from reading the state until the new one is there.
+    changing: Mutex<()>,
+}
+
+impl Upgrade {
+    /// Of the node in `dir`, whose disk has `state`.
+    pub fn new(dir: PathBuf, identity: Identity, state: UpgradeState) -> Arc<Upgrade> {
+        Arc::new(Upgrade {
+            dir,
+            identity,
+            state: watch::Sender::new(state),
+            changing: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn state(&self) -> UpgradeState {
+        *self.state.borrow()
+    }
+
+    /// What this node offers its peers.
+    pub(crate) fn greeting(&self) -> Greeting {
+        let speaks = self.state().for_peers(SPOKEN);
+        Greeting {
+            speaks: speaks.expect("the node starts with a state that it speaks, and promises no other"),
+            ..Greeting::OWN
+        }
+    }
+
+    /// Resolves when the node uses a later version. Then a connection to a peer in `version` has to end.
+    pub(crate) async fn outgrows(&self, version: WireVersion) {
+        self.until(|state| state.active > version).await;
+    }
+
+    async fn until(&self, holds: impl FnMut(&UpgradeState) -> bool) {
+        // It fails only without a sender, and `self` has that.
+        let _ = self.state.subscribe().wait_for(holds).await;
+    }
+
+    /// Makes the next state durable, and then known. After an error the state is as it was.
+    pub(crate) async fn change(
+        self: &Arc<Self>,
+        next: impl Fn(UpgradeState) -> UpgradeState + Send + 'static,
+    ) -> Result<(), WalError> {
+        if next(self.state()) == self.state() {
+            return Ok(());
+        }
+        let upgrade = Arc::clone(self);
+        // All of it runs to its end, even if nobody waits for it any more.
+        blocking(move || {
+            let _one_at_a_time = upgrade.changing.lock();
+            let state @ UpgradeState { promised, active } = next(upgrade.state());
+            version_file::write(&upgrade.dir, upgrade.identity, state)?;
+            upgrade.state.send_replace(state);
+            tracing::info!(%promised, %active, "the node's version has changed");
+            Ok(())
+        })
+        .await
+    }
+
+    /// Runs for ever. After each promise, it asks all nodes until the version is active.
+    pub async fn run(self: Arc<Self>, cluster: Cluster) {
+        let is_waiting = |state: &UpgradeState| state.promised > state.active;
+        loop {
+            self.until(is_waiting).await;
+            let mut pause = ASK_PAUSE_MIN;
+            while is_waiting(&self.state()) {
+                let nodes = cluster.versions().await.nodes.into_iter();
+                let nodes: Vec<_> = nodes.map(|node| Some(node.ok()?.state)).collect();
+                if let Err(error) = self.change(move |state| state.hear(&nodes)).await {
+                    tracing::warn!(%error, "cannot use the new version yet");
+                }
+                tokio::time::sleep(pause).await;
+                pause = (pause * 2).min(ASK_PAUSE_MAX);
+            }
+        }
+    }
+}
+
+#[cfg(any(test, feature = "test-support"))]
+impl Upgrade {
+    /// A node at `version` that cannot change it.
+    pub fn fixed_at(version: WireVersion) -> Arc<Upgrade> {
+        Upgrade::new("/dev/null".into(), Identity([0; 16]), UpgradeState::at(version))
+    }
+}

@@ -1,0 +1,263 @@
+//! Keeps the logs short, so that disk and memory stay bounded however much is written.
+//!
+//! After every so many bytes of records in the WAL, each worker has the store synced, compacts its replicas'
+//! logs up to what the store has, and appends a checkpoint that replaces its earlier records. Idle workers do
+//! it, too: the workers share the WAL's segments, and a segment is purged only when every worker has made a
+//! checkpoint after it. Short records may have entries that take much memory. So a worker also does it when
+//! its logs do.
+//!
+//! While the disk is nearly full, a checkpoint is due every few seconds if entries were applied. After it the
+//! store removes what was deleted.
+//!
+//! The logs keep a few entries for followers that are slightly behind. They also keep what a follower needs
+//! that is catching up or is receiving a snapshot, but not for ever. Entries that are not committed cannot be
+//! compacted, so they are in the checkpoint. A replica bounds how many there are, and large checkpoints delay
+//! the next ones.
+
+use super::Worker;
+use crate::driver::Compaction;
+use crate::error::ServeError;
+use katakv_core::{Index, Input, PARTITIONS};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The logs of all partitions together keep a sixteenth of the bytes between two checkpoints.
+const RETAINED_DIVISOR: u64 = 16 * PARTITIONS as u64;
+
+/// Entries usually take less memory than this many times the bytes of their records.
+const MEMORY_FACTOR: u64 = 4;
+
+/// The logs keep at most so many times the bytes between two checkpoints for followers that are catching up.
+/// Above this, the followers get another snapshot.
+const RETAINED_INTERVALS_MAX: u64 = 4;
+
+/// How often there is a checkpoint while the disk is nearly full.
+const LOW_DISK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What all workers have written to the WAL.
+#[derive(Debug)]
+pub(super) struct WalUsage {
+    /// How many bytes are appended between two checkpoints.
+    interval_bytes: u64,
+    appended_bytes: AtomicU64,
+    /// By worker: the size of its last checkpoint.
+    checkpoint_bytes: Vec<AtomicU64>,
+}
+
+impl WalUsage {
+    /// `wal_bytes`: how long the WAL is when the node starts.
+    pub(super) fn new(workers: usize, interval_bytes: u64, wal_bytes: u64) -> WalUsage {
+        WalUsage {
+            interval_bytes,
+            appended_bytes: AtomicU64::new(wal_bytes),
+            checkpoint_bytes: (0..workers).map(|_| AtomicU64::new(0)).collect(),
+        }
+    }
+
+    /// The size of the last checkpoints of all workers.
+    fn checkpoint_bytes(&self) -> u64 {
+        let bytes = self.checkpoint_bytes.iter();
+        bytes.map(|bytes| bytes.load(Ordering::Relaxed)).sum()
+    }
+
+    /// Whether the logs may keep entries for followers that are catching up. `log_bytes` as in [`Worker::log_bytes`].
+    fn has_room_for_followers(&self, log_bytes: u64) -> bool {
+        let kept_bytes = self.checkpoint_bytes().max(log_bytes);
+        kept_bytes < self.interval_bytes.saturating_mul(RETAINED_INTERVALS_MAX)
+    }
+}
+
+/// The checkpoints of one worker.
+#[derive(Debug)]
+pub(super) struct CompactionProgress {
+    usage: Arc<WalUsage>,
+    /// How many bytes had been appended when its last checkpoint was due.
+    last_due_at: u64,
+    /// [`Worker::log_bytes`] after the last checkpoint.
+    kept_bytes: u64,
+    /// When the last checkpoint was due because the disk was nearly full, and how many entries were applied
+    /// by then.
+    last_on_low_disk: Option<(Instant, u64)>,
+    /// The compaction for the next checkpoint, while it waits until the store is synced.
+    begun: Option<Compaction>,
+}
+
+impl CompactionProgress {
+    pub(super) fn new(usage: Arc<WalUsage>) -> CompactionProgress {
+        CompactionProgress {
+            usage,
+            last_due_at: 0,
+            kept_bytes: 0,
+            last_on_low_disk: None,
+            begun: None,
+        }
+    }
+
+    /// These records go to the WAL.
+    pub(super) fn appended(&self, records: &[(u8, Vec<u8>)]) {
+        let bytes = bytes(records);
+        self.usage.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Whether enough was appended since the last checkpoint was due.
+    fn is_due(&self) -> bool {
+        let appended_bytes = self.usage.appended_bytes.load(Ordering::Relaxed) - self.last_due_at;
+        appended_bytes >= self.usage.interval_bytes.max(2 * self.usage.checkpoint_bytes())
+    }
+
+    /// Whether the logs take too much memory. `log_bytes` as in [`Worker::log_bytes`].
+    fn is_due_for_memory(&self, log_bytes: u64) -> bool {
+        log_bytes >= self.usage.interval_bytes.max(2 * self.kept_bytes)
+    }
+
+    /// The same while the disk is nearly full, and so many entries are applied.
+    fn is_due_on_low_disk(&mut self, applied: u64) -> bool {
+        let (now, last) = (Instant::now(), &mut self.last_on_low_disk);
+        let is_due = last.is_none_or(|(at, before)| before < applied && now - at > LOW_DISK_INTERVAL);
+        if is_due {
+            *last = Some((now, applied));
+        }
+        is_due
+    }
+
+    fn begin(&mut self, compaction: Compaction) {
+        self.last_due_at = self.usage.appended_bytes.load(Ordering::Relaxed);
+        self.begun = Some(compaction);
+    }
+}
+
+impl Worker {
+    /// Begins a compaction when a checkpoint is due, and finishes both when the store is synced.
+    pub(super) fn compact(&mut self) -> Result<(), ServeError> {
+        let log_bytes = self.log_bytes();
+        let is_due = self.compaction.is_due() || self.compaction.is_due_for_memory(log_bytes);
+        if self.compaction.begun.is_none() && (self.disk_needs_room() || is_due) {
+            self.compaction.begin(self.driver.begin_compaction());
+        }
+        let CompactionProgress { usage, begun, .. } = &mut self.compaction;
+        let Some(compaction) = begun else {
+            return Ok(());
+        };
+        let retained_bytes = usize::try_from(usage.interval_bytes / RETAINED_DIVISOR).unwrap_or(usize::MAX);
+        let needed = |partition| {
+            let needed = first_of(
+                self.driver.needed_by_followers(partition),
+                self.active_transfers.oldest(partition),
+            );
+            needed.filter(|_| usage.has_room_for_followers(log_bytes))
+        };
+        let Some(compactable) = self.driver.compactable(compaction, retained_bytes, needed) else {
+            return Ok(());
+        };
+        let compaction = begun.take().expect("it was there just now");
+        for (partition, to) in compactable {
+            self.handle(partition, Input::Compact { to })?;
+        }
+        self.execute_effects()?;
+        let Some(records) = self.driver.checkpoint(compaction) else {
+            self.compaction.begun = Some(self.driver.begin_compaction());
+            return Ok(());
+        };
+        self.compaction.appended(&records);
+        self.compaction.usage.checkpoint_bytes[self.index].store(bytes(&records), Ordering::Relaxed);
+        self.compaction.kept_bytes = self.log_bytes();
+        self.wal.checkpoint(self.index, records)?;
+        if let Some(bytes_max) = self.disk_space.bytes_to_make_room() {
+            self.driver.stores().remove_deleted_keys(bytes_max);
+        }
+        Ok(())
+    }
+
+    /// What the logs take in memory, divided by [`MEMORY_FACTOR`], so that it can be compared with bytes of records.
+    fn log_bytes(&self) -> u64 {
+        let partitions = self.driver.partitions();
+        let bytes = partitions.map(|partition| self.driver.node(partition).log().bytes() as u64);
+        bytes.sum::<u64>() / MEMORY_FACTOR
+    }
+
+    /// Whether the disk is nearly full, and entries were applied since this was last true.
+    fn disk_needs_room(&mut self) -> bool {
+        if self.disk_space.bytes_to_make_room().is_none() {
+            return false;
+        }
+        let applied = self
+            .driver
+            .partitions()
+            .map(|partition| self.driver.node(partition).applied().index.0);
+        self.compaction.is_due_on_low_disk(applied.sum())
+    }
+}
+
+/// From where on the log is needed, by followers that are catching up and by those that receive a snapshot.
+fn first_of(followers: Option<Index>, snapshots: Option<Index>) -> Option<Index> {
+    followers.into_iter().chain(snapshots).min()
+}
+
+fn bytes(records: &[(u8, Vec<u8>)]) -> u64 {
+    records.iter().map(|(_, record)| record.len() as u64).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn append(progress: &CompactionProgress, bytes: usize) {
+        progress.appended(&[(0, vec![0; bytes / 2]), (1, vec![0; bytes.div_ceil(2)])]);
+    }
+
+    #[test]
+    fn a_checkpoint_is_due_after_each_interval_and_a_large_one_delays_the_next() {
+        let usage = Arc::new(WalUsage::new(2, 100, 0));
+        let mut progress = CompactionProgress::new(Arc::clone(&usage));
+        for (checkpoint_bytes, due_after) in [(0, 100), (40, 100), (90, 180)] {
+            usage.checkpoint_bytes[1].store(checkpoint_bytes, Ordering::Relaxed);
+            append(&progress, due_after - 1);
+            assert!(!progress.is_due());
+            append(&progress, 1);
+            assert!(progress.is_due());
+            progress.last_due_at = usage.appended_bytes.load(Ordering::Relaxed);
+        }
+        for (checkpoint_bytes, has_room) in [(399, true), (400, false)] {
+            usage.checkpoint_bytes[1].store(checkpoint_bytes, Ordering::Relaxed);
+            assert_eq!(usage.has_room_for_followers(399), has_room);
+            assert!(!usage.has_room_for_followers(400));
+        }
+    }
+
+    /// A condition takes two bytes in a record, and much more in memory.
+    #[test]
+    fn a_checkpoint_is_due_when_the_logs_take_much_memory_unless_the_last_one_has_not_helped() {
+        let mut progress = CompactionProgress::new(Arc::new(WalUsage::new(1, 100, 0)));
+        for (kept_bytes, due_from) in [(0, 100), (30, 100), (80, 160)] {
+            progress.kept_bytes = kept_bytes;
+            assert!(!progress.is_due_for_memory(due_from - 1) && progress.is_due_for_memory(due_from));
+        }
+    }
+
+    #[test]
+    fn a_follower_that_keeps_up_does_not_hide_one_that_receives_a_snapshot() {
+        let [none, early, late] = [None, Some(Index(3)), Some(Index(9))];
+        assert_eq!(first_of(late, early), early);
+        assert_eq!(first_of(early, late), early);
+        assert_eq!(first_of(none, late), late);
+        assert_eq!(first_of(late, none), late);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn on_a_nearly_full_disk_a_checkpoint_is_due_now_and_then_if_it_can_help() {
+        let mut progress = CompactionProgress::new(Arc::new(WalUsage::new(1, 100, 0)));
+        assert!(progress.is_due_on_low_disk(7));
+        assert!(!progress.is_due_on_low_disk(8), "it was just now");
+        tokio::time::advance(2 * LOW_DISK_INTERVAL).await;
+        assert!(!progress.is_due_on_low_disk(7), "nothing was applied since");
+        assert!(progress.is_due_on_low_disk(8));
+    }
+
+    #[test]
+    fn what_earlier_processes_have_written_counts() {
+        let usage = WalUsage::new(1, 100, 100);
+        assert!(CompactionProgress::new(Arc::new(usage)).is_due());
+    }
+}

@@ -1,0 +1,152 @@
+//! Executes what the driver returns: one submission to the WAL, one write to each peer, and the replies to
+//! clients.
+
+use super::Worker;
+use super::scans::Page;
+use crate::bounds;
+use crate::driver::{Output, Replica};
+use crate::error::ServeError;
+use crate::metrics::Kind;
+use katakv_client::wire::PeerFrame;
+use katakv_core::{EntryId, Refusal, Reply, RequestId};
+use std::mem;
+use tokio::time::Instant;
+
+impl Worker {
+    /// Executes all outputs since the last call.
+    pub(super) fn execute_effects(&mut self) -> Result<(), ServeError> {
+        if self.outputs.is_empty() {
+            self.recorder.end_iteration();
+            return Ok(());
+        }
+        self.sent_bytes += mem::take(&mut self.reply_bytes);
+        let now = Instant::now();
+        let (mut records, mut snapshots) = (Vec::new(), Vec::new());
+        let mut frames: Vec<Vec<PeerFrame>> = self.peer_connections.iter().map(|_| Vec::new()).collect();
+        let mut outputs = mem::take(&mut self.outputs);
+        for output in outputs.drain(..) {
+            match output {
+                Output::Append { partition, record } => records.push((partition.0, record)),
+                Output::Send { to, frame } => {
+                    let mut connections = self.peer_connections.iter();
+                    let index = connections.position(|connection| connection.peer == to);
+                    frames[index.expect("there is a connection to each peer")].push(frame);
+                }
+                Output::SendSnapshot(outgoing) => {
+                    self.recorder.snapshot_sent(&outgoing);
+                    snapshots.push(outgoing);
+                }
+                Output::Reply { request, reply } => self.reply(request, reply),
+                Output::Page { request, at, view } => {
+                    let worker = self.index;
+                    // It fails only while the node ends.
+                    let _ = self.scans.send(Page {
+                        worker,
+                        request,
+                        at,
+                        view,
+                    });
+                }
+                Output::Arm { partition, timer } => {
+                    self.arm(partition, timer, now);
+                    self.recorder.armed(partition, timer);
+                }
+            }
+        }
+        // Keeps the memory.
+        self.outputs = outputs;
+        self.compaction.appended(&records);
+        self.recorder.appended(&records);
+        self.wal.append(records)?;
+        for (connection, frames) in self.peer_connections.iter().zip(&frames) {
+            self.recorder.sent(connection.peer, frames);
+        }
+        // Before any peer can react to a message of this iteration.
+        self.recorder.effects_executed();
+        for (connection, mut frames) in self.peer_connections.iter().zip(frames) {
+            frames.retain(|frame| self.repeated_acks.must_send(frame.partition, &frame.message, now));
+            if !frames.is_empty() {
+                connection.send(frames.into_iter());
+            }
+        }
+        for outgoing in snapshots {
+            self.snapshots.start(outgoing);
+        }
+        Ok(())
+    }
+
+    /// Replies to a client, or defers the request if it may wait for a better reply.
+    pub(super) fn reply(&mut self, id: RequestId, reply: Reply) {
+        let pending = self.pending.get_mut(&id).expect("each request gets one reply");
+        let is_early = match &reply {
+            // A learner answers no reads, however far it gets.
+            Reply::Refused(Refusal::NotCaughtUp { .. }) => pending
+                .deferrable
+                .as_ref()
+                .is_some_and(|read| self.driver.node(read.partition()).membership().is_voter()),
+            Reply::NotYet { .. } => true,
+            _ => false,
+        };
+        if is_early
+            && self.deferred.len() < bounds::DEFERRED_MAX / self.workers
+            && let Some(deferrable) = &pending.deferrable
+        {
+            pending.was_deferred = true;
+            self.deferred.insert(id, deferrable.clone());
+            return self.recorder.deferred(id);
+        }
+        self.recorder.replied(id, &reply);
+        let mut pending = self.pending.remove(&id).expect("it was there just now");
+        let took = pending.since.elapsed();
+        self.metrics.answered(pending.kind, took);
+        if pending.was_deferred && pending.kind == Kind::Read {
+            self.metrics.read_waited(took);
+        }
+        if let Reply::Written { at, .. } = &reply
+            && is_unapplied(self.driver.node(pending.partition), *at)
+            && let Some(permit) = pending.reply_slot.permit.take()
+        {
+            self.unapplied.push((pending.partition, *at, permit));
+        }
+        pending.reply_slot.reply(reply);
+    }
+
+    /// Returns the shares of writes that are applied by now.
+    pub(super) fn release_applied(&mut self) {
+        let driver = &self.driver;
+        self.unapplied
+            .retain(|(partition, at, _)| is_unapplied(driver.node(*partition), *at));
+    }
+}
+
+/// Whether a leader still has to apply one of its own entries. After another election nobody knows whether it
+/// ever will.
+fn is_unapplied(node: &Replica, at: EntryId) -> bool {
+    at.epoch == node.epoch() && at.index > node.applied().index
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::ServerConfig;
+    use crate::driver::Driver;
+    use katakv_client::wire::ClusterId;
+    use katakv_core::{Epoch, Index, NodeId, Partition};
+    use std::net::SocketAddr;
+
+    /// Otherwise what a failover has truncated would keep its share of the memory for ever.
+    #[test]
+    fn only_an_entry_of_this_epoch_is_still_to_be_applied() {
+        let data_dir = tempfile::tempdir().unwrap();
+        let nodes = [SocketAddr::from(([127, 0, 0, 1], 1)); 3];
+        let config = ServerConfig::new(ClusterId(1), NodeId(0), nodes, data_dir.path().to_owned());
+        let (driver, _wal) = Driver::open(data_dir.path(), config.driver(), &mut Vec::new()).unwrap();
+        let is_unapplied = |epoch, index| {
+            let at = EntryId::new(Epoch(epoch), Index(index));
+            super::is_unapplied(driver.node(Partition(3)), at)
+        };
+        // The node is new: it has applied nothing, and has seen no election.
+        assert!(is_unapplied(0, 1));
+        assert!(!is_unapplied(0, 0) && !is_unapplied(1, 1));
+    }
+}

@@ -1,0 +1,209 @@
+//! Handles one event after the other: each becomes an input of the driver, or a reply.
+
+use super::ttl::stamp_ttls;
+use super::{PendingRequest, Worker};
+use crate::bounds;
+use crate::driver::HandleError;
+use crate::error::ServeError;
+use crate::inbox::Event;
+use crate::metrics::Kind;
+use crate::reply_slot::ReplySlot;
+use crate::snapshots::PageRequest;
+use crate::worker::deferred::DeferredRequest;
+use katakv_client::wire::{ClientReply, ClientRequest, PeerFrame};
+use katakv_core::{
+    Bytes, Input, Log, Message, NodeId, Partition, Refusal, Request, RequestBody, RequestId, SnapshotData,
+};
+use katakv_net::handle::{CloseReason, ConnectionHandle};
+use katakv_storage::wal::WalError;
+use std::time::Duration;
+use tokio::time::Instant;
+
+impl Worker {
+    /// Handles one event. Requests only join their batch.
+    pub(super) fn handle_event(&mut self, event: Event) -> Result<(), ServeError> {
+        match event {
+            // The message's share of the budget is returned at the end of this arm.
+            Event::Peer {
+                from,
+                frame,
+                connection,
+                permit: _permit,
+            } => self.handle_message(from, frame, &connection),
+            Event::Connected(peer) => {
+                self.note_activity();
+                let asks = |partition: &Partition| self.driver.node(*partition).asks(peer);
+                let asking: Vec<Partition> = self.driver.partitions().filter(asks).collect();
+                asking
+                    .into_iter()
+                    .try_for_each(|partition| self.handle(partition, Input::Connected { peer }))
+            }
+            Event::Client { request, reply_slot } => self.handle_request(request, reply_slot),
+            Event::Synced(synced) => synced.into_iter().try_for_each(|synced| {
+                self.log_spans.synced(Partition(synced.partition), synced.records);
+                self.handle(Partition(synced.partition), Input::Synced(synced.records))
+            }),
+            Event::Gather(gather) => {
+                let mut partitions = self.driver.status();
+                for status in &mut partitions {
+                    let leader = &self.leaders[usize::from(status.partition.0)];
+                    status.leader_for_ms = leader.since.elapsed().as_millis() as u64;
+                }
+                gather.add(partitions);
+                Ok(())
+            }
+            Event::Page { request, reply } => {
+                if let Some(pending) = self.pending.get(&request) {
+                    self.open_scans[usize::from(pending.partition.0)] -= 1;
+                }
+                self.reply(request, reply);
+                Ok(())
+            }
+            // The log itself has the reason.
+            Event::WalFailed => Err(WalError::Poisoned.into()),
+            Event::TransferLeadership { done } => {
+                self.stopping = Some(done);
+                Ok(())
+            }
+            Event::Stop => unreachable!("the loop ends on it"),
+        }
+    }
+
+    /// Handles a peer's message. One that no well-behaved peer sends changes nothing, and closes the
+    /// connection.
+    fn handle_message(
+        &mut self,
+        from: NodeId,
+        frame: PeerFrame,
+        connection: &ConnectionHandle,
+    ) -> Result<(), ServeError> {
+        let must_drop = |frame: &PeerFrame| {
+            let epoch = self.driver.node(frame.partition).epoch();
+            self.disk_space.must_drop(&frame.message, epoch) || self.store_drops(&frame.message)
+        };
+        if connection.is_closed() || must_drop(&frame) {
+            self.discard_snapshot(&frame);
+            return Ok(());
+        }
+        let PeerFrame {
+            partition,
+            message,
+            spans,
+        } = frame;
+        let first = self.outputs.len();
+        match self.step_driver(partition, Input::Receive { from, message }) {
+            Ok(()) => {
+                self.begin_log_spans(partition, spans, first);
+                Ok(())
+            }
+            Err(HandleError::Store(error)) => Err(ServeError::Store(error)),
+            Err(error @ (HandleError::Violation(_) | HandleError::Limit(_))) => {
+                let addr = connection.addr;
+                tracing::warn!(peer = %addr, node = %from, %partition, %error, "refusing a message");
+                connection.close(CloseReason::Refused);
+                Ok(())
+            }
+        }
+    }
+
+    /// What a replica will not take must not stay on the disk.
+    fn discard_snapshot(&self, frame: &PeerFrame) {
+        if let Message::Snapshot { snapshot, .. } = &frame.message
+            && let SnapshotData::Stored(generation) = snapshot.state
+        {
+            let staging = self.driver.stores().staging();
+            staging.discard(frame.partition, generation);
+        }
+    }
+
+    fn handle_request(&mut self, request: ClientRequest, reply_slot: ReplySlot) -> Result<(), ServeError> {
+        match request {
+            ClientRequest::Partition {
+                partition,
+                body,
+                wait_ms,
+            } => self.enqueue_request(partition, body, wait_ms, reply_slot),
+            ClientRequest::TransferLeadership { partition, to } => {
+                return self.handle_transfer(partition, to, reply_slot);
+            }
+            ClientRequest::Quarantine { partition, from, .. } => {
+                let page = self.driver.quarantine(partition, from);
+                reply_slot.send(ClientReply::Quarantine(page));
+            }
+            ClientRequest::SnapshotPage {
+                partition,
+                snapshot,
+                after,
+            } => self.read_snapshot_page(partition, snapshot, after, reply_slot),
+            ClientRequest::Watch { known } => self.watchers.push(known, reply_slot),
+            ClientRequest::Status => unreachable!("every worker is asked for its part, by `Event::Gather`"),
+        }
+        Ok(())
+    }
+
+    /// The request joins its partition's next batch.
+    fn enqueue_request(
+        &mut self,
+        partition: Partition,
+        mut body: RequestBody,
+        wait_ms: u32,
+        reply_slot: ReplySlot,
+    ) {
+        if !self.has_room_for_ttl_keys(partition, &body) {
+            return reply_slot.reply(Refusal::TooManyTtlKeys);
+        }
+        if self.store_refuses(&body) {
+            return reply_slot.reply(Refusal::Busy);
+        }
+        stamp_ttls(&mut body);
+        let since = Instant::now();
+        let wait = Duration::from_millis(wait_ms.into()).min(bounds::READ_WAIT_MAX);
+        let deferrable = match wait.is_zero() {
+            true => None,
+            false => DeferredRequest::new(partition, &body, since + wait),
+        };
+        let kind = match &body {
+            RequestBody::Read { .. } | RequestBody::StaleRead { .. } | RequestBody::Scan { .. } => Kind::Read,
+            RequestBody::LinearizableRead { .. } => Kind::LinearizableRead,
+            _ if body.write_level().is_some() => Kind::Write,
+            _ => Kind::Other,
+        };
+        if kind == Kind::Write {
+            self.log_spans.push(partition, reply_slot.span.as_parent());
+        }
+        self.last_request = RequestId(self.last_request.0 + self.workers as u64);
+        let id = self.last_request;
+        let pending = PendingRequest {
+            partition,
+            reply_slot,
+            deferrable,
+            kind,
+            since,
+            was_deferred: false,
+        };
+        self.pending.insert(id, pending);
+        self.batches.push(partition, Request { id, body });
+    }
+
+    /// Takes a new snapshot here, because its epoch history is in the log. Its pages are read elsewhere.
+    fn read_snapshot_page(
+        &self,
+        partition: Partition,
+        snapshot: Option<u64>,
+        after: Option<Bytes>,
+        reply_slot: ReplySlot,
+    ) {
+        let page = match snapshot {
+            Some(snapshot) => PageRequest::Next { snapshot, after },
+            None => {
+                let snapshot = self.driver.stores().snapshot(partition);
+                let log = self.driver.node(partition).log();
+                PageRequest::First {
+                    epoch_history: log.epoch_history(snapshot.applied().index),
+                    snapshot,
+                }
+            }
+        };
+        self.snapshots.page(page, reply_slot);
+    }
+}

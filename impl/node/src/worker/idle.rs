@@ -1,0 +1,96 @@
+//! The leader of an idle partition sends fewer heartbeats, so that an idle node seldom wakes up.
+//!
+//! No message says so. Each replica sees for itself that its log does not change. The followers wait longer for a
+//! heartbeat *before* the leader slows down, and the leader speeds up with the first new entry.
+//!
+//! ```text
+//!                last entry       1 s                     2 s
+//!   followers        |-------------|=== longer election timeouts ==========>
+//!   leader           |-------------------------------------|=== slow ======>
+//! ```
+//! The protocol makes no assumption about timers. If leader and follower disagree, that costs a pre-vote.
+
+use super::Worker;
+use super::timers::Pace;
+use crate::driver::Replica;
+use katakv_core::{EntryId, Index, Leadership, Log, Partition, Progress, Role, Timer};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// After how long without activity a follower waits longer for heartbeats.
+const FOLLOWER_IDLE_AFTER: Duration = Duration::from_secs(1);
+/// After how long a leader sends fewer of them.
+const LEADER_IDLE_AFTER: Duration = Duration::from_secs(2);
+
+/// The last activity of a replica.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Activity {
+    at: Instant,
+    /// The end of its log then.
+    last: EntryId,
+}
+
+impl Activity {
+    pub(super) fn new(at: Instant) -> Activity {
+        Activity {
+            at,
+            last: EntryId::ZERO,
+        }
+    }
+
+    /// Notes what `node` does now, and returns the pace of its timer.
+    fn pace(&mut self, node: &Replica, now: Instant) -> Pace {
+        let last = node.log().last();
+        let is_busy = matches!(node.role(), Role::Leader(leadership) if !is_at_rest(leadership, last.index));
+        if last != self.last || is_busy {
+            *self = Activity { at: now, last };
+        }
+        let idle_for = now - self.at;
+        match node.role() {
+            Role::Leader(_) if idle_for >= LEADER_IDLE_AFTER => Pace::Idle,
+            // Only a new entry is activity of a follower: its leader would not know of any other, and stay slow.
+            Role::Follower { leader: Some(_) } if idle_for >= FOLLOWER_IDLE_AFTER => Pace::Idle,
+            _ => Pace::Normal,
+        }
+    }
+}
+
+/// Whether a leader whose log ends at `last` has nothing to repeat or to count with its heartbeats.
+fn is_at_rest(leadership: &Leadership, last: Index) -> bool {
+    // The newest heartbeat counts as missed until it is answered.
+    let is_in_step = |follower: &Progress| follower.matched == last && follower.missed_heartbeats <= 1;
+    leadership.progress.iter().all(is_in_step)
+        && leadership.transfer.is_none()
+        && leadership.reads.waiting.is_empty()
+}
+
+impl Worker {
+    /// Restarts the timer of a partition.
+    pub(super) fn arm(&mut self, partition: Partition, timer: Timer, now: Instant) {
+        let pace = self.pace(partition, now);
+        self.timers.arm(partition, timer, pace, now);
+    }
+
+    /// Brings the next heartbeat forward where a leader is no longer idle.
+    pub(super) fn end_idleness(&mut self) {
+        let now = Instant::now();
+        for partition in self.driver.partitions() {
+            if self.timers.has_idle_heartbeat(partition) && self.pace(partition, now) == Pace::Normal {
+                self.timers.arm(partition, Timer::Heartbeat, Pace::Normal, now);
+            }
+        }
+    }
+
+    /// Ends the idle time of the partitions that this node leads. A peer that has just restarted does not know of it.
+    pub(super) fn note_activity(&mut self) {
+        for partition in self.driver.partitions() {
+            if let Role::Leader(_) = self.driver.node(partition).role() {
+                self.activity[usize::from(partition.0)].at = Instant::now();
+            }
+        }
+    }
+
+    fn pace(&mut self, partition: Partition, now: Instant) -> Pace {
+        self.activity[usize::from(partition.0)].pace(self.driver.node(partition), now)
+    }
+}

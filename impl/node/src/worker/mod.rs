@@ -1,0 +1,355 @@
+//! A partition worker: one task that runs the replicas of some partitions. [`Worker::run`] is its loop.
+//!
+//! In each iteration the worker takes all events that have queued up. The requests of a partition become one
+//! batch, its records one submission to the WAL, and the messages to a peer one write. So the busier the
+//! node, the more operations share a step, a sync and a system call.
+//!
+//! # The way of a PUT
+//! 1. `events.rs` puts the request into the batch of its partition (`batches.rs`).
+//! 2. The driver's `step` appends the entry to the replica's log. `effects.rs` sends the record to the WAL,
+//!    and the entry to the followers.
+//! 3. The WAL reports the sync, and the followers acknowledge: both are events of later iterations. When
+//!    there are enough, `step` returns the reply, and `effects.rs` sends it to the client.
+//!
+//! # Where things are
+//! `start.rs` starts the workers. `timers.rs` are the replicas' timers, `ttl.rs` expires keys, and
+//! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
+//! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
+//! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
+//! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
+//! partitions, and `backpressure.rs` slows down writes that the store cannot keep up with.
+
+mod backpressure;
+mod balance;
+pub(crate) mod batches;
+mod compaction;
+pub(crate) mod deferred;
+mod effects;
+mod events;
+mod idle;
+mod leaders;
+mod repeated_acks;
+mod scans;
+mod spans;
+mod start;
+#[cfg(test)]
+mod tests;
+mod timers;
+mod transfer_leadership;
+mod ttl;
+
+pub use start::{WorkerContext, panicked, run};
+
+use super::bounds;
+use super::disk_space::DiskSpace;
+use super::driver::{Driver, HandleError, Output};
+use super::error::ServeError;
+use super::event_log::Recorder;
+use super::inbox::Event;
+use super::metrics::{Kind, Metrics};
+use super::peer_connection::PeerConnection;
+use super::reply_slot::ReplySlot;
+use super::snapshots::{ActiveTransfers, SnapshotChannels};
+use balance::Balance;
+use batches::Batches;
+use compaction::CompactionProgress;
+use deferred::{DeferredRequest, DeferredRequests};
+use idle::Activity;
+use katakv_core::{EntryId, Input, PARTITIONS, Partition, Refusal, Request, RequestId, Role};
+use katakv_storage::wal::WalHandle;
+use leaders::{ReportedLeader, Watchers};
+use repeated_acks::RepeatedAcks;
+use spans::LogSpans;
+use std::collections::BTreeMap;
+use std::future::ready;
+use std::ops::ControlFlow;
+use std::pin::Pin;
+use std::sync::Arc;
+use timers::Timers;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::time::{Instant, Sleep};
+
+struct Worker {
+    /// Its number among the node's workers.
+    index: usize,
+    /// How many workers there are. No two of them use the same request id: theirs are so far apart.
+    workers: usize,
+    snapshots: SnapshotChannels,
+    active_transfers: Arc<ActiveTransfers>,
+    /// The pages of scans to read.
+    scans: UnboundedSender<scans::Page>,
+    /// By partition: how many of them are not read yet.
+    open_scans: [usize; PARTITIONS as usize],
+    driver: Driver,
+    wal: Arc<WalHandle>,
+    events: UnboundedReceiver<Event>,
+    /// One for each peer.
+    peer_connections: Vec<Arc<PeerConnection>>,
+    repeated_acks: RepeatedAcks,
+    timers: Timers,
+    activity: [Activity; PARTITIONS as usize],
+    /// Wakes the worker at the next deadline. It stays registered: a new timer for each iteration would wake
+    /// the runtime each time.
+    alarm: Pin<Box<Sleep>>,
+    batches: Batches,
+    log_spans: LogSpans,
+    deferred: DeferredRequests,
+    watchers: Arc<Watchers>,
+    leaders: [ReportedLeader; PARTITIONS as usize],
+    balance: Balance,
+    compaction: CompactionProgress,
+    disk_space: Arc<DiskSpace>,
+    /// How many keys of a partition may have a TTL.
+    ttl_keys_max: usize,
+    /// Requests without a reply.
+    pending: BTreeMap<RequestId, PendingRequest>,
+    /// Writes that were acknowledged before they were applied. Their entries take memory, so they keep their
+    /// shares of the budget for requests in flight.
+    unapplied: Vec<(Partition, EntryId, OwnedSemaphorePermit)>,
+    last_request: RequestId,
+    /// Set while the node transfers its leadership; dropped when this worker leads nothing.
+    stopping: Option<Arc<oneshot::Sender<()>>>,
+    /// What the driver has returned since the last effects were executed.
+    outputs: Vec<Output>,
+    /// The bytes of the replies among them.
+    reply_bytes: usize,
+    /// The bytes of the replies that were sent in this iteration.
+    sent_bytes: usize,
+    /// Requests were left to the next iteration.
+    is_behind: bool,
+    /// The partition whose requests come first: the one after that which has had too many replies.
+    first: Partition,
+    recorder: Recorder,
+    metrics: Arc<Metrics>,
+}
+
+/// A request without a reply.
+struct PendingRequest {
+    partition: Partition,
+    reply_slot: ReplySlot,
+    /// The request, if it may be deferred.
+    deferrable: Option<DeferredRequest>,
+    kind: Kind,
+    since: Instant,
+    was_deferred: bool,
+}
+
+impl Worker {
+    /// Runs until the node stops or something fails.
+    async fn run(mut self) -> Result<(), ServeError> {
+        let (index, metrics) = (self.index, Arc::clone(&self.metrics));
+        // Empty between two iterations; it keeps its memory.
+        let mut events = Vec::new();
+        loop {
+            let received = self.wait_for_events(&mut events);
+            metrics.progress.wait(index, received).await;
+            if self.iterate(events.drain(..))?.is_break() {
+                return self.stop();
+            }
+        }
+    }
+
+    /// One iteration. It ends early if the worker has to stop.
+    fn iterate(&mut self, events: impl Iterator<Item = Event>) -> Result<ControlFlow<()>, ServeError> {
+        (self.sent_bytes, self.is_behind) = (0, false);
+        // Messages and synced records are inputs at once, requests join a batch.
+        for event in events {
+            if let Event::Stop = event {
+                return Ok(ControlFlow::Break(()));
+            }
+            self.handle_event(event)?;
+            self.send_large_replies()?;
+        }
+        self.submit_batches()?;
+        self.execute_effects()?;
+
+        // After the effects, because these restart timers: a heartbeat that was received in this
+        // iteration has to postpone an election, however long it was queued. A request deferred above may
+        // be ready now.
+        self.fire_timers()?;
+        self.retry_deferred()?;
+        self.expire_keys()?;
+        self.transfer_leadership()?;
+        self.balance_leaders()?;
+        self.execute_effects()?;
+        self.end_idleness();
+        self.release_applied();
+
+        self.disk_space.check();
+        self.compact()?;
+        self.report_leaders();
+        match self.driver.stores().failure() {
+            Some(error) => Err(ServeError::Store(error)),
+            None => Ok(ControlFlow::Continue(())),
+        }
+    }
+
+    /// Waits for an event or a deadline, and adds all events that have queued up to `events`.
+    async fn wait_for_events(&mut self, events: &mut Vec<Event>) {
+        let deadlines = [
+            self.timers.next(),
+            self.deferred.next_deadline(),
+            self.next_clock_check(),
+            self.next_watcher_deadline(),
+        ];
+        let deadline = deadlines.into_iter().flatten().min();
+        let deadline = deadline.unwrap_or_else(|| Instant::now() + bounds::ITERATION_TIMEOUT);
+        if deadline != self.alarm.deadline() {
+            self.alarm.as_mut().reset(deadline);
+        }
+        // Connections are read and written first, on this same thread. So there is more to take at once.
+        tokio::task::yield_now().await;
+        let received = tokio::select! {
+            biased;
+            received = self.events.recv_many(events, bounds::EVENTS_PER_ITERATION_MAX) => Some(received),
+            () = ready(()), if self.is_behind => None,
+            () = &mut self.alarm => None,
+        };
+        // Nobody is left who could send a request or a message.
+        if received == Some(0) {
+            events.push(Event::Stop);
+        }
+    }
+
+    /// Executes the effects of this iteration, so that the event log ends with a whole one.
+    fn stop(mut self) -> Result<(), ServeError> {
+        self.execute_effects()?;
+        self.recorder.stopped();
+        Ok(())
+    }
+
+    fn submit_batches(&mut self) -> Result<(), ServeError> {
+        // No partition was served, so the order stays.
+        self.is_behind |= self.sent_bytes >= bounds::REPLY_BYTES_PER_ITERATION;
+        if self.is_behind {
+            return Ok(());
+        }
+        let mut partitions: Vec<Partition> = self.driver.partitions().collect();
+        let first = partitions.partition_point(|partition| *partition < self.first);
+        partitions.rotate_left(first);
+        for partition in partitions {
+            while let Some(batch) = self.next_batch(partition) {
+                let batch = self.refuse_reads_without_room(batch);
+                if !batch.is_empty() {
+                    let (spans, first) = (self.log_spans.take_batch(partition), self.outputs.len());
+                    self.handle(partition, Input::Requests(batch))?;
+                    self.begin_log_spans(partition, spans, first);
+                }
+                self.send_large_replies()?;
+            }
+            if self.is_behind {
+                self.first = Partition(partition.0 + 1);
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// The partition's next batch, unless the connections have to deal with many replies first.
+    fn next_batch(&mut self, partition: Partition) -> Option<Vec<Request>> {
+        if self.sent_bytes >= bounds::REPLY_BYTES_PER_ITERATION {
+            self.is_behind = true;
+            return None;
+        }
+        let linearizable_reads_max = self.linearizable_reads_max(partition);
+        let scans_max = bounds::OPEN_SCANS_MAX.saturating_sub(self.open_scans[usize::from(partition.0)]);
+        self.batches.pop(partition, linearizable_reads_max, scans_max)
+    }
+
+    /// Answers the reads for whose replies there is no memory, and returns the other requests. To read the
+    /// value first would take the time of others.
+    fn refuse_reads_without_room(&mut self, mut batch: Vec<Request>) -> Vec<Request> {
+        batch.retain(|request| {
+            let Some(pending) = self.pending.get(&request.id) else {
+                return true;
+            };
+            // A deferred one is in the event log, and has to get the protocol's reply.
+            let is_read =
+                matches!(pending.kind, Kind::Read | Kind::LinearizableRead) && !pending.was_deferred;
+            let has_room = !is_read || pending.reply_slot.reply.has_room();
+            if !has_room && let Some(pending) = self.pending.remove(&request.id) {
+                pending.reply_slot.reply(Refusal::Busy);
+            }
+            has_room
+        });
+        batch
+    }
+
+    /// How many linearizable reads the replica takes now. All that wait there are answered in one step, so
+    /// there are few. The others stay in their batch until these are answered.
+    fn linearizable_reads_max(&self, partition: Partition) -> usize {
+        let node = self.driver.node(partition);
+        let waiting = match node.role() {
+            Role::Leader(leadership) => leadership.reads.waiting.len(),
+            _ => 0,
+        };
+        (node.config().limits.reads_waiting_max as usize).saturating_sub(waiting)
+    }
+
+    /// Sends replies before they take much memory. After that, the budget of the connections bounds them.
+    fn send_large_replies(&mut self) -> Result<(), ServeError> {
+        match self.reply_bytes > bounds::REPLY_BYTES_PER_STEP {
+            true => self.execute_effects(),
+            false => Ok(()),
+        }
+    }
+
+    fn fire_timers(&mut self) -> Result<(), ServeError> {
+        let now = Instant::now();
+        while let Some((partition, timer)) = self.timers.pop_due(now) {
+            self.handle(partition, Input::Timeout(timer))?;
+        }
+        Ok(())
+    }
+
+    /// Submits deferred requests again if they may be answered now, or if their time is up.
+    fn retry_deferred(&mut self) -> Result<(), ServeError> {
+        if self.deferred.len() == 0 {
+            return Ok(());
+        }
+        for partition in self.driver.partitions() {
+            let node = self.driver.node(partition);
+            let reached = |level| node.reached_to(level);
+            for (id, request) in self.deferred.take_ready(partition, node.applied(), reached) {
+                self.batches.push(partition, request.request(id));
+            }
+        }
+        let now = Instant::now();
+        while let Some((id, request)) = self.deferred.pop_overdue(now) {
+            // It is not deferred again: the client gets whatever the protocol replies now.
+            if let Some(pending) = self.pending.get_mut(&id) {
+                pending.deferrable = None;
+            }
+            self.batches.push(request.partition(), request.request(id));
+        }
+        self.submit_batches()
+    }
+
+    /// Gives the driver an input of this node itself, which is never refused.
+    fn handle(&mut self, partition: Partition, input: Input) -> Result<(), ServeError> {
+        self.step_driver(partition, input).map_err(|error| match error {
+            HandleError::Store(error) => ServeError::Store(error),
+            error => unreachable!("the driver refuses only messages: {error}"),
+        })
+    }
+
+    /// Gives the driver an input, and records it.
+    fn step_driver(&mut self, partition: Partition, input: Input) -> Result<(), HandleError> {
+        let before = self.outputs.len();
+        self.recorder.input(partition, &input);
+        let handled = self.driver.handle(partition, input, &mut self.outputs);
+        match &handled {
+            Ok(()) => {
+                let outputs = &self.outputs[before..];
+                self.reply_bytes += outputs.iter().map(Output::reply_bytes).sum::<usize>();
+                let is_scan = |output: &&Output| matches!(output, Output::Page { .. });
+                self.open_scans[usize::from(partition.0)] += outputs.iter().filter(is_scan).count();
+            }
+            Err(HandleError::Violation(_) | HandleError::Limit(_)) => self.recorder.refused(),
+            // It ends the process.
+            Err(HandleError::Store(_)) => {}
+        }
+        handled
+    }
+}

@@ -1,0 +1,239 @@
+//! Starts the workers: opens the node, and divides its partitions among several tasks.
+
+use super::compaction::{CompactionProgress, WalUsage};
+use super::timers::Pace;
+use super::{
+    Activity, Balance, Batches, DeferredRequests, LogSpans, RepeatedAcks, ReportedLeader, Timers, Watchers,
+    Worker, scans,
+};
+use crate::config::ServerConfig;
+use crate::disk_space::DiskSpace;
+use crate::driver::{Driver, Output};
+use crate::error::ServeError;
+use crate::event_log::Recorder;
+use crate::inbox::{Event, Inbox};
+use crate::metrics::Metrics;
+use crate::peer_connection::PeerConnection;
+use crate::snapshots::{ActiveTransfers, SnapshotChannels, SnapshotQueues};
+use katakv_core::{PARTITIONS, Partition, RequestId};
+use katakv_platform::{self as platform, blocking};
+use katakv_storage::store::Staging;
+use katakv_storage::wal::{GroupResult, WalHandle};
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::sync::Arc;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+
+/// What the workers share with the rest of the server.
+pub struct WorkerContext {
+    /// One for each peer.
+    pub peer_connections: Vec<Arc<PeerConnection>>,
+    pub metrics: Arc<Metrics>,
+    pub snapshots: SnapshotChannels,
+    pub disk_space: Arc<DiskSpace>,
+}
+
+/// An open node that does not run yet.
+pub(super) struct Opened {
+    pub(super) workers: Vec<Worker>,
+    wal: Arc<WalHandle>,
+    staging: Staging,
+    active_transfers: Arc<ActiveTransfers>,
+    pub(super) scan_pages: UnboundedReceiver<scans::Page>,
+}
+
+/// Runs one worker for each receiver of `events`. When one of them ends, for whatever reason, all do. The
+/// result is the first error. It sends to `has_opened` once the node has locked and read its data.
+pub async fn run(
+    config: ServerConfig,
+    inbox: Inbox,
+    events: Vec<UnboundedReceiver<Event>>,
+    context: WorkerContext,
+    snapshots: SnapshotQueues,
+    has_opened: oneshot::Sender<()>,
+) -> Result<(), ServeError> {
+    let peer_connections = context.peer_connections.clone();
+    let opened = {
+        let inbox = inbox.clone();
+        blocking(move || open(config, &inbox, events, context)).await?
+    };
+    // A test may not wait for it.
+    let _ = has_opened.send(());
+    // Dropping the set ends these. They use the store, as the workers do.
+    let mut helpers = JoinSet::new();
+    helpers.spawn(scans::read(opened.scan_pages, inbox.clone()));
+    let active_transfers = opened.active_transfers;
+    snapshots.serve(
+        &mut helpers,
+        &peer_connections,
+        active_transfers,
+        opened.staging,
+        &inbox,
+    );
+
+    let mut workers = JoinSet::new();
+    for worker in opened.workers {
+        workers.spawn(worker.run());
+    }
+    let ran = supervise(workers, &mut helpers, || inbox.stop()).await;
+    helpers.shutdown().await;
+    // Syncs all appended records. The store has only entries that are in the log.
+    let wal = Arc::into_inner(opened.wal).expect("the workers have ended");
+    // If the log did not accept records any more, it had failed before, and this is the reason.
+    wal.shutdown().await?;
+    ran
+}
+
+/// Waits until all workers have ended. Calls `stop` when one of them ends, or when a helper panics: without
+/// it, some requests would never be answered. The result is the first error.
+async fn supervise(
+    mut workers: JoinSet<Result<(), ServeError>>,
+    helpers: &mut JoinSet<()>,
+    stop: impl Fn(),
+) -> Result<(), ServeError> {
+    let mut ran = Ok(());
+    loop {
+        let ended = tokio::select! {
+            biased;
+            ended = workers.join_next() => ended,
+            () = panicked(helpers) => Some(Ok(Err(ServeError::Panicked))),
+        };
+        let Some(ended) = ended else { return ran };
+        stop();
+        ran = ran.and(ended.unwrap_or(Err(ServeError::Panicked)));
+    }
+}
+
+/// Waits until one of the tasks panics. Others may end.
+pub async fn panicked(tasks: &mut JoinSet<()>) {
+    while let Some(ended) = tasks.join_next().await {
+        if ended.is_err() {
+            return;
+        }
+    }
+    pending().await
+}
+
+pub(super) fn open(
+    config: ServerConfig,
+    inbox: &Inbox,
+    events: Vec<UnboundedReceiver<Event>>,
+    context: WorkerContext,
+) -> Result<Opened, ServeError> {
+    let WorkerContext {
+        peer_connections,
+        metrics,
+        snapshots,
+        disk_space,
+    } = context;
+    let count = inbox.workers();
+    let mut outputs = Vec::new();
+    let (driver, wal) = Driver::open(&config.data, config.driver(), &mut outputs)?;
+    let usage = Arc::new(WalUsage::new(count, config.checkpoint_bytes, wal.bytes()));
+    let mut recorder = match &config.record {
+        Some(record) => Recorder::start(record, &config.driver(), &driver)?,
+        None => Recorder::default(),
+    };
+    // The timers that recovery has armed. They are recorded before there are several recorders.
+    let now = Instant::now();
+    let started = (now, platform::unix_time());
+    let mut timers: Vec<Timers> = (0..count).map(|_| Timers::new(config.timing, started)).collect();
+    for output in outputs {
+        let Output::Arm { partition, timer } = output else {
+            unreachable!("recovery only arms timers");
+        };
+        timers[inbox.worker_of(partition)].arm(partition, timer, Pace::Normal, now);
+        recorder.armed(partition, timer);
+    }
+    recorder.effects_executed();
+
+    let notify = {
+        let (inbox, metrics) = (inbox.clone(), Arc::clone(&metrics));
+        move |result| {
+            if let GroupResult::Synced { took, .. } = &result {
+                metrics.synced(*took);
+            }
+            inbox.push_wal_result(result);
+        }
+    };
+    let wal = Arc::new(WalHandle::start(wal, count, notify)?);
+    let staging = driver.stores().staging().clone();
+    let (active_transfers, watchers) = (Arc::<ActiveTransfers>::default(), Arc::<Watchers>::default());
+    let (scans, scan_pages) = unbounded_channel();
+    let drivers = driver.split(count, |partition| inbox.worker_of(partition));
+    let parts = drivers
+        .into_iter()
+        .zip(events)
+        .zip(recorder.split(count))
+        .zip(timers);
+    let worker = |(index, (((driver, events), recorder), timers))| Worker {
+        index,
+        workers: count,
+        snapshots: snapshots.clone(),
+        active_transfers: Arc::clone(&active_transfers),
+        scans: scans.clone(),
+        open_scans: [0; PARTITIONS as usize],
+        driver,
+        wal: Arc::clone(&wal),
+        events,
+        peer_connections: peer_connections.clone(),
+        repeated_acks: RepeatedAcks::new(config.timing.heartbeat),
+        activity: [Activity::new(Instant::now()); PARTITIONS as usize],
+        timers,
+        alarm: Box::pin(sleep_until(now)),
+        batches: Batches::default(),
+        log_spans: LogSpans::default(),
+        deferred: DeferredRequests::default(),
+        watchers: Arc::clone(&watchers),
+        leaders: [ReportedLeader::none(); PARTITIONS as usize],
+        balance: Balance::new(config.balance_after, &config.nodes.placement),
+        compaction: CompactionProgress::new(Arc::clone(&usage)),
+        disk_space: Arc::clone(&disk_space),
+        ttl_keys_max: config.ttl_keys_max as usize,
+        pending: BTreeMap::new(),
+        unapplied: Vec::new(),
+        last_request: RequestId(index as u64),
+        stopping: None,
+        outputs: Vec::new(),
+        reply_bytes: 0,
+        sent_bytes: 0,
+        is_behind: false,
+        first: Partition(0),
+        recorder,
+        metrics: Arc::clone(&metrics),
+    };
+    Ok(Opened {
+        workers: parts.enumerate().map(worker).collect(),
+        wal,
+        staging,
+        active_transfers,
+        scan_pages,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+    use tokio::sync::Notify;
+    use tokio::time::timeout;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_helper_that_panics_ends_the_workers() {
+        let (mut workers, mut helpers) = (JoinSet::new(), JoinSet::new());
+        let stop = Arc::new(Notify::new());
+        let stopped = Arc::clone(&stop);
+        workers.spawn(async move {
+            stopped.notified().await;
+            Ok(())
+        });
+        helpers.spawn(async {});
+        helpers.spawn(async { panic!("as this test wants it") });
+        let supervised = supervise(workers, &mut helpers, || stop.notify_one());
+        let ran = timeout(Duration::from_secs(1), supervised).await;
+        assert!(matches!(ran, Ok(Err(ServeError::Panicked))), "{ran:?}");
+    }
+}

@@ -1,0 +1,85 @@
+//! Who hears of elections, and when a leader lets another node lead.
+
+use super::*;
+use crate::worker::balance::ENTRIES_BEHIND_MAX;
+use crate::worker::transfer_leadership::MISSED_HEARTBEATS_MAX;
+use katakv_client::wire::Elections;
+use katakv_core::Epoch;
+
+#[tokio::test(start_paused = true)]
+async fn a_watcher_is_notified_without_news_when_its_time_is_up() {
+    let mut single = SingleWorker::leading().await;
+    let known = vec![Epoch::LIMIT; PARTITIONS.into()];
+    let (event, mut answer) = client(ClientRequest::Watch { known });
+    single.iterate([event]);
+    assert_eq!(answer(), None);
+    advance(bounds::WATCH_TIMEOUT).await;
+    single.iterate([]);
+    assert!(matches!(answer(), Some(ClientReply::Elected(Elections { won, .. })) if won.is_empty()));
+}
+
+/// A transfer that began again would never time out.
+#[tokio::test(start_paused = true)]
+async fn a_node_that_stops_begins_each_leadership_transfer_once() {
+    let mut single = SingleWorker::leading().await;
+    let done = Arc::new(oneshot::channel().0);
+    single.iterate([Event::TransferLeadership { done }]);
+    single.iterate([]);
+    let asks = |frame: &&PeerFrame| matches!(frame.message, Message::TimeoutNow { .. });
+    assert_eq!(single.sent().iter().filter(asks).count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_has_missed_several_heartbeats_cannot_lead() {
+    let mut single = SingleWorker::leading().await;
+    for missed in 0..=MISSED_HEARTBEATS_MAX + 1 {
+        let can_lead = single.worker.can_transfer(P, FOLLOWERS[1]);
+        assert_eq!(can_lead, missed <= MISSED_HEARTBEATS_MAX, "{missed}");
+        single.input(P, Input::Timeout(Timer::Heartbeat));
+        single.acknowledge(P, &FOLLOWERS[..1]).await;
+    }
+}
+
+/// Writes would wait until it has caught up.
+#[tokio::test(start_paused = true)]
+async fn leadership_is_not_transferred_to_a_follower_that_is_far_behind() {
+    let mut single = SingleWorker::leading().await;
+    for (writes, can_lead) in [(ENTRIES_BEHIND_MAX, true), (1, false)] {
+        single.iterate((0..writes).map(|_| request(P, write(put(P, 1))).0));
+        single.acknowledge(P, &FOLLOWERS[..1]).await;
+        assert_eq!(single.worker.can_transfer(P, FOLLOWERS[1]), can_lead);
+        assert!(single.worker.can_transfer(P, FOLLOWERS[0]));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_does_not_repeat_an_acknowledgement_at_once_but_answers_each_heartbeat() {
+    let mut single = SingleWorker::leading().await;
+    single.write(put(P, 1)).await;
+    let last = single.worker.driver.node(P).log().last();
+    let first = EntryId::new(last.epoch, last.index.previous());
+    let (later, soon) = (last.epoch.next(), Duration::from_millis(1));
+    let heartbeat = crate::config::Timing::default().heartbeat;
+    for (after, epoch, prev, is_answered) in [
+        (soon, later, first, true),
+        (soon, later, first, false),
+        (soon, later, last, true),
+        (soon, later.next(), last, true),
+        (heartbeat / 8, later.next(), last, false),
+        (heartbeat / 8, later.next(), last, true),
+    ] {
+        advance(after).await;
+        single.sent();
+        let message = Message::Append {
+            epoch,
+            prev,
+            commit: prev.index,
+            entries: Default::default(),
+            durable: prev.index,
+        };
+        let from = FOLLOWERS[0];
+        single.input(P, Input::Receive { from, message });
+        single.sync(P).await;
+        assert_eq!(single.sent().len(), usize::from(is_answered), "{epoch} {prev}");
+    }
+}

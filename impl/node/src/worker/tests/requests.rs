@@ -1,0 +1,104 @@
+//! When a request is answered, and in which order.
+
+use super::*;
+use katakv_codec as codec;
+use katakv_core::limits::VALUE_BYTES_MAX;
+use katakv_core::{Index, Scan};
+
+#[tokio::test(start_paused = true)]
+async fn a_read_waits_for_its_replica_until_its_time_is_up() {
+    let mut single = SingleWorker::leading().await;
+    let applied = single.worker.driver.node(P).applied();
+    let (event, mut answer) = request(P, read(P, EntryId::new(applied.epoch, Index(99))));
+    single.iterate([event]);
+    for ms in [999, 1] {
+        assert_eq!(reply(&mut answer), None);
+        advance(Duration::from_millis(ms)).await;
+        single.iterate([]);
+    }
+    assert_eq!(reply(&mut answer), Some(Refusal::NotCaughtUp { applied }.into()));
+}
+
+/// To read the value would take the time of others.
+#[tokio::test(start_paused = true)]
+async fn without_memory_for_replies_reads_are_refused_at_once_and_writes_go_on() {
+    let mut single = SingleWorker::leading().await;
+    let without_memory = |body| {
+        let (mut event, _) = request(P, body);
+        let (permit, answer) = ReplyPermit::alone(0);
+        if let Event::Client { reply_slot, .. } = &mut event {
+            reply_slot.reply = permit;
+        }
+        (event, Box::new(answer) as Answer)
+    };
+    let (reading, mut read) = without_memory(read(P, EntryId::ZERO));
+    let (writing, mut written) = without_memory(write(put(P, 1)));
+    single.iterate([reading, writing]);
+    single.acknowledge(P, &FOLLOWERS).await;
+    assert_eq!(reply(&mut read), Some(Refusal::Busy.into()));
+    assert!(matches!(reply(&mut written), Some(Reply::Written { .. })));
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_large_replies_of_one_partition_the_next_one_comes_first() {
+    let mut single = SingleWorker::leading().await;
+    single.write(put(P, VALUE_BYTES_MAX)).await;
+    let [before, after] = [Partition(P.0 - 1), Partition(P.0 + 1)];
+    let partitions = [before, after].into_iter().chain([P; 100]);
+    let (events, mut answers): (Vec<_>, Vec<_>) = partitions
+        .map(|partition| request(partition, read(partition, EntryId::ZERO)))
+        .unzip();
+    let mut answered = || [0, 1, 101].map(|place| answers[place]().is_some());
+    single.iterate(events);
+    assert_eq!(answered(), [true, false, false]);
+    single.iterate([]);
+    assert_eq!(answered(), [false, true, false]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn further_scans_wait_until_a_page_is_read() {
+    let mut single = SingleWorker::leading().await;
+    let scan = Scan {
+        prefix: "".into(),
+        after: None,
+        keys_max: 1,
+        bytes_max: 1,
+    };
+    let seen = EntryId::ZERO;
+    for _ in 0..bounds::OPEN_SCANS_MAX + 2 {
+        let scan = scan.clone();
+        single.iterate([request(P, RequestBody::Scan { scan, seen }).0]);
+    }
+    assert_eq!(single.scan_pages.len(), bounds::OPEN_SCANS_MAX);
+    let scans::Page {
+        request, at, view, ..
+    } = single.scan_pages.try_recv().unwrap();
+    let page = view.read().unwrap();
+    let reply = Reply::Page { page, at };
+    single.iterate([Event::Page { request, reply }]);
+    assert_eq!(single.scan_pages.len(), bounds::OPEN_SCANS_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_metrics_count_each_kind_of_request() {
+    let mut single = SingleWorker::leading().await;
+    single.write(put(P, 1)).await;
+    let at = EntryId::ZERO;
+    single.iterate([read(P, at), RequestBody::Fate { at }].map(|body| request(P, body).0));
+    let text = single.worker.metrics.text(&[]);
+    for kind in ["write", "read", "other"] {
+        let line = format!("katakv_request_seconds_count{{kind=\"{kind}\"}} 1\n");
+        assert!(text.contains(&line), "{line} is not in\n{text}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_followers_get_the_span_of_a_write_with_its_entry() {
+    let mut single = SingleWorker::leading().await;
+    single.sent();
+    let parent = codec::decode(&[7; 24]).unwrap();
+    single.worker.log_spans.push(P, Some(parent));
+    single.write(put(P, 1)).await;
+    let spans: Vec<_> = single.sent().into_iter().map(|frame| frame.spans).collect();
+    assert_eq!(spans, [vec![parent], vec![]], "the second one reports the commit");
+}

@@ -1,0 +1,101 @@
+//! The node's clock, for keys with a TTL: it stamps writes that give one, and lets keys expire.
+//!
+//! The protocol asks for the time only while this node leads a partition with a deadline, so other nodes do
+//! not pay for it. It is the system's clock, which may be set. The leader sees to it that time does not go
+//! back in its log. What is due by the clock's present time expires now.
+
+use super::Worker;
+use crate::error::ServeError;
+use katakv_core::{Input, Op, Partition, RequestBody, Store};
+use katakv_platform::unix_ms;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How often the clock is checked while a key has a deadline: it may have been set.
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The TTLs that a request gives begin now, whatever the client says.
+pub(super) fn stamp_ttls(body: &mut RequestBody) {
+    for op in body.ops_mut() {
+        if let Op::PutWithTtl { since_ms, .. } = op {
+            *since_ms = unix_ms();
+        }
+    }
+}
+
+impl Worker {
+    /// Whether the partition can take the keys with a TTL that a request adds. Writes in flight are not
+    /// counted; there are few.
+    pub(super) fn has_room_for_ttl_keys(&self, partition: Partition, body: &RequestBody) -> bool {
+        let node = self.driver.node(partition);
+        let deadlines = node.store().deadlines();
+        let is_new = |op: &&Op| op.since_ms().is_some() && deadlines.get(op.key()).is_none();
+        let new = body.ops().iter().filter(is_new).count();
+        // A replica that does not serve leaves it to the leader.
+        new == 0 || deadlines.len() + new <= self.ttl_keys_max || !node.serving()
+    }
+
+    /// Lets the keys expire that are due, unless the disk has no room for the entry.
+    pub(super) fn expire_keys(&mut self) -> Result<(), ServeError> {
+        let Some(first_ms) = self.next_expiry().filter(|_| !self.disk_space.is_full()) else {
+            return Ok(());
+        };
+        let now_ms = unix_ms();
+        if first_ms > now_ms {
+            return Ok(());
+        }
+        for partition in self.driver.partitions() {
+            let next_ms = self.driver.node(partition).next_expiry();
+            if next_ms.is_some_and(|next_ms| next_ms <= now_ms) {
+                self.handle(partition, Input::Clock { now_ms })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// When to check the clock next, if at all.
+    pub(super) fn next_clock_check(&self) -> Option<Instant> {
+        let left = Duration::from_millis(self.next_expiry()?.saturating_sub(unix_ms()));
+        let left = match self.disk_space.is_full() {
+            true => CLOCK_CHECK_INTERVAL,
+            false => left.min(CLOCK_CHECK_INTERVAL),
+        };
+        Some(Instant::now() + left)
+    }
+
+    /// The earliest deadline in the partitions that it leads, in milliseconds since the Unix epoch.
+    fn next_expiry(&self) -> Option<u64> {
+        let partitions = self.driver.partitions();
+        partitions
+            .filter_map(|partition| self.driver.node(partition).next_expiry())
+            .min()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{AckLevel, Transaction};
+
+    #[test]
+    fn a_ttl_begins_now_whatever_the_client_says() {
+        let put = |since_ms| Op::PutWithTtl {
+            key: "a".into(),
+            value: "1".into(),
+            ttl_ms: 5,
+            since_ms,
+        };
+        let before = unix_ms();
+        let mut body = RequestBody::Transact {
+            transaction: Transaction {
+                conditions: Vec::new(),
+                ops: vec![put(0), put(u64::MAX)],
+            },
+            level: AckLevel::Quorum,
+        };
+        stamp_ttls(&mut body);
+        for op in body.ops() {
+            assert!((before..=unix_ms()).contains(&op.since_ms().unwrap()));
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! What a simulation replaces, except for the disk: the network, the clock, randomness and threads.
+//!
+//! Each thread has a [`Platform`]. It is the operating system, unless the thread was given another one with [`enter`].
+//! `katakv-conformance simulate` does that, so it runs the very code of the server.
+//!
+//! - `os`: the operating system; `keepalive` is one of its settings
+//! - `tcp`: connections and listeners
+//! - `threads`: where work is done that blocks
+//! - `wait`: cheaper ways to wait; `loopback`: addresses for servers on this machine
+
+#![allow(missing_docs, reason = "for the other crates of the store alone")]
+
+mod keepalive;
+pub mod loopback;
+mod os;
+pub mod tcp;
+mod threads;
+pub mod wait;
+
+pub use threads::{BackgroundTask, Begun, begin, blocking, disk_latency};
+
+use rand::RngCore;
+use std::cell::Cell;
+use std::io;
+use std::net::SocketAddr;
+use std::thread::LocalKey;
+use std::time::Duration;
+use tcp::{BoxFuture, TcpListener, TcpStream};
+
+/// A machine, as a process sees it.
+pub trait Platform: Sync {
+    /// Lets `draw` use the machine's randomness.
+    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn RngCore));
+
+    /// The time since the Unix epoch; zero before it.
+    fn unix_time(&self) -> Duration;
+
+    fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn TcpStream>>>;
+
+    /// Listens at the first of the addresses where that is possible.
+    fn bind(&self, addresses: Vec<SocketAddr>) -> BoxFuture<'static, io::Result<Box<dyn TcpListener>>>;
+
+    /// Whether work that blocks gets a thread. Otherwise it is done at once, after [`Platform::disk_latency`].
+    fn has_threads(&self) -> bool;
+
+    /// How long the next operation of the disk takes, if it takes no real time.
+    fn disk_latency(&self) -> Option<Duration>;
+
+    fn sizes(&self) -> &'static Sizes;
+}
+
+/// Sizes and times that a simulation makes small, so that a few keys reach every mechanism.
+#[derive(Debug)]
+pub struct Sizes {
+    /// For how long events may wait before they are written to the event log. A killed process loses them.
+    pub events_unwritten_max: Duration,
+    /// The smallest segments of a log: every record fits into one.
+    pub segment_bytes_min: u64,
+    /// The size of a page of a snapshot that is sent to a peer, except for its last item.
+    pub transfer_page_bytes: usize,
+    /// How long a page and its acknowledgement may take.
+    pub transfer_page_timeout: Duration,
+    /// How many rows of an unused snapshot are removed with one table of tombstones.
+    pub removed_rows_max: usize,
+    /// How many bytes of a received snapshot gather before they go to the disk, as a table of the engine.
+    pub staged_table_bytes: usize,
+}
+
+impl Sizes {
+    /// Those of a real process.
+    pub const REAL: Sizes = Sizes {
+        events_unwritten_max: Duration::from_millis(10),
+        segment_bytes_min: (8 << 20) + 256,
+        transfer_page_bytes: 128 << 10,
+        transfer_page_timeout: Duration::from_secs(10),
+        removed_rows_max: 1 << 20,
+        staged_table_bytes: 8 << 20,
+    };
+}
+
+thread_local! {
+    static CURRENT: Cell<&'static dyn Platform> = const { Cell::new(&os::Os) };
+}
+
+/// The platform of this thread.
+pub fn current() -> &'static dyn Platform {
+    CURRENT.get()
+}
+
+/// Does `work` with another platform.
+pub fn enter<T>(platform: &'static dyn Platform, work: impl FnOnce() -> T) -> T {
+    with_replaced(&CURRENT, platform, work)
+}
+
+/// Does `work` while this thread's `place` has another value. It gets the former one back even after a panic.
+pub fn with_replaced<V: Copy, T>(place: &'static LocalKey<Cell<V>>, value: V, work: impl FnOnce() -> T) -> T {
+    struct Restore<V: Copy + 'static>(&'static LocalKey<Cell<V>>, V);
+
+    impl<V: Copy> Drop for Restore<V> {
+        fn drop(&mut self) {
+            self.0.set(self.1);
+        }
+    }
+
+    let _restore = Restore(place, place.replace(value));
+    work()
+}
+
+pub fn sizes() -> &'static Sizes {
+    current().sizes()
+}
+
+/// The time since the Unix epoch; zero before it.
+pub fn unix_time() -> Duration {
+    current().unix_time()
+}
+
+/// The same in milliseconds.
+pub fn unix_ms() -> u64 {
+    u64::try_from(unix_time().as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Randomness.
+pub fn rng() -> impl rand::Rng {
+    Random
+}
+
+struct Random;
+
+impl RngCore for Random {
+    fn next_u32(&mut self) -> u32 {
+        let mut drawn = 0;
+        current().with_rng(&mut |rng| drawn = rng.next_u32());
+        drawn
+    }
+
+    fn next_u64(&mut self) -> u64 {
+        let mut drawn = 0;
+        current().with_rng(&mut |rng| drawn = rng.next_u64());
+        drawn
+    }
+
+    fn fill_bytes(&mut self, bytes: &mut [u8]) {
+        current().with_rng(&mut |rng| rng.fill_bytes(bytes));
+    }
+}

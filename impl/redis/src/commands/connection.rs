@@ -1,0 +1,237 @@
+//! Commands on the connection itself.
+
+use super::{Access, Command, Run, capitals, check_database, shown, unknown_subcommand, wrong_number};
+use crate::answer::{Answer, Protocol};
+use crate::connection::Connection;
+use crate::failure::Failure;
+use katakv_client::client::{Client, EntryId, Error, Partition};
+use katakv_client::wire::AccessToken;
+use katakv_core::{Bytes, decimal};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long the name of a connection may be.
+const NAME_BYTES_MAX: usize = 256;
+
+/// How often the access token of a client that sends commands is checked, and how long a command may wait for that.
+const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+const TOKEN_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command {
+        name: "PING",
+        syntax: "[message]",
+        summary: "`PONG`, or the message",
+        arity: -1,
+        run: Run::Keys(|_, words| match &words[1..] {
+            [] => Ok(Answer::Status("PONG")),
+            [message] => Ok(Answer::Bytes(message.clone())),
+            _ => Err(wrong_number("PING").into()),
+        }),
+        ..Command::BASE
+    },
+    Command {
+        name: "ECHO",
+        syntax: "message",
+        summary: "the message",
+        arity: 2,
+        run: Run::Keys(|_, words| Ok(Answer::Bytes(words[1].clone()))),
+        ..Command::BASE
+    },
+    Command {
+        name: "HELLO",
+        syntax: "[2 | 3 [AUTH user token] [SETNAME name]]",
+        summary: "chooses the version of the protocol",
+        arity: -1,
+        access: Access::Anybody,
+        run: Run::Cluster(|connection, words| Box::pin(greet(connection, words))),
+        ..Command::BASE
+    },
+    Command {
+        name: "AUTH",
+        syntax: "[user] token",
+        summary: "shows an access token, as `katakv certs` makes them. It decides what the client may do; the \
+                  user does not matter",
+        arity: -2,
+        access: Access::Anybody,
+        run: Run::Cluster(|connection, words| {
+            Box::pin(async move {
+                match &words[1..] {
+                    [token] => authenticate(connection, None, token).await,
+                    [user, token] => authenticate(connection, Some(user), token).await,
+                    _ => Err(Failure::syntax()),
+                }
+            })
+        }),
+        ..Command::BASE
+    },
+    Command {
+        name: "SELECT",
+        syntax: "0",
+        summary: "there is one database",
+        arity: 2,
+        run: Run::Connection(|_, words| check_database(&words[1]).map(|()| Answer::OK)),
+        ..Command::BASE
+    },
+    Command {
+        name: "CLIENT",
+        syntax: "ID | INFO | GETNAME | SETNAME name | SETINFO attribute value",
+        summary: "the number of the connection, its addresses, and its name",
+        arity: -2,
+        run: Run::Connection(describe),
+        ..Command::BASE
+    },
+    Command {
+        name: "RESET",
+        summary: "forgets everything about the connection, with its session",
+        access: Access::Anybody,
+        is_never_queued: true,
+        run: Run::Connection(|connection, _| {
+            connection.reset();
+            Ok(Answer::Status("RESET"))
+        }),
+        ..Command::BASE
+    },
+    Command {
+        name: "QUIT",
+        summary: "ends the connection",
+        access: Access::Anybody,
+        is_never_queued: true,
+        run: Run::Connection(|connection, _| {
+            connection.quits = true;
+            Ok(Answer::OK)
+        }),
+        ..Command::BASE
+    },
+];
+
+async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+    let (mut protocol, mut name) = (connection.protocol, None);
+    if let Some(version) = words.get(1) {
+        let not_a_number = || Failure::error("Protocol version is not an integer or out of range");
+        protocol = match decimal(version).ok_or_else(not_a_number)? {
+            2 => Protocol::Resp2,
+            3 => Protocol::Resp3,
+            _ => return Err(Failure::new("NOPROTO", "unsupported protocol version")),
+        };
+        let mut options = &words[2..];
+        while let [option, rest @ ..] = options {
+            options = match (capitals(option).as_str(), rest) {
+                ("AUTH", [user, token, rest @ ..]) => {
+                    authenticate(connection, Some(user), token).await?;
+                    rest
+                }
+                ("SETNAME", [wanted, rest @ ..]) => {
+                    name = Some(check_name(wanted)?);
+                    rest
+                }
+                _ => {
+                    let why = format!("Syntax error in HELLO option '{}'", shown(option));
+                    return Err(Failure::error(why));
+                }
+            };
+        }
+    }
+    if connection.must_authenticate() {
+        let why = "HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH \
+                   <user> <pass> option can be used to authenticate the client and select the RESP protocol \
+                   version at the same time";
+        return Err(Failure::new("NOAUTH", why));
+    }
+    connection.protocol = protocol;
+    connection.name = name.unwrap_or_else(|| connection.name.clone());
+    let version = if protocol == Protocol::Resp3 { 3 } else { 2 };
+    Ok(Answer::map([
+        ("server", Answer::text("katakv")),
+        ("version", Answer::text(super::server::REDIS_VERSION)),
+        ("proto", Answer::Integer(version)),
+        ("id", Answer::Integer(connection.handle.id as i64)),
+        ("mode", Answer::text("standalone")),
+        ("role", Answer::text("master")),
+        ("modules", Answer::List(Vec::new())),
+    ]))
+}
+
+impl Connection {
+    /// Ends the connection if its access token has been revoked. Redis does the same if a user is deleted.
+    ///
+    /// It asks a node if a command was denied, and otherwise from time to time: some commands need no node.
+    pub(crate) async fn end_if_revoked(&mut self, answers: &[Answer]) {
+        let is_denied = |answer: &Answer| matches!(answer, Answer::Failed(failure) if failure.is_denied());
+        let is_due = |checked: Instant| checked.elapsed() >= TOKEN_CHECK_INTERVAL;
+        if self.token_checked.is_some_and(is_due) || answers.iter().any(is_denied) {
+            self.token_checked = self.token_checked.map(|_| Instant::now());
+            // If no node answers in time, the client goes on. If one does, the token may be valid, and its
+            // role too low.
+            let client = self.client.with_timeout(TOKEN_CHECK_TIMEOUT);
+            let checked = check_token(&client).await;
+            self.quits |= matches!(checked, Err(Error::PermissionDenied { .. }));
+        }
+    }
+}
+
+/// Only nodes know the access tokens. So one of them is asked something that every valid token allows.
+async fn check_token(client: &Client) -> Result<(), Error> {
+    client.fate(Partition(0), EntryId::ZERO).await.map(drop)
+}
+
+async fn authenticate(
+    connection: &mut Connection,
+    user: Option<&Bytes>,
+    token: &Bytes,
+) -> Result<Answer, Failure> {
+    let wrong = || Failure::new("WRONGPASS", "invalid username-password pair or user is disabled.");
+    if connection.gateway.credentials.is_none() {
+        // As in Redis without a password: the only user is `default`, and any password is right. Libraries look for
+        // these errors.
+        return match user.map(|user| &user[..]) {
+            Some(b"default") => Ok(Answer::OK),
+            Some(_) => Err(wrong()),
+            None => Err(Failure::error(
+                "AUTH <password> called without any password configured for the default user. Are you sure \
+                 your configuration is correct?",
+            )),
+        };
+    }
+    let token: AccessToken = String::from_utf8_lossy(token).parse().map_err(|_| wrong())?;
+    let client = connection.gateway.client.with_token(token);
+    match check_token(&client).await {
+        Ok(()) => {
+            connection.authenticate(token);
+            Ok(Answer::OK)
+        }
+        Err(Error::PermissionDenied { .. }) => Err(wrong()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn check_name(name: &Bytes) -> Result<Bytes, Failure> {
+    match name.len() <= NAME_BYTES_MAX && name.iter().all(u8::is_ascii_graphic) {
+        true => Ok(name.clone()),
+        false => Err(Failure::error(
+            "Client names cannot contain spaces, newlines or special characters, or be very long",
+        )),
+    }
+}
+
+fn describe(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+    match (capitals(&words[1]).as_str(), &words[2..]) {
+        ("ID", []) => Ok(Answer::Integer(connection.handle.id as i64)),
+        ("INFO", []) => Ok(Answer::text(format!(
+            "id={} addr={} laddr={} name={} db=0\n",
+            connection.handle.id,
+            connection.handle.addr,
+            connection.own_address,
+            String::from_utf8_lossy(&connection.name),
+        ))),
+        ("GETNAME", []) if connection.name.is_empty() => Ok(Answer::Null),
+        ("GETNAME", []) => Ok(Answer::Bytes(connection.name.clone())),
+        ("SETNAME", [name]) => {
+            connection.name = check_name(name)?;
+            Ok(Answer::OK)
+        }
+        // The name of a library and its version: nobody here asks for them.
+        ("SETINFO", [_, _]) => Ok(Answer::OK),
+        _ => Err(unknown_subcommand(words)),
+    }
+}

@@ -1,0 +1,188 @@
+//! Commands on times to live.
+
+use super::{Command, Run, capitals, shown};
+use crate::answer::Answer;
+use crate::failure::Failure;
+use crate::keyspace::{Stop, Value, View};
+use katakv_core::limits::TTL_MS_MAX;
+use katakv_core::{Bytes, decimal};
+
+/// A command that changes when a key expires.
+const CHANGE: Command = Command {
+    arity: -3,
+    ..Command::WRITES
+};
+
+/// A command that says when a key expires.
+const SHOW: Command = Command {
+    arity: 2,
+    syntax: "key",
+    ..Command::READS
+};
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command {
+        name: "EXPIRE",
+        syntax: "key seconds [NX | XX | GT | LT]",
+        summary: "gives a key a time to live; returns whether it did. If the key has none (NX), has one (XX), or \
+                  the new one is longer (GT) or shorter (LT)",
+        run: Run::Keys(|view, words| expire(view, words, "EX")),
+        ..CHANGE
+    },
+    Command {
+        name: "PEXPIRE",
+        syntax: "key milliseconds [NX | XX | GT | LT]",
+        summary: "the same in milliseconds",
+        run: Run::Keys(|view, words| expire(view, words, "PX")),
+        ..CHANGE
+    },
+    Command {
+        name: "EXPIREAT",
+        syntax: "key time [NX | XX | GT | LT]",
+        summary: "the same, at a time in seconds since the Unix epoch",
+        run: Run::Keys(|view, words| expire(view, words, "EXAT")),
+        ..CHANGE
+    },
+    Command {
+        name: "PEXPIREAT",
+        syntax: "key time [NX | XX | GT | LT]",
+        summary: "the same, at a time in milliseconds",
+        run: Run::Keys(|view, words| expire(view, words, "PXAT")),
+        ..CHANGE
+    },
+    Command {
+        name: "PERSIST",
+        syntax: "key",
+        summary: "removes the time to live; returns whether there was one",
+        arity: 2,
+        run: Run::Keys(persist),
+        ..CHANGE
+    },
+    Command {
+        name: "TTL",
+        summary: "the seconds that a key has left; -1 if it does not expire, -2 if it does not exist",
+        run: Run::Keys(|view, words| show(view, words, |at, now| (at.saturating_sub(now) + 500) / 1000)),
+        ..SHOW
+    },
+    Command {
+        name: "PTTL",
+        summary: "the same in milliseconds",
+        run: Run::Keys(|view, words| show(view, words, |at, now| at.saturating_sub(now))),
+        ..SHOW
+    },
+    Command {
+        name: "EXPIRETIME",
+        summary: "when a key expires, in seconds since the Unix epoch; -1 and -2 as above",
+        run: Run::Keys(|view, words| show(view, words, |at, _| at / 1000)),
+        ..SHOW
+    },
+    Command {
+        name: "PEXPIRETIME",
+        summary: "the same in milliseconds",
+        run: Run::Keys(|view, words| show(view, words, |at, _| at)),
+        ..SHOW
+    },
+];
+
+/// When a key expires that `command` gives this time to live, or this deadline.
+pub(super) fn deadline(unit: &str, amount: &Bytes, now_ms: u64, command: &str) -> Result<u64, Failure> {
+    let amount = decimal(amount).ok_or_else(Failure::not_an_integer)?;
+    let deadline = time(unit, amount, now_ms)?.filter(|_| amount > 0);
+    deadline.ok_or_else(|| Failure::error(format_args!("invalid expire time in '{command}' command")))
+}
+
+/// The time in milliseconds since the Unix epoch. `None` if it is out of range.
+fn time(unit: &str, amount: i64, now_ms: u64) -> Result<Option<u64>, Failure> {
+    let now_ms = i64::try_from(now_ms).unwrap_or(i64::MAX);
+    let time = match unit {
+        "EX" => amount.checked_mul(1000).and_then(|ms| now_ms.checked_add(ms)),
+        "PX" => now_ms.checked_add(amount),
+        "EXAT" => amount.checked_mul(1000),
+        "PXAT" => Some(amount),
+        _ => return Err(Failure::syntax()),
+    };
+    // The store would refuse a later one, and a whole transaction with it.
+    let latest = now_ms.saturating_add(TTL_MS_MAX as i64);
+    let time = time.filter(|time| *time <= latest);
+    Ok(time.map(|time| u64::try_from(time).unwrap_or(0)))
+}
+
+/// When EXPIRE changes a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Only {
+    WithoutExpiry,
+    WithExpiry,
+    Later,
+    Sooner,
+}
+
+fn conditions(options: &[Bytes]) -> Result<Vec<Only>, Failure> {
+    let condition = |option: &Bytes| match capitals(option).as_str() {
+        "NX" => Ok(Only::WithoutExpiry),
+        "XX" => Ok(Only::WithExpiry),
+        "GT" => Ok(Only::Later),
+        "LT" => Ok(Only::Sooner),
+        _ => Err(Failure::error(format_args!(
+            "Unsupported option {}",
+            shown(option)
+        ))),
+    };
+    let conditions: Vec<Only> = options.iter().map(condition).collect::<Result<_, _>>()?;
+    let has = |condition| conditions.contains(&condition);
+    let incompatible = |options| {
+        let why = format_args!("{options} options at the same time are not compatible");
+        Err(Failure::error(why))
+    };
+    if has(Only::WithoutExpiry) && conditions.iter().any(|other| *other != Only::WithoutExpiry) {
+        return incompatible("NX and XX, GT or LT");
+    }
+    if has(Only::Later) && has(Only::Sooner) {
+        return incompatible("GT and LT");
+    }
+    Ok(conditions)
+}
+
+fn expire(view: &mut View<'_>, words: &[Bytes], unit: &str) -> Result<Answer, Stop> {
+    let options = conditions(&words[3..])?;
+    let amount = decimal(&words[2]).ok_or_else(Failure::not_an_integer)?;
+    let at = time(unit, amount, view.now_ms)?;
+    let name = capitals(&words[0]).to_lowercase();
+    let at = at.ok_or_else(|| Failure::error(format_args!("invalid expire time in '{name}' command")))?;
+    let Some(value) = view.get(&words[1])? else {
+        return Ok(Answer::flag(false));
+    };
+    // A key that does not expire lives longer than all others.
+    let before = value.expires_ms.unwrap_or(u64::MAX);
+    let may_change = options.iter().all(|option| match option {
+        Only::WithoutExpiry => value.expires_ms.is_none(),
+        Only::WithExpiry => value.expires_ms.is_some(),
+        Only::Later => at > before,
+        Only::Sooner => at < before,
+    });
+    if may_change {
+        let (bytes, expires_ms) = (value.bytes, Some(at));
+        view.put(&words[1], Value { bytes, expires_ms });
+    }
+    Ok(Answer::flag(may_change))
+}
+
+fn persist(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
+    let value = view.get(&words[1])?.filter(|value| value.expires_ms.is_some());
+    let expires = value.is_some();
+    if let Some(value) = value {
+        let expires_ms = None;
+        view.put(&words[1], Value { expires_ms, ..value });
+    }
+    Ok(Answer::flag(expires))
+}
+
+fn show(view: &mut View<'_>, words: &[Bytes], shown: fn(u64, u64) -> u64) -> Result<Answer, Stop> {
+    let now_ms = view.now_ms;
+    Ok(Answer::Integer(match view.get(&words[1])? {
+        None => -2,
+        Some(Value { expires_ms: None, .. }) => -1,
+        Some(Value {
+            expires_ms: Some(at), ..
+        }) => i64::try_from(shown(at, now_ms)).unwrap_or(i64::MAX),
+    }))
+}

@@ -1,0 +1,155 @@
+//! Commands on keys, whatever their values are.
+
+use super::{Command, Keys, Run, capitals, check_database};
+use crate::answer::Answer;
+use crate::failure::Failure;
+use crate::keyspace::{Combine, Stop, View};
+use katakv_core::Bytes;
+
+const DELETE: Command = Command {
+    name: "DEL",
+    syntax: "key [key ...]",
+    summary: "removes keys, those of each partition together; returns how many there were",
+    arity: -2,
+    keys: Keys::ALL,
+    run: Run::EachKey(delete, Combine::Sum),
+    ..Command::WRITES
+};
+
+const EXISTS: Command = Command {
+    name: "EXISTS",
+    syntax: "key [key ...]",
+    summary: "how many of these keys exist",
+    arity: -2,
+    keys: Keys::ALL,
+    run: Run::EachKey(count_existing, Combine::Sum),
+    ..Command::READS
+};
+
+/// What commands have in common that put a value under another name.
+const RENAME: Command = Command {
+    arity: 3,
+    keys: Keys {
+        first: 1,
+        last: 2,
+        step: 1,
+    },
+    ..Command::WRITES
+};
+
+pub(super) const COMMANDS: &[Command] = &[
+    DELETE,
+    Command {
+        name: "UNLINK",
+        summary: "the same",
+        ..DELETE
+    },
+    EXISTS,
+    Command {
+        name: "TOUCH",
+        summary: "the same",
+        ..EXISTS
+    },
+    Command {
+        name: "TYPE",
+        syntax: "key",
+        summary: "`string`, or `none` if the key does not exist",
+        arity: 2,
+        run: Run::Keys(show_type),
+        ..Command::READS
+    },
+    Command {
+        name: "RENAME",
+        syntax: "key name",
+        summary: "gives a key another name, in the same partition",
+        run: Run::Keys(rename),
+        ..RENAME
+    },
+    Command {
+        name: "RENAMENX",
+        syntax: "key name",
+        summary: "the same, if no key has this name; returns whether it did",
+        run: Run::Keys(rename_if_absent),
+        ..RENAME
+    },
+    Command {
+        name: "COPY",
+        syntax: "key name [REPLACE]",
+        summary: "gives another key the same value and time to live, if it does not exist or with REPLACE; \
+                  returns whether it did",
+        arity: -3,
+        run: Run::Keys(copy),
+        ..RENAME
+    },
+];
+
+fn delete(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
+    view.need(&words[1..])?;
+    let mut count = 0;
+    for key in &words[1..] {
+        if view.get(key)?.is_some() {
+            view.delete(key);
+            count += 1;
+        }
+    }
+    Ok(Answer::Integer(count))
+}
+
+fn count_existing(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
+    view.need(&words[1..])?;
+    let mut count = 0;
+    for key in &words[1..] {
+        count += i64::from(view.get(key)?.is_some());
+    }
+    Ok(Answer::Integer(count))
+}
+
+fn show_type(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
+    let exists = view.get(&words[1])?.is_some();
+    Ok(Answer::Status(if exists { "string" } else { "none" }))
+}
+
+fn rename(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
+    let value = view.get(&words[1])?;
+    let value = value.ok_or_else(|| Failure::error("no such key"))?;
+    view.delete(&words[1]);
+    view.put(&words[2], value);
+    Ok(Answer::OK)
+}
+
+fn rename_if_absent(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
+    view.need(&words[1..])?;
+    let is_absent = view.get(&words[2])?.is_none();
+    if is_absent || view.get(&words[1])?.is_none() {
+        rename(view, words)?;
+    }
+    Ok(Answer::flag(is_absent))
+}
+
+fn copy(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
+    let (mut may_replace, mut options) = (false, &words[3..]);
+    while let [option, rest @ ..] = options {
+        options = match (capitals(option).as_str(), rest) {
+            ("REPLACE", rest) => {
+                may_replace = true;
+                rest
+            }
+            ("DB", [database, rest @ ..]) => {
+                check_database(database)?;
+                rest
+            }
+            _ => return Err(Failure::syntax().into()),
+        };
+    }
+    if words[1] == words[2] {
+        return Err(Failure::error("source and destination objects are the same").into());
+    }
+    let Some(value) = view.get(&words[1])? else {
+        return Ok(Answer::flag(false));
+    };
+    let may_copy = may_replace || view.is_absent(&words[2]);
+    if may_copy {
+        view.put(&words[2], value);
+    }
+    Ok(Answer::flag(may_copy))
+}

@@ -1,0 +1,187 @@
+//! What clients ask about the server before they trust it.
+
+use super::pattern::matches;
+use super::scans::check_pattern;
+use super::{Access, Command, GROUPS, Run, all, capitals, find, unknown_subcommand};
+use crate::answer::Answer;
+use crate::connection::Connection;
+use crate::failure::Failure;
+use katakv_core::Bytes;
+use katakv_platform as platform;
+
+/// The version of Redis whose commands these are. Clients look at it to see what they may send.
+pub(super) const REDIS_VERSION: &str = "7.4.0";
+
+/// What CONFIG GET shows: what `redis-benchmark` and others look for.
+const SETTINGS: [(&str, &str); 5] = [
+    ("appendfsync", "always"),
+    ("appendonly", "yes"),
+    ("databases", "1"),
+    ("maxmemory", "0"),
+    ("save", ""),
+];
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command {
+        name: "TIME",
+        summary: "the time of this server: seconds since the Unix epoch, and microseconds",
+        run: Run::Connection(|_, _| {
+            let now = platform::unix_time();
+            let parts = [now.as_secs().to_string(), now.subsec_micros().to_string()];
+            Ok(Answer::List(parts.map(Answer::text).into()))
+        }),
+        ..Command::BASE
+    },
+    Command {
+        name: "INFO",
+        syntax: "[section ...]",
+        summary: "versions, addresses, and how long this process runs. `katakv status` shows the cluster",
+        arity: -1,
+        run: Run::Connection(|connection, words| Ok(Answer::text(information(connection, &words[1..])))),
+        ..Command::BASE
+    },
+    Command {
+        name: "COMMAND",
+        syntax: "[COUNT | LIST | INFO [name ...] | DOCS [name ...] | GETKEYS command [argument ...]]",
+        summary: "the commands. GETKEYS: which arguments of a command are keys",
+        arity: -1,
+        run: Run::Connection(describe),
+        ..Command::BASE
+    },
+    Command {
+        name: "CONFIG",
+        syntax: "GET pattern [pattern ...]",
+        summary: "settings that tools look for. `katakv config` explains the real ones",
+        arity: -3,
+        run: Run::Connection(settings),
+        ..Command::BASE
+    },
+];
+
+/// The sections that are asked for; all if none is.
+fn information(connection: &Connection, wanted: &[Bytes]) -> String {
+    let gateway = &connection.gateway;
+    let text = format!(
+        "# Server\r\nredis_version:{REDIS_VERSION}\r\nserver_name:katakv\r\nkatakv_version:{}\r\n\
+         redis_mode:standalone\r\nprocess_id:{}\r\nrun_id:{}\r\ntcp_port:{}\r\nuptime_in_seconds:{}\r\n\r\n\
+         # Persistence\r\nloading:0\r\naof_enabled:1\r\n\r\n\
+         # Replication\r\nrole:master\r\nconnected_slaves:2\r\n\r\n\
+         # Cluster\r\ncluster_enabled:1\r\n",
+        env!("CARGO_PKG_VERSION"),
+        std::process::id(),
+        gateway.id,
+        connection.own_address.port(),
+        gateway.started.elapsed().as_secs(),
+    );
+    let wanted: Vec<String> = wanted.iter().map(|section| capitals(section)).collect();
+    let has_all = |name: &String| ["ALL", "DEFAULT", "EVERYTHING"].contains(&name.as_str());
+    if wanted.is_empty() || wanted.iter().any(has_all) {
+        return text;
+    }
+    let is_wanted = |section: &&str| {
+        let title = section.lines().next().unwrap_or_default();
+        wanted.contains(&title.trim_start_matches("# ").to_ascii_uppercase())
+    };
+    let sections: Vec<&str> = text.trim_end().split("\r\n\r\n").filter(is_wanted).collect();
+    sections.iter().map(|section| format!("{section}\r\n")).collect()
+}
+
+fn describe(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+    let subcommand = words.get(1).map(|word| capitals(word)).unwrap_or_default();
+    match (subcommand.as_str(), words.get(2..).unwrap_or_default()) {
+        ("" | "INFO", []) => Ok(Answer::List(all().map(short).collect())),
+        // The same name again and again would make a large answer.
+        ("INFO", names) if names.len() <= all().count() => {
+            let described = |name: &Bytes| {
+                let name = capitals(name);
+                let command = all().find(|command| command.name == name);
+                command.map_or(Answer::Null, short)
+            };
+            Ok(Answer::List(names.iter().map(described).collect()))
+        }
+        ("LIST", []) => {
+            let names = all().map(|command| Answer::text(command.name.to_ascii_lowercase()));
+            Ok(Answer::List(names.collect()))
+        }
+        ("GETKEYS", call @ [_, ..]) => {
+            let keys = find(call)?.keys.among(call).cloned();
+            let keys: Vec<Answer> = keys.map(Answer::Bytes).collect();
+            match keys.is_empty() {
+                true => Err(Failure::error("The command has no key arguments")),
+                false => Ok(Answer::List(keys)),
+            }
+        }
+        ("COUNT", []) => Ok(Answer::Integer(all().count() as i64)),
+        ("DOCS", names) => {
+            let names: Vec<String> = names.iter().map(|name| capitals(name)).collect();
+            let is_wanted =
+                |command: &Command| names.is_empty() || names.iter().any(|name| name == command.name);
+            let documented = GROUPS.iter().flat_map(|(group, commands)| {
+                let wanted = commands.iter().filter(|command| is_wanted(command));
+                wanted.map(|command| documentation(group, command))
+            });
+            Ok(Answer::Map(documented.collect()))
+        }
+        _ => Err(unknown_subcommand(words)),
+    }
+}
+
+/// A command as a program needs it: which words are keys, and whether it writes.
+fn short(command: &Command) -> Answer {
+    let number = |number: i8| Answer::Integer(number.into());
+    let flag = match command.access {
+        Access::Reads => "readonly",
+        Access::Writes => "write",
+        Access::Clients => "loading",
+        Access::Anybody => "no_auth",
+    };
+    // Categories of access, hints, specifications of keys, subcommands.
+    let others = std::iter::repeat_n(Answer::List(Vec::new()), 4);
+    let known = [
+        Answer::text(command.name.to_ascii_lowercase()),
+        number(command.arity),
+        Answer::List(vec![Answer::Status(flag)]),
+        number(command.keys.first),
+        number(command.keys.last),
+        Answer::Integer(command.keys.step.into()),
+    ];
+    Answer::List(known.into_iter().chain(others).collect())
+}
+
+fn documentation(group: &str, command: &Command) -> (Answer, Answer) {
+    // The whole syntax is one argument: `redis-cli` shows it as it is.
+    let argument = [("name", command.syntax), ("type", "string")];
+    let arguments = match command.syntax {
+        "" => Vec::new(),
+        _ => vec![Answer::map(
+            argument.map(|(name, value)| (name, Answer::text(value))),
+        )],
+    };
+    let map = Answer::map([
+        ("summary", Answer::text(command.summary)),
+        ("since", Answer::text("0.1.0")),
+        ("group", Answer::text(group)),
+        ("arguments", Answer::List(arguments)),
+    ]);
+    (Answer::text(command.name.to_ascii_lowercase()), map)
+}
+
+fn settings(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+    if capitals(&words[1]) != "GET" {
+        return Err(unknown_subcommand(words));
+    }
+    // Each is compared with each setting, and nobody else is served until then.
+    let patterns: Vec<u8> = words[2..]
+        .iter()
+        .flat_map(|pattern| pattern.iter().copied())
+        .collect();
+    check_pattern(&patterns.into())?;
+    let is_wanted = |name: &str| {
+        let mut patterns = words[2..].iter().map(|pattern| pattern.to_ascii_lowercase());
+        patterns.any(|pattern| matches(&pattern, name.as_bytes()))
+    };
+    let found = SETTINGS.into_iter().filter(|(name, _)| is_wanted(name));
+    Ok(Answer::map(
+        found.map(|(name, value)| (name, Answer::text(value))),
+    ))
+}

@@ -1,0 +1,114 @@
+//! Transactions. The keys of one must be in one partition.
+
+use super::{AnswerFuture, Command, Keys, Run};
+use crate::answer::Answer;
+use crate::connection::Connection;
+use crate::failure::Failure;
+use katakv_client::client::Condition;
+use katakv_core::Bytes;
+use katakv_core::limits::TRANSACTION_PARTS_MAX;
+use std::mem;
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command {
+        name: "MULTI",
+        summary: "begins a transaction: the commands after it are queued",
+        is_never_queued: true,
+        run: Run::Connection(begin),
+        ..Command::BASE
+    },
+    Command {
+        name: "EXEC",
+        summary: "executes the queued commands, all at one moment, unless a watched key has changed",
+        // With more words it still ends the transaction, as in Redis.
+        arity: -1,
+        is_never_queued: true,
+        run: Run::Cluster(execute),
+        ..Command::BASE
+    },
+    Command {
+        name: "DISCARD",
+        summary: "forgets the queued commands",
+        is_never_queued: true,
+        run: Run::Connection(discard),
+        ..Command::BASE
+    },
+    Command {
+        name: "WATCH",
+        syntax: "key [key ...]",
+        summary: "the next transaction is executed only if these keys are as they are now",
+        arity: -2,
+        keys: Keys::ALL,
+        is_never_queued: true,
+        run: Run::Cluster(watch),
+        ..Command::READS
+    },
+    Command {
+        name: "UNWATCH",
+        summary: "forgets the watched keys",
+        run: Run::Connection(|connection, _| {
+            connection.watched.clear();
+            Ok(Answer::OK)
+        }),
+        ..Command::BASE
+    },
+];
+
+fn begin(connection: &mut Connection, _: &[Bytes]) -> Result<Answer, Failure> {
+    if connection.queue.is_some() {
+        return Err(Failure::error("MULTI calls can not be nested"));
+    }
+    connection.queue = Some(Default::default());
+    Ok(Answer::OK)
+}
+
+fn discard(connection: &mut Connection, _: &[Bytes]) -> Result<Answer, Failure> {
+    let queue = connection.queue.take();
+    queue.ok_or_else(|| Failure::error("DISCARD without MULTI"))?;
+    connection.watched.clear();
+    Ok(Answer::OK)
+}
+
+fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+    Box::pin(async move {
+        let queue = connection.queue.take();
+        let queue = queue.ok_or_else(|| Failure::error("EXEC without MULTI"))?;
+        let watched = mem::take(&mut connection.watched);
+        if words.len() > 1 {
+            let why = "Transaction discarded because of: wrong number of arguments for 'exec' command";
+            return Err(Failure::new("EXECABORT", why));
+        }
+        if queue.is_invalid {
+            let why = "Transaction discarded because of previous errors.";
+            return Err(Failure::new("EXECABORT", why));
+        }
+        let answers = connection.execute_atomically(&queue.calls, &watched).await?;
+        Ok(answers.map_or(Answer::NullList, Answer::List))
+    })
+}
+
+fn watch<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+    Box::pin(async move {
+        if connection.queue.is_some() {
+            return Err(Failure::error("WATCH inside MULTI is not allowed"));
+        }
+        for key in &words[1..] {
+            if connection.watched.iter().any(|watched| watched.key == *key) {
+                continue;
+            }
+            if connection.watched.len() >= TRANSACTION_PARTS_MAX {
+                return Err(Failure::error(format_args!(
+                    "at most {TRANSACTION_PARTS_MAX} keys can be watched"
+                )));
+            }
+            let found = connection
+                .client
+                .get_linearizable(&mut connection.session, key.clone())
+                .await;
+            let version = found.map_err(|error| connection.failed(error))?.version;
+            let key = key.clone();
+            connection.watched.push(Condition { key, version });
+        }
+        Ok(Answer::OK)
+    })
+}

@@ -1,0 +1,387 @@
+//! A Redis client's connection: its loop, and what it remembers for the next command.
+
+use super::Gateway;
+use super::answer::{Answer, Protocol};
+use super::commands::{self, Access, Command, Run};
+use super::failure::Failure;
+use super::keyspace::{Batches, Call, one_partition};
+use super::outbox::{self, Outbox};
+use super::queue::Queue;
+use super::request::{self, ReadError, Request, bytes_of};
+use katakv_client::client::{AckLevel, Client, Condition, EntryId, Error, Partition, Session};
+use katakv_client::stream::{self, ReadHalf, Socket};
+use katakv_client::wire::AccessToken;
+use katakv_core::{Bytes, LostRange};
+use katakv_net::bounds::{FRAME_PART_BYTES, HELLO_TIMEOUT, ROOM_CHECK_INTERVAL, WRITE_TIMEOUT};
+use katakv_net::capacity::Place;
+use katakv_net::capacity::budget::Share;
+use katakv_net::error::ConnectionError;
+use katakv_net::exchange::{READ_BYTES, Reader, WRITE_BYTES};
+use katakv_net::handle::ConnectionHandle;
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::io::{self, AsyncReadExt, AsyncWriteExt};
+use tokio::time::{Instant, sleep, timeout};
+
+/// How many requests of a connection are executed together.
+const TOGETHER_MAX: usize = 64;
+
+/// What a part of the output takes beside its bytes.
+const PART_OVERHEAD_BYTES: usize = 128;
+
+/// How much is still read, and forgotten, after something that is no request.
+const DISCARDED_BYTES_MAX: u64 = 64 << 20;
+
+/// What a connection remembers.
+pub(super) struct Connection {
+    pub(super) gateway: Arc<Gateway>,
+    pub(super) handle: Arc<ConnectionHandle>,
+    /// Its share of the connections that this process may have.
+    pub(super) place: Arc<Share>,
+    /// The address that the client has connected to.
+    pub(super) own_address: SocketAddr,
+    /// Sends requests with the client's access token.
+    pub(super) client: Client,
+    pub(super) session: Session,
+    /// When its access token was last checked. `None` before it has shown a valid one.
+    pub(super) token_checked: Option<Instant>,
+    pub(super) protocol: Protocol,
+    pub(super) name: Bytes,
+    /// When writes are acknowledged.
+    pub(super) level: AckLevel,
+    /// The last write in each partition.
+    pub(super) written: BTreeMap<Partition, EntryId>,
+    /// The versions that keys had when they were watched.
+    pub(super) watched: Vec<Condition>,
+    /// After MULTI: the commands until EXEC.
+    pub(super) queue: Option<Queue>,
+    /// The memory of the reply.
+    pub(super) reply_memory: Vec<Share>,
+    /// Whether the client has yet to read earlier replies.
+    has_unread: bool,
+    /// Reads are answered here, even if another node leads the partition.
+    pub(super) reads_anywhere: bool,
+    /// It ends when its answers are sent: the client has sent `QUIT`, or its access token has been revoked.
+    pub(super) quits: bool,
+}
+
+/// Serves a client until it closes the connection, or sends something that ends it.
+pub(super) async fn serve(
+    socket: Socket,
+    handle: Arc<ConnectionHandle>,
+    place: Place,
+    gateway: Arc<Gateway>,
+) -> Result<(), ConnectionError> {
+    let own_address = socket.local_addr()?;
+    let accepting = stream::accept_anyone(socket, gateway.credentials.as_ref());
+    let accepted = tokio::select! {
+        biased;
+        accepted = timeout(HELLO_TIMEOUT, accepting) => accepted,
+        closed = handle.closing() => return Err(closed),
+    };
+    let (reader, mut writer) = accepted.map_err(|_| ConnectionError::HelloTimeout)??;
+    let Place::Taken(place) = place else {
+        writer
+            .write_all(b"-ERR max number of clients reached\r\n")
+            .await?;
+        return Err(ConnectionError::TooManyConnections);
+    };
+    let mut connection = Connection::new(gateway, Arc::clone(&handle), own_address, Arc::new(place));
+    let (outbox, writing) = outbox::open(writer);
+    tokio::pin!(writing);
+    let served = tokio::select! {
+        biased;
+        written = &mut writing => return written,
+        served = connection.run(reader, outbox) => served,
+        closed = handle.closing() => return Err(closed),
+    };
+    tokio::select! {
+        biased;
+        written = writing => served.and(written),
+        closed = handle.closing() => Err(closed),
+    }
+}
+
+impl Connection {
+    fn new(
+        gateway: Arc<Gateway>,
+        handle: Arc<ConnectionHandle>,
+        own_address: SocketAddr,
+        place: Arc<Share>,
+    ) -> Connection {
+        Connection {
+            client: gateway.client.clone(),
+            gateway,
+            handle,
+            place,
+            own_address,
+            session: Session::default(),
+            token_checked: None,
+            protocol: Protocol::default(),
+            name: Bytes::default(),
+            level: AckLevel::Quorum,
+            written: BTreeMap::new(),
+            watched: Vec::new(),
+            queue: None,
+            reply_memory: Vec::new(),
+            has_unread: false,
+            reads_anywhere: false,
+            quits: false,
+        }
+    }
+
+    /// A copy that can execute commands at the same time, in the same session.
+    pub(super) fn fork(&self) -> Connection {
+        Connection {
+            client: self.client.clone(),
+            session: self.session.clone(),
+            written: self.written.clone(),
+            level: self.level,
+            has_unread: self.has_unread,
+            ..self.fresh()
+        }
+    }
+
+    /// Forgets everything that the client has said and seen.
+    pub(super) fn reset(&mut self) {
+        *self = Connection {
+            reply_memory: mem::take(&mut self.reply_memory),
+            ..self.fresh()
+        };
+    }
+
+    /// The same connection as it was at first.
+    fn fresh(&self) -> Connection {
+        let (gateway, handle) = (Arc::clone(&self.gateway), Arc::clone(&self.handle));
+        Connection::new(gateway, handle, self.own_address, Arc::clone(&self.place))
+    }
+
+    async fn run(&mut self, reader: ReadHalf, mut outbox: Outbox) -> Result<(), ConnectionError> {
+        let gateway = Arc::clone(&self.gateway);
+        let mut reader = Reader::with_capacity(READ_BYTES, reader);
+        let mut output = Vec::new();
+        // How many requests may be executed together. Large answers come one by one, or they would take much
+        // memory.
+        let mut together = 1;
+        loop {
+            let has_more = !reader.buffer().is_empty();
+            let must_authenticate = self.must_authenticate();
+            let first = tokio::select! {
+                biased;
+                () = gateway.closing.begun(), if !has_more => return Ok(()),
+                read = request::read(&mut reader, must_authenticate, &self.handle, &gateway.capacity) => read,
+            };
+            let most = if must_authenticate { 1 } else { together };
+            let (requests, end) =
+                request::read_together(first, most, &mut reader, &self.handle, &gateway.capacity).await;
+            outbox.client_has_sent();
+            let is_large = self
+                .answer_all(requests, &mut outbox, &mut output, &mut reader)
+                .await;
+            if let Some(Err(ReadError::Protocol(why))) = &end {
+                output.extend(format!("-ERR Protocol error: {why}\r\n").into_bytes());
+                self.flush(&mut outbox, &mut output, &mut reader).await;
+                // A client that is still sending reads the answer afterwards. Closing now would take it away.
+                let rest = &mut (&mut reader).take(DISCARDED_BYTES_MAX);
+                let _ = timeout(WRITE_TIMEOUT, io::copy(rest, &mut io::sink())).await;
+            }
+            together = if is_large {
+                1
+            } else {
+                TOGETHER_MAX.min(2 * together)
+            };
+            let is_last = self.quits || end.is_some();
+            // The replies to requests that have come together leave together.
+            if is_last || is_large || reader.buffer().is_empty() {
+                // The output has copies of the values. The list itself may be long.
+                self.reply_memory = Vec::new();
+                self.flush(&mut outbox, &mut output, &mut reader).await;
+            }
+            if is_last {
+                return match end {
+                    Some(Err(ReadError::Connection(error))) => Err(error),
+                    _ => Ok(()),
+                };
+            }
+        }
+    }
+
+    /// Answers requests until the client ends the connection. Returns whether the answers were large: then the first
+    /// part of them is on its way.
+    async fn answer_all(
+        &mut self,
+        mut requests: VecDeque<Request>,
+        outbox: &mut Outbox,
+        output: &mut Vec<u8>,
+        reader: &mut Reader,
+    ) -> bool {
+        // While this process works for a client, the client is not idle. Before it has authenticated, it counts as idle
+        // whatever it sends, so that it cannot keep out others.
+        let counts_as_idle = self.must_authenticate();
+        let mut is_large = false;
+        while !requests.is_empty() && !self.quits {
+            if !counts_as_idle {
+                self.place.keep();
+            }
+            self.has_unread = outbox.unread() > 0;
+            let answers = self.answer_first(&mut requests).await;
+            self.end_if_revoked(&answers).await;
+            if !counts_as_idle {
+                self.place.progress();
+            }
+            for answer in answers {
+                let mut parts = answer.parts();
+                while parts.encode_next(self.protocol, output) {
+                    if output.len() >= WRITE_BYTES {
+                        is_large = true;
+                        self.flush(outbox, output, reader).await;
+                    }
+                }
+            }
+        }
+        is_large
+    }
+
+    /// Sends the output, and waits if the client has much to read.
+    async fn flush(&self, outbox: &mut Outbox, output: &mut Vec<u8>, requests: &mut Reader) {
+        if output.is_empty() {
+            return;
+        }
+        // One small part is free, so that a client that reads never waits for others.
+        let mut memory = None;
+        while memory.is_none() && (outbox.unread() > 0 || output.len() > FRAME_PART_BYTES) {
+            let unread = &self.gateway.capacity.unread_replies;
+            memory = unread.take(&self.handle, PART_OVERHEAD_BYTES + output.len());
+            if memory.is_none() {
+                sleep(ROOM_CHECK_INTERVAL).await;
+            }
+        }
+        if outbox.unread() == 0 {
+            // From here on the client has to do its part.
+            memory.iter().chain(&self.reply_memory).for_each(Share::progress);
+        }
+        outbox.put(mem::take(output), memory);
+        outbox.wait_for_client(requests).await;
+    }
+
+    /// Takes memory for a part of the reply, until the client has read it.
+    pub(super) fn take_reply_memory(&mut self, bytes: usize) -> Result<(), Failure> {
+        if bytes > 0 {
+            let capacity = &self.gateway.capacity;
+            let memory = capacity.unread_replies.take(&self.handle, bytes);
+            let none = || Failure::error("no memory for the reply: too many wait to be read. Try again");
+            let memory = memory.ok_or_else(none)?;
+            if !self.has_unread {
+                // It waits for this process, and not the other way round.
+                memory.keep();
+            }
+            self.reply_memory.push(memory);
+        }
+        Ok(())
+    }
+
+    /// Answers the first requests: those that can be executed at the same time, or one.
+    async fn answer_first(&mut self, requests: &mut VecDeque<Request>) -> Vec<Answer> {
+        let (mut batches, mut count, mut used) = (Batches::default(), 0, Vec::new());
+        while let Some(Request { words, memory }) = requests.pop_front() {
+            if words.is_empty() {
+                continue;
+            }
+            let command = self.find(&words);
+            if let (Ok(command), None) = (&command, &self.queue)
+                && let Run::Keys(run) = command.run
+                && let Ok(Some(partition)) = one_partition(command.keys.among(&words))
+            {
+                batches.push(partition, count, Call { command, run, words });
+                count += 1;
+                used.push(memory);
+            } else if count > 0 {
+                requests.push_front(Request { words, memory });
+                break;
+            } else {
+                let answer = match command {
+                    Ok(command) => self.execute_next(command, words).await,
+                    Err(failure) => {
+                        self.invalidate_transaction();
+                        Err(failure)
+                    }
+                };
+                return vec![answer.into()];
+            }
+        }
+        self.execute_batches(batches).await
+    }
+
+    /// Whether the client has to show an access token before it may do anything else.
+    pub(super) fn must_authenticate(&self) -> bool {
+        self.gateway.credentials.is_some() && self.token_checked.is_none()
+    }
+
+    /// The command that these words are, if the client may send it now.
+    fn find(&self, words: &[Bytes]) -> Result<&'static Command, Failure> {
+        let command = commands::find(words)?;
+        if self.must_authenticate() && command.access != Access::Anybody {
+            return Err(Failure::new("NOAUTH", "Authentication required."));
+        }
+        self.moved(command, words).map_or(Ok(command), Err)
+    }
+
+    /// Executes a command after all those before it.
+    async fn execute_next(
+        &mut self,
+        command: &'static Command,
+        words: Vec<Bytes>,
+    ) -> Result<Answer, Failure> {
+        if let Some(queue) = &mut self.queue {
+            if let Run::Keys(run) | Run::EachKey(run, _) = command.run {
+                let requests = &self.gateway.capacity.incomplete_requests;
+                let memory = requests.take(&self.handle, bytes_of(&words));
+                return queue.push(Call { command, run, words }, memory);
+            }
+            if !command.is_never_queued {
+                self.invalidate_transaction();
+                return Err(Failure::error("Command not allowed inside a transaction"));
+            }
+        }
+        match command.run {
+            Run::Keys(run) => self.execute(&Call { command, run, words }).await,
+            Run::EachKey(run, combine) => self.execute_split(Call { command, run, words }, combine).await,
+            Run::Connection(run) => run(self, &words),
+            Run::Cluster(run) => run(self, &words).await,
+        }
+    }
+
+    /// The transaction that is being queued will not be executed.
+    fn invalidate_transaction(&mut self) {
+        if let Some(queue) = &mut self.queue {
+            queue.is_invalid = true;
+        }
+    }
+
+    /// Sends further requests with this access token.
+    pub(super) fn authenticate(&mut self, token: AccessToken) {
+        self.client = self.gateway.client.with_token(token);
+        self.token_checked = Some(Instant::now());
+    }
+
+    /// What to answer if an operation failed. The client learns of a loss once: the session goes on
+    /// without what is lost.
+    pub(super) fn failed(&mut self, error: Error) -> Failure {
+        if let Error::Lost { partition, range } = &error {
+            self.forget(*partition, range);
+        }
+        error.into()
+    }
+
+    /// The client learns that this is lost.
+    pub(super) fn forget(&mut self, partition: Partition, range: &LostRange) {
+        self.session.forget(partition, range);
+        self.written
+            .retain(|of, at| *of != partition || !range.contains(*at));
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,193 @@
+use super::*;
+use crate::RedisNodes;
+use katakv_client::Address;
+use katakv_client::client::{ClientOptions, Cluster};
+use katakv_client::placement::{Nodes, Placement};
+use katakv_client::security::Credentials;
+use katakv_client::security::authority::{self, Wanted};
+use katakv_core::{Epoch, Index, NodeId};
+use katakv_net::bounds::{MEMORY_KEPT_FOR, PLACE_KEPT_FOR};
+use katakv_net::capacity::counters::BoundCounters;
+use katakv_net::capacity::{Capacity, ConnectionBounds};
+use katakv_net::closing::Closing;
+use std::time::Duration;
+
+fn handle(host: u8) -> Arc<ConnectionHandle> {
+    Arc::new(ConnectionHandle::new(([10, 0, 0, host], 1).into()))
+}
+
+/// A connection that has the only place. No node answers.
+fn connect(credentials: Option<Credentials>) -> (Connection, Arc<Capacity>) {
+    let bounds = ConnectionBounds {
+        max: 1,
+        ..ConnectionBounds::default()
+    };
+    let capacity = Arc::new(Capacity::new(bounds, BoundCounters::default()));
+    let nodes: [SocketAddr; 3] = [1, 2, 3].map(|port| ([127, 0, 0, 1], port).into());
+    let cluster = Cluster::new(nodes, ClientOptions::default());
+    let own = handle(1);
+    let Some(Place::Taken(place)) = capacity.places.enter(&own) else {
+        panic!("there is a place");
+    };
+    let gateway = Gateway::new(
+        cluster,
+        None,
+        credentials,
+        Arc::clone(&capacity),
+        Closing::default(),
+    );
+    let connection = Connection::new(Arc::new(gateway), own, nodes[0], Arc::new(place));
+    (connection, capacity)
+}
+
+#[tokio::test]
+async fn a_connection_keeps_no_memory_of_a_reply_with_many_values() {
+    let (mut connection, _capacity) = connect(None);
+    for _ in 0..1000 {
+        connection.take_reply_memory(1).unwrap();
+    }
+    assert!(connection.take_reply_memory(1 << 40).is_err(), "they count");
+    let (outbox, _writing) = outbox::open(Box::new(io::sink()));
+    let requests = Box::new(&b"PING\r\n"[..]);
+    connection.run(requests, outbox).await.unwrap();
+    assert_eq!(connection.reply_memory.capacity(), 0);
+}
+
+#[tokio::test]
+async fn the_patterns_of_settings_are_short_together() {
+    let (mut connection, _capacity) = connect(None);
+    for (patterns, are_short) in [(1, true), (2, false)] {
+        let mut words: Vec<Bytes> = vec!["CONFIG".into(), "GET".into()];
+        words.extend(vec![Bytes::from("a".repeat(600)); patterns]);
+        let command = connection.find(&words).unwrap();
+        let answer = connection.execute_next(command, words).await;
+        assert_eq!(answer.is_ok(), are_short, "{patterns}");
+    }
+}
+
+/// Some commands need no node, so none of them would be denied.
+#[tokio::test(start_paused = true)]
+async fn the_access_token_of_a_client_that_sends_commands_is_checked_from_time_to_time() {
+    let (mut connection, _capacity) = connect(None);
+    let authenticated = Instant::now();
+    connection.token_checked = Some(authenticated);
+    sleep(Duration::from_secs(59)).await;
+    connection.end_if_revoked(&[]).await;
+    assert_eq!(connection.token_checked, Some(authenticated));
+    // The client has sent `QUIT`, and no node answers.
+    connection.quits = true;
+    sleep(Duration::from_secs(1)).await;
+    let due = Instant::now();
+    connection.end_if_revoked(&[]).await;
+    assert_eq!(connection.token_checked, Some(due));
+    assert!(connection.quits);
+    assert!(due.elapsed() < Duration::from_secs(3), "{:?}", due.elapsed());
+}
+
+/// Who waits may have gone, and who has shown no access token may be anybody.
+#[tokio::test(start_paused = true)]
+async fn only_a_client_at_work_keeps_its_place_from_others() {
+    let dir = tempfile::tempdir().unwrap();
+    authority::issue(dir.path(), &Wanted::default()).unwrap();
+    let credentials = Credentials::open(dir.path().join("node0")).unwrap();
+    for (credentials, request, is_kept) in [
+        (None, "PING\r\n", true),
+        (None, "WAIT 2 0\r\n", false),
+        (Some(credentials), "PING\r\n", false),
+    ] {
+        let (mut connection, capacity) = connect(credentials);
+        let written = EntryId::new(Epoch(1), Index(5));
+        connection.written.insert(Partition(0), written);
+        let (mut client, requests) = io::duplex(1 << 10);
+        let (outbox, _writing) = outbox::open(Box::new(io::sink()));
+        let sending = async {
+            for _ in 0..8 {
+                client.write_all(request.as_bytes()).await.unwrap();
+                sleep(PLACE_KEPT_FOR / 4).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            ended = connection.run(Box::new(requests), outbox) => panic!("{ended:?}"),
+            () = sending => {}
+        }
+        let has_place = matches!(capacity.places.enter(&handle(2)), Some(Place::Taken(_)));
+        assert_eq!(has_place, !is_kept, "{request}");
+    }
+}
+
+/// With more than three nodes, the others do not have these slots.
+#[tokio::test]
+async fn only_the_replicas_of_a_partition_have_its_slots_the_leader_first() {
+    let (mut connection, _capacity) = connect(None);
+    let addresses: Vec<Address> = (1..=5)
+        .map(|port| Address::Ip(([127, 0, 0, 1], port).into()))
+        .collect();
+    let nodes = Nodes {
+        addresses: addresses.clone(),
+        placement: Placement::spread(5).unwrap(),
+    };
+    assert_eq!(nodes.placement.replicas(Partition(9)), [4, 0, 1].map(NodeId));
+    let cluster = Cluster::new(nodes, ClientOptions::default());
+    cluster.leaders.set(Partition(9), Some(NodeId(0)));
+    let gateway = Arc::get_mut(&mut connection.gateway).unwrap();
+    gateway.cluster = cluster;
+    gateway.nodes = Some(RedisNodes {
+        own: NodeId(0),
+        addresses,
+    });
+    let last = connection.shards().pop().unwrap();
+    let ports: Vec<u16> = last.servers.iter().map(|server| server.port).collect();
+    assert_eq!(ports, [1, 5, 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_reads_is_answered_although_others_have_all_the_memory_for_replies() {
+    let (mut connection, capacity) = connect(None);
+    let mut taken = Vec::new();
+    for host in 2..=u8::MAX {
+        taken.extend(capacity.unread_replies.take(&handle(host), 16 << 20));
+    }
+    assert!(!capacity.unread_replies.has_room(&connection.handle));
+    taken.iter().for_each(Share::keep);
+    let (outbox, _writing) = outbox::open(Box::new(io::sink()));
+    let serving = connection.run(Box::new(&b"PING\r\n"[..]), outbox);
+    timeout(Duration::from_secs(1), serving).await.unwrap().unwrap();
+    assert!(
+        !connection.has_unread,
+        "so its memory is not taken while it waits for a node"
+    );
+}
+
+/// Otherwise a client could keep memory for as long as it sends commands, and never read.
+#[tokio::test(start_paused = true)]
+async fn a_client_that_does_not_read_loses_the_memory_of_a_fork_too() {
+    for has_unread in [false, true] {
+        let (mut connection, capacity) = connect(None);
+        connection.has_unread = has_unread;
+        let mut fork = connection.fork();
+        while fork.take_reply_memory(1 << 20).is_ok() {}
+        sleep(MEMORY_KEPT_FOR).await;
+        let of_another = capacity.unread_replies.take(&handle(1), 1 << 20);
+        assert_eq!(of_another.is_some(), has_unread);
+    }
+}
+
+/// The connection takes over what its fork has written. `WAIT` would otherwise return at once after a read.
+#[tokio::test]
+async fn a_fork_knows_the_writes_that_are_still_to_be_waited_for() {
+    let (mut connection, _capacity) = connect(None);
+    connection
+        .written
+        .insert(Partition(0), EntryId::new(Epoch(1), Index(5)));
+    assert_eq!(connection.fork().written, connection.written);
+}
+
+/// The replies before `RESET` are not sent yet.
+#[tokio::test]
+async fn a_reset_keeps_the_memory_of_earlier_replies() {
+    let (mut connection, _capacity) = connect(None);
+    connection.take_reply_memory(1).unwrap();
+    connection.reset();
+    assert_eq!(connection.reply_memory.len(), 1);
+}

@@ -1,0 +1,88 @@
+//! Why a command failed, as clients of Redis read it: a code in capitals, then a text.
+
+use katakv_client::client::Error;
+use std::fmt::Display;
+
+/// An error reply.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Failure(pub(super) String);
+
+const UNAVAILABLE: &str = "CLUSTERDOWN";
+const DENIED: &str = "NOPERM";
+
+impl Failure {
+    pub(super) fn new(code: &str, why: impl Display) -> Failure {
+        Failure(format!("{code} {why}"))
+    }
+
+    /// The command is wrong, or cannot be executed on this key.
+    pub(super) fn error(why: impl Display) -> Failure {
+        Failure::new("ERR", why)
+    }
+
+    /// Whether nobody has answered in time.
+    pub(super) fn is_unavailable(&self) -> bool {
+        self.0.starts_with(UNAVAILABLE)
+    }
+
+    /// Whether the access token does not allow the command.
+    pub(super) fn is_denied(&self) -> bool {
+        self.0.starts_with(DENIED)
+    }
+
+    pub(super) fn syntax() -> Failure {
+        Failure::error("syntax error")
+    }
+
+    pub(super) fn not_an_integer() -> Failure {
+        Failure::error("value is not an integer or out of range")
+    }
+
+    pub(super) fn several_partitions() -> Failure {
+        Failure::new(
+            "CROSSSLOT",
+            "Keys in request don't hash to the same partition. Give them the same {hash tag}",
+        )
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        match error {
+            Error::Lost { partition, range } => Failure::new(
+                "LOST",
+                format_args!(
+                    "a failover has truncated the entries {range} of {partition}, which this connection had \
+                     seen. Nothing was done now. The connection goes on without them: read again"
+                ),
+            ),
+            Error::OutcomeUnknown { .. } => Failure::new("UNKNOWN", error),
+            Error::Unavailable { .. } => Failure::new(UNAVAILABLE, error),
+            Error::PermissionDenied { needed } => Failure::new(
+                DENIED,
+                format_args!("this needs an access token with the role `{needed}`"),
+            ),
+            Error::NotANumber { .. } => Failure::not_an_integer(),
+            Error::Overflow { .. } => Failure::error("increment or decrement would overflow"),
+            Error::Conflict { .. } => Failure::new("TRYAGAIN", error),
+            Error::TooLong { .. } => Failure::error("string exceeds maximum allowed size"),
+            Error::NotYet { .. } | Error::Invalid(_) | Error::WrongCluster(_) => Failure::error(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_can_tell_an_unavailable_cluster_from_a_wrong_command() {
+        let attempts = "n0: cannot connect".to_owned();
+        let failure = Failure::from(Error::Unavailable { attempts });
+        assert!(
+            failure.is_unavailable() && failure.0.starts_with("CLUSTERDOWN "),
+            "{failure:?}"
+        );
+        assert!(!Failure::syntax().is_unavailable());
+    }
+}

@@ -1,0 +1,186 @@
+//! Commands that have come together. Those on different partitions are executed at the same time. Those on
+//! one partition are executed in their order, as far as anybody can tell: their changes go into the log
+//! together, and their reads do not wait for each other.
+
+use super::{Call, Connection, View};
+use crate::answer::Answer;
+use crate::commands::Access;
+use crate::keyspace::Stop;
+use katakv_client::client::{Error, Partition};
+use katakv_core::Transaction;
+use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, transaction_bytes};
+use std::collections::{BTreeMap, BTreeSet};
+use tokio::task::JoinSet;
+
+/// Commands by partition, in their order, each with the place of its answer.
+#[derive(Debug, Default)]
+pub(crate) struct Batches(BTreeMap<Partition, (Vec<usize>, Vec<Call>)>);
+
+impl Batches {
+    pub(crate) fn push(&mut self, partition: Partition, place: usize, call: Call) {
+        let (places, calls) = self.0.entry(partition).or_default();
+        places.push(place);
+        calls.push(call);
+    }
+}
+
+impl Connection {
+    /// Executes the commands, and returns their answers in the order of their places.
+    pub(crate) async fn execute_batches(&mut self, Batches(mut batches): Batches) -> Vec<Answer> {
+        if batches.len() == 1
+            && let Some((_, (_, calls))) = batches.pop_first()
+        {
+            return self.execute_in_order(&calls).await;
+        }
+        let mut running = JoinSet::new();
+        for (partition, (places, calls)) in batches {
+            let mut fork = self.fork();
+            running.spawn(async move {
+                let found = fork.execute_in_order(&calls).await;
+                (partition, fork, places, found)
+            });
+        }
+        let mut answers = BTreeMap::new();
+        for (partition, mut fork, places, found) in running.join_all().await {
+            self.session.take_over(partition, &fork.session);
+            // It has written something, or has reported a loss.
+            self.written.remove(&partition);
+            self.written.extend(fork.written.remove_entry(&partition));
+            self.reply_memory.extend(fork.reply_memory);
+            answers.extend(places.into_iter().zip(found));
+        }
+        answers.into_values().collect()
+    }
+
+    /// Executes commands on one partition.
+    async fn execute_in_order(&mut self, calls: &[Call]) -> Vec<Answer> {
+        let mut answers = Vec::with_capacity(calls.len());
+        while let left @ [next, ..] = &calls[answers.len()..] {
+            let reads = left
+                .iter()
+                .take_while(|call| call.command.access == Access::Reads);
+            let several = match reads.count() {
+                0 | 1 => self.write_several(left).await,
+                count => self.read_several(&left[..count]).await,
+            };
+            match several {
+                Some(several) => answers.extend(several),
+                None => answers.push(self.execute(next).await.into()),
+            }
+        }
+        answers
+    }
+
+    /// Answers commands that only read.
+    async fn read_several(&mut self, calls: &[Call]) -> Option<Vec<Answer>> {
+        let mut known = BTreeMap::new();
+        loop {
+            let mut missing = Vec::new();
+            let mut answers = Vec::with_capacity(calls.len());
+            for call in calls {
+                match (call.run)(&mut View::new(&known, true), &call.words) {
+                    Ok(answer) => answers.push(answer),
+                    Err(Stop::Failed(failure)) => answers.push(Answer::Failed(failure)),
+                    Err(Stop::Missing(keys)) => missing.extend(keys),
+                }
+            }
+            if missing.is_empty() {
+                return Some(answers);
+            }
+            let mut distinct = BTreeSet::new();
+            missing.retain(|key| distinct.insert(key.clone()));
+            if let Err(failure) = self.load(missing, false, &mut known).await {
+                // The client learns of a loss once, and the other commands are executed after that. If nobody answers,
+                // they would only wait as long.
+                let failed = if failure.is_unavailable() { calls.len() } else { 1 };
+                return Some(vec![Answer::Failed(failure); failed]);
+            }
+        }
+    }
+
+    /// Makes the changes of the first commands as one transaction, if there are several that do not depend on
+    /// what is there. `None` if nothing was done.
+    async fn write_several(&mut self, calls: &[Call]) -> Option<Vec<Answer>> {
+        if calls.len() < 2 {
+            return None;
+        }
+        let (answers, transaction) = independent_changes(calls);
+        if answers.len() < 2 {
+            return None;
+        }
+        match self.write(transaction).await {
+            Ok(_) => Some(answers),
+            // Only one of them may be invalid, and the client learns of a loss once.
+            Err(Error::Invalid(_) | Error::Lost { .. }) => None,
+            Err(error) => Some(vec![Answer::Failed(error.into()); answers.len()]),
+        }
+    }
+}
+
+/// The answers of the first commands that do not depend on what is there, or only on each other, and their
+/// changes: as many as fit into one transaction.
+fn independent_changes(calls: &[Call]) -> (Vec<Answer>, Transaction) {
+    let (mut parts, mut bytes) = (0, 0);
+    let fitting = calls.iter().take_while(|call| {
+        let keys = call.command.keys.among(&call.words).count();
+        parts += keys;
+        bytes += transaction_bytes(keys, &call.words);
+        parts <= TRANSACTION_PARTS_MAX && bytes <= TRANSACTION_BYTES_MAX
+    });
+    let (mut count, nothing) = (fitting.count(), BTreeMap::new());
+    loop {
+        let mut view = View::new(&nothing, false);
+        let answer = |call: &Call| {
+            let answer = (call.run)(&mut view, &call.words).ok()?;
+            view.is_independent().then_some(answer)
+        };
+        let answers: Vec<Answer> = calls[..count].iter().map_while(answer).collect();
+        if answers.len() == count {
+            return (answers, view.into_transaction());
+        }
+        count = answers.len();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::{self, Run};
+    use katakv_core::Bytes;
+
+    fn call(text: &str) -> Call {
+        let words: Vec<Bytes> = text.split(' ').map(Bytes::from).collect();
+        let command = commands::find(&words).unwrap();
+        let (Run::Keys(run) | Run::EachKey(run, _)) = command.run else {
+            panic!("{text} is not a command on keys");
+        };
+        Call { command, run, words }
+    }
+
+    #[test]
+    fn commands_go_together_until_one_depends_on_what_is_there() {
+        for (together, next) in [
+            (&["SET a 1", "SET b 2 EX 9", "GET a", "MGET b a"][..], "GET c"),
+            (&["SET a 1", "INCR a", "APPEND a 0", "GET a"], "INCR b"),
+            (&["SET a 1", "DEL a", "SETNX a 2"], "SETNX b 2"),
+            (&["SET a 1"], "SET a 1 EX never"),
+        ] {
+            let mut calls: Vec<Call> = together.iter().map(|text| call(text)).collect();
+            calls.extend([call(next), call("SET d 4")]);
+            let (answers, transaction) = independent_changes(&calls);
+            assert_eq!(answers.len(), together.len(), "{together:?}, {next}");
+            assert!(transaction.conditions.is_empty() && !transaction.ops.is_empty());
+        }
+    }
+
+    #[test]
+    fn as_many_go_together_as_fit_into_a_transaction() {
+        let small: Vec<Call> = (0..200).map(|number| call(&format!("SET a {number}"))).collect();
+        assert_eq!(independent_changes(&small).0.len(), TRANSACTION_PARTS_MAX);
+        let large = "x".repeat(TRANSACTION_BYTES_MAX / 4);
+        let large: Vec<Call> = (0..9).map(|_| call(&format!("SET a {large}"))).collect();
+        let (answers, transaction) = independent_changes(&large);
+        assert_eq!(answers.len(), 3);
+        assert!(transaction.bytes() <= TRANSACTION_BYTES_MAX);
+    }
+}

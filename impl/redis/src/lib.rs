@@ -1,0 +1,87 @@
+//! The Redis protocol: clients of Redis can use this store as they are.
+//!
+//! Nodes and routers listen for them at an address of their own, and execute their commands as clients of the
+//! cluster. Each connection has a [`Session`](katakv_client::session::Session): it reads its own writes, and its reads
+//! never go back in time.
+//!
+//! - `request.rs`: bytes to commands; `answer.rs` and `failure.rs`: answers to bytes
+//! - `connection.rs`: what a connection remembers, and its loop; `queue.rs`: the commands of a transaction;
+//!   `outbox.rs`: answers that the client has yet to read
+//! - `topology.rs`: which server has which slots
+//! - `commands/`: every command, each in one place
+//! - `keyspace/`: reads the keys that commands need, and makes their changes as one transaction
+//!
+//! What differs from Redis is in `specs/redis.md`.
+
+#![allow(missing_docs, reason = "for the other crates of the store alone")]
+
+mod answer;
+mod commands;
+mod connection;
+mod cursors;
+mod failure;
+mod keyspace;
+mod outbox;
+mod queue;
+mod request;
+mod topology;
+
+pub use topology::RedisNodes;
+
+use cursors::Cursors;
+use katakv_client::client::{Client, Cluster};
+use katakv_client::security::Credentials;
+use katakv_net::accept;
+use katakv_net::capacity::Capacity;
+use katakv_net::closing::Closing;
+use katakv_net::listener::Listener;
+use katakv_platform as platform;
+use rand::Rng;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// What the Redis clients of this process share.
+pub struct Gateway {
+    client: Client,
+    cluster: Cluster,
+    /// If each node has its own slots.
+    nodes: Option<RedisNodes>,
+    credentials: Option<Credentials>,
+    capacity: Arc<Capacity>,
+    closing: Closing,
+    cursors: Cursors,
+    started: Instant,
+    /// Names this process to clients of Redis Cluster.
+    id: String,
+}
+
+impl Gateway {
+    /// Commands are sent to `cluster`. The connections count as those of other clients do, in `capacity`.
+    pub fn new(
+        cluster: Cluster,
+        nodes: Option<RedisNodes>,
+        credentials: Option<Credentials>,
+        capacity: Arc<Capacity>,
+        closing: Closing,
+    ) -> Gateway {
+        let mut rng = platform::rng();
+        Gateway {
+            client: Client::for_others(cluster.clone()),
+            cluster,
+            nodes,
+            credentials,
+            capacity,
+            closing,
+            cursors: Cursors::default(),
+            started: Instant::now(),
+            id: (0..5).map(|_| format!("{:08x}", rng.random::<u32>())).collect(),
+        }
+    }
+
+    /// Serves until connections have to end, and returns when they have.
+    pub async fn run(self, listener: Listener) {
+        let gateway = Arc::new(self);
+        let serve = |socket, handle, place| connection::serve(socket, handle, place, Arc::clone(&gateway));
+        accept::run(listener, &gateway.capacity.places, gateway.closing.begun(), serve).await;
+    }
+}

@@ -1,0 +1,163 @@
+//! Answers on their way to the client.
+//!
+//! Many libraries send a whole pipeline before they read the first answer. So a connection goes on with the next
+//! requests while the client does not read. What waits for the client takes memory from the budget of all connections.
+
+use katakv_client::stream::WriteHalf;
+use katakv_net::bounds::WRITE_TIMEOUT;
+use katakv_net::capacity::budget::Share;
+use katakv_net::error::ConnectionError;
+use katakv_net::exchange::Reader;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
+use tokio::sync::{mpsc, watch};
+use tokio::time::timeout;
+
+/// With more than this, the connection waits for a client that reads.
+const UNREAD_BYTES_MAX: usize = 1 << 20;
+
+/// A client that has read nothing for so long may be sending.
+const READS_WITHIN: Duration = Duration::from_millis(10);
+
+/// Some bytes of answers, and the memory that they take.
+struct Part {
+    bytes: Vec<u8>,
+    memory: Option<Share>,
+}
+
+/// Takes answers. Dropping it ends the writer once everything is written.
+pub(super) struct Outbox {
+    parts: mpsc::UnboundedSender<Part>,
+    /// How many bytes it has taken, and how many of them are written.
+    taken: usize,
+    written: watch::Receiver<usize>,
+    /// How many were written when the client last read nothing for a while.
+    stalled_at: Option<usize>,
+    requests: Arc<AtomicU64>,
+}
+
+/// An outbox for `writer`, and what writes its content.
+pub(super) fn open(writer: WriteHalf) -> (Outbox, impl Future<Output = Result<(), ConnectionError>>) {
+    let (parts, queue) = mpsc::unbounded_channel();
+    let (progress, written) = watch::channel(0);
+    let requests = Arc::<AtomicU64>::default();
+    let outbox = Outbox {
+        parts,
+        taken: 0,
+        written,
+        stalled_at: None,
+        requests: Arc::clone(&requests),
+    };
+    (outbox, write(writer, queue, progress, requests))
+}
+
+impl Outbox {
+    /// Queues a part. It goes out at once if the client reads.
+    pub(super) fn put(&mut self, bytes: Vec<u8>, memory: Option<Share>) {
+        self.taken += bytes.len();
+        // It fails only when the writer has ended, and the connection with it.
+        let _ = self.parts.send(Part { bytes, memory });
+    }
+
+    /// How many bytes are not written.
+    pub(super) fn unread(&self) -> usize {
+        self.taken - *self.written.borrow()
+    }
+
+    /// Waits while there is much to read, unless the client is still sending.
+    pub(super) async fn wait_for_client(&mut self, requests: &mut Reader) {
+        let mut may_send = true;
+        while self.unread() > UNREAD_BYTES_MAX {
+            let written = *self.written.borrow_and_update();
+            let has_read = if self.stalled_at == Some(written) {
+                tokio::select! {
+                    biased;
+                    more = requests.fill_buf(), if may_send => {
+                        may_send = more.is_ok_and(|more| !more.is_empty());
+                        if may_send {
+                            return;
+                        }
+                        continue;
+                    }
+                    changed = self.written.changed() => changed,
+                }
+            } else if let Ok(changed) = timeout(READS_WITHIN, self.written.changed()).await {
+                changed
+            } else {
+                self.stalled_at = Some(written);
+                continue;
+            };
+            if has_read.is_err() {
+                // The writer has ended, and the connection ends with it.
+                return;
+            }
+        }
+    }
+
+    /// The client has sent a request.
+    pub(super) fn client_has_sent(&self) {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+async fn write(
+    mut writer: WriteHalf,
+    mut queue: mpsc::UnboundedReceiver<Part>,
+    progress: watch::Sender<usize>,
+    requests: Arc<AtomicU64>,
+) -> Result<(), ConnectionError> {
+    while let Some(Part { bytes, memory }) = queue.recv().await {
+        let mut rest = &bytes[..];
+        while !rest.is_empty() {
+            let before = requests.load(Ordering::Relaxed);
+            match timeout(WRITE_TIMEOUT, writer.write(rest)).await {
+                Ok(written) => {
+                    let written = written?;
+                    if written == 0 {
+                        return Err(io::Error::from(io::ErrorKind::WriteZero).into());
+                    }
+                    rest = &rest[written..];
+                    // Only who reads makes progress.
+                    memory.iter().for_each(Share::progress);
+                    progress.send_modify(|total| *total += written);
+                }
+                // It is still sending.
+                Err(_) if requests.load(Ordering::Relaxed) > before => {}
+                Err(_) => return Err(ConnectionError::WriteTimeout),
+            }
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::sleep;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_reads_nothing_has_time_for_as_long_as_it_sends() {
+        let (_client, server) = tokio::io::duplex(10);
+        let (mut outbox, writing) = open(Box::new(server));
+        outbox.put(vec![0; 100], None);
+        let sending = async {
+            for _ in 0..10 {
+                sleep(WRITE_TIMEOUT / 2).await;
+                outbox.client_has_sent();
+            }
+        };
+        tokio::pin!(writing);
+        tokio::select! {
+            ended = &mut writing => panic!("{ended:?}"),
+            () = sending => {}
+        }
+        let ended = timeout(3 * WRITE_TIMEOUT, writing).await;
+        assert!(
+            matches!(ended, Ok(Err(ConnectionError::WriteTimeout))),
+            "{ended:?}"
+        );
+    }
+}

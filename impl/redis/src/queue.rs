@@ -1,0 +1,41 @@
+//! The commands between MULTI and EXEC.
+
+use super::answer::Answer;
+use super::failure::Failure;
+use super::keyspace::Call;
+use super::request::bytes_of;
+use katakv_net::capacity::budget::Share;
+
+/// How many commands a transaction may have, and how many bytes they may have together. They fit into a
+/// transaction of the store if each changes one key.
+const CALLS_MAX: usize = katakv_core::limits::TRANSACTION_PARTS_MAX;
+const CALLS_BYTES_MAX: usize = katakv_core::limits::TRANSACTION_BYTES_MAX;
+
+/// The commands of a transaction.
+#[derive(Debug, Default)]
+pub(super) struct Queue {
+    pub(super) calls: Vec<Call>,
+    /// One of them was wrong, so none will be executed.
+    pub(super) is_invalid: bool,
+    /// What they take.
+    memory: Vec<Share>,
+}
+
+impl Queue {
+    /// Adds a command, and the memory that it takes until the transaction ends.
+    pub(super) fn push(&mut self, call: Call, memory: Option<Share>) -> Result<Answer, Failure> {
+        let queued: usize = self.calls.iter().map(|call| bytes_of(&call.words)).sum();
+        let is_too_large = self.calls.len() >= CALLS_MAX || queued + bytes_of(&call.words) > CALLS_BYTES_MAX;
+        let why = match memory {
+            _ if is_too_large => "the transaction is too large. Split it",
+            None => "no memory for the transaction: too many are open. Try again",
+            Some(memory) => {
+                self.calls.push(call);
+                self.memory.push(memory);
+                return Ok(Answer::Status("QUEUED"));
+            }
+        };
+        self.is_invalid = true;
+        Err(Failure::error(why))
+    }
+}

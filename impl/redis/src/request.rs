@@ -1,0 +1,327 @@
+//! Reads requests: a list of byte strings, or a line of words as people type it into a terminal.
+//!
+//! Requests are never nested, and this reader knows nothing else. A general decoder of the protocol follows
+//! lists within lists, and a few megabytes of these exhaust its stack.
+
+use katakv_core::Bytes;
+use katakv_net::bounds::{CLIENT_FRAME_BYTES_MAX, FRAME_PART_BYTES, FRAME_TIMEOUT};
+use katakv_net::capacity::Capacity;
+use katakv_net::capacity::budget::Share;
+use katakv_net::error::ConnectionError;
+use katakv_net::exchange::{Incoming, READ_BYTES, Reader};
+use katakv_net::handle::ConnectionHandle;
+use std::collections::VecDeque;
+use std::io;
+use std::sync::Arc;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt};
+use tokio::time::timeout;
+
+/// How long a line may be: a length, or a request that was typed.
+const LINE_BYTES_MAX: u64 = 64 << 10;
+/// What a word takes beside its bytes. So many empty words are not free.
+const WORD_OVERHEAD_BYTES: usize = 48;
+/// How long a request may be while the client has yet to authenticate.
+const UNAUTHENTICATED_BYTES_MAX: usize = 16 << 10;
+
+/// Why there is no request.
+#[derive(Debug)]
+pub(super) enum ReadError {
+    /// It is not one. The connection ends with this message.
+    Protocol(String),
+    Connection(ConnectionError),
+}
+
+impl ReadError {
+    fn protocol(why: &str) -> ReadError {
+        ReadError::Protocol(why.to_owned())
+    }
+}
+
+impl From<ConnectionError> for ReadError {
+    fn from(error: ConnectionError) -> ReadError {
+        ReadError::Connection(error)
+    }
+}
+
+impl From<io::Error> for ReadError {
+    fn from(error: io::Error) -> ReadError {
+        ReadError::Connection(error.into())
+    }
+}
+
+/// A request.
+#[derive(Debug, Default)]
+pub(super) struct Request {
+    /// The name of a command, and its arguments.
+    pub(super) words: Vec<Bytes>,
+    /// The memory that they take, if they are large.
+    pub(super) memory: Vec<Share>,
+}
+
+/// The memory that these words take.
+pub(super) fn bytes_of(words: &[Bytes]) -> usize {
+    words.iter().map(|word| word.len() + WORD_OVERHEAD_BYTES).sum()
+}
+
+/// Reads a request. `None` at the end of the connection.
+pub(super) async fn read(
+    reader: &mut Reader,
+    must_authenticate: bool,
+    connection: &Arc<ConnectionHandle>,
+    capacity: &Capacity,
+) -> Result<Option<Request>, ReadError> {
+    let first = timeout(capacity.idle_timeout, reader.fill_buf()).await;
+    if first.map_err(|_| ConnectionError::Idle)??.is_empty() {
+        return Ok(None);
+    }
+    let request = timeout(
+        FRAME_TIMEOUT,
+        read_begun(reader, must_authenticate, connection, capacity),
+    )
+    .await;
+    request.map_err(|_| ConnectionError::IncompleteFrame)?.map(Some)
+}
+
+/// The requests that have come together with the first one, at most `most`, and how the connection has ended if
+/// it has. Together they are hardly larger than the read buffer: a large one must not wait for the memory of those
+/// before it. Before the client has authenticated, its requests come one by one.
+pub(super) async fn read_together(
+    first: Result<Option<Request>, ReadError>,
+    most: usize,
+    reader: &mut Reader,
+    connection: &Arc<ConnectionHandle>,
+    capacity: &Capacity,
+) -> (VecDeque<Request>, Option<Result<(), ReadError>>) {
+    let (mut requests, mut bytes, mut next) = (VecDeque::new(), 0, first);
+    loop {
+        match next {
+            Ok(Some(request)) => {
+                bytes += bytes_of(&request.words);
+                requests.push_back(request);
+            }
+            Ok(None) => return (requests, Some(Ok(()))),
+            Err(error) => return (requests, Some(Err(error))),
+        }
+        if requests.len() >= most || bytes >= READ_BYTES || reader.buffer().is_empty() {
+            return (requests, None);
+        }
+        next = read(reader, false, connection, capacity).await;
+    }
+}
+
+async fn read_begun(
+    reader: &mut Reader,
+    must_authenticate: bool,
+    connection: &Arc<ConnectionHandle>,
+    capacity: &Capacity,
+) -> Result<Request, ReadError> {
+    let mut left = if must_authenticate {
+        UNAUTHENTICATED_BYTES_MAX
+    } else {
+        CLIENT_FRAME_BYTES_MAX
+    };
+    let line = read_line(reader).await?;
+    let Some(count) = line.strip_prefix(b"*") else {
+        // It takes no memory from the budget, so it has to be small.
+        return typed(&line, left.min(FRAME_PART_BYTES));
+    };
+    // A negative number of words is as good as none.
+    let count = number(count).map(|count| usize::try_from(count).unwrap_or(0));
+    let count = count.filter(|count| *count <= left / WORD_OVERHEAD_BYTES);
+    let count = count.ok_or_else(|| ReadError::protocol("invalid multibulk length"))?;
+    let (mut words, mut incoming) = (Vec::new(), Incoming::default());
+    let overhead = count * WORD_OVERHEAD_BYTES;
+    if overhead > FRAME_PART_BYTES {
+        incoming.take(overhead, connection, capacity).await;
+    }
+    for _ in 0..count {
+        let line = read_line(reader).await?;
+        let bytes = line.strip_prefix(b"$").ok_or_else(|| {
+            let first = line.first().map(|first| first.escape_ascii().to_string());
+            ReadError::Protocol(format!("expected '$', got '{}'", first.unwrap_or_default()))
+        })?;
+        let bytes = number(bytes).and_then(|bytes| usize::try_from(bytes).ok());
+        let bytes = bytes.ok_or_else(|| ReadError::protocol("invalid bulk length"))?;
+        left = bytes
+            .checked_add(WORD_OVERHEAD_BYTES)
+            .and_then(|bytes| left.checked_sub(bytes))
+            .ok_or_else(|| ReadError::protocol("invalid bulk length: the request is too large"))?;
+        let begin = incoming.bytes.len();
+        incoming.read(reader, bytes + 2, connection, capacity).await?;
+        let word = incoming.bytes[begin..].strip_suffix(b"\r\n");
+        words.push(Bytes::from(
+            word.ok_or_else(|| ReadError::protocol("a string without its end"))?,
+        ));
+    }
+    let memory = incoming.memory;
+    Ok(Request { words, memory })
+}
+
+/// The words of a line that somebody has typed. They may take `bytes_max` bytes of memory.
+fn typed(line: &[u8], bytes_max: usize) -> Result<Request, ReadError> {
+    let words = line
+        .split(u8::is_ascii_whitespace)
+        .filter(|word| !word.is_empty());
+    let words: Vec<Bytes> = words.map(Bytes::from).collect();
+    if bytes_of(&words) > bytes_max {
+        return Err(ReadError::protocol("too big inline request"));
+    }
+    // A browser sends what any page wants it to send. None of it is a command.
+    let is_http = |first: &Bytes| {
+        ["POST", "HOST:"]
+            .iter()
+            .any(|word| first.eq_ignore_ascii_case(word.as_bytes()))
+    };
+    if words.first().is_some_and(is_http) {
+        return Err(ReadError::protocol("this is no web server"));
+    }
+    // The page can also choose a part of what a browser says first with TLS.
+    if line
+        .iter()
+        .any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace())
+    {
+        return Err(ReadError::protocol("a typed command has no control characters"));
+    }
+    if line.iter().any(|byte| b"\"'".contains(byte)) {
+        return Err(ReadError::protocol(
+            "a typed command has no quotes. redis-cli reads them",
+        ));
+    }
+    let memory = Vec::new();
+    Ok(Request { words, memory })
+}
+
+/// Reads a line, without its end.
+async fn read_line(reader: &mut Reader) -> Result<Vec<u8>, ReadError> {
+    let mut line = Vec::new();
+    reader.take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await?;
+    match line.strip_suffix(b"\n") {
+        Some(line) => Ok(line.strip_suffix(b"\r").unwrap_or(line).to_vec()),
+        None if line.len() as u64 == LINE_BYTES_MAX => Err(ReadError::protocol("too big inline request")),
+        None => Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
+    }
+}
+
+fn number(digits: &[u8]) -> Option<i64> {
+    std::str::from_utf8(digits).ok()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_net::capacity::ConnectionBounds;
+    use katakv_net::capacity::counters::BoundCounters;
+
+    async fn read_all(bytes: &[u8]) -> Result<Vec<String>, String> {
+        read_all_of(false, bytes).await
+    }
+
+    async fn read_all_of(must_authenticate: bool, bytes: &[u8]) -> Result<Vec<String>, String> {
+        let handle = Arc::new(ConnectionHandle::new("10.0.0.1:1".parse().unwrap()));
+        let capacity = Capacity::new(ConnectionBounds::default(), BoundCounters::default());
+        let mut reader = Reader::new(Box::new(io::Cursor::new(bytes.to_vec())));
+        let mut requests = Vec::new();
+        loop {
+            match read(&mut reader, must_authenticate, &handle, &capacity).await {
+                Ok(Some(request)) => requests.push(format!("{:?}", request.words)),
+                Ok(None) => return Ok(requests),
+                Err(ReadError::Protocol(why)) => return Err(why),
+                Err(ReadError::Connection(why)) => return Err(why.to_string()),
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn requests_of_programs_and_of_people() {
+        let requests = read_all(b"*2\r\n$3\r\nGET\r\n$3\r\na\r\n\r\nset  a 1\n*0\r\n\r\n").await;
+        let expected = [r#"["GET", "a\r\n"]"#, r#"["set", "a", "1"]"#, "[]", "[]"];
+        assert_eq!(requests.unwrap(), expected);
+    }
+
+    #[tokio::test]
+    async fn requests_that_come_together_are_hardly_larger_than_the_read_buffer() {
+        let handle = Arc::new(ConnectionHandle::new("10.0.0.1:1".parse().unwrap()));
+        let capacity = Capacity::new(ConnectionBounds::default(), BoundCounters::default());
+        let word = vec![b'a'; READ_BYTES / 2 - 100];
+        let large = [format!("*1\r\n${}\r\n", word.len()).as_bytes(), &word, b"\r\n"].concat();
+        let bytes = [b"PING\r\n".repeat(10), large.repeat(9)].concat();
+        let mut reader = Reader::with_capacity(READ_BYTES, Box::new(io::Cursor::new(bytes)));
+        let mut counts = Vec::new();
+        loop {
+            let first = read(&mut reader, false, &handle, &capacity).await;
+            let (requests, end) = read_together(first, 8, &mut reader, &handle, &capacity).await;
+            counts.push(requests.len());
+            if end.is_some() {
+                break;
+            }
+        }
+        assert_eq!(counts.iter().sum::<usize>(), 19);
+        assert!(
+            counts[0] == 8 && counts[2..].iter().all(|count| *count <= 3),
+            "{counts:?}"
+        );
+    }
+
+    #[tokio::test]
+    async fn many_short_words_take_memory_from_the_budget() {
+        let handle = Arc::new(ConnectionHandle::new("10.0.0.1:1".parse().unwrap()));
+        let capacity = Capacity::new(ConnectionBounds::default(), BoundCounters::default());
+        for (words, are_many) in [(1_000, false), (2_000, true)] {
+            let bytes = [format!("*{words}\r\n").into_bytes(), b"$1\r\na\r\n".repeat(words)].concat();
+            let mut reader = Reader::new(Box::new(io::Cursor::new(bytes)));
+            let request = read(&mut reader, false, &handle, &capacity).await.unwrap();
+            assert_eq!(!request.unwrap().memory.is_empty(), are_many, "{words}");
+        }
+    }
+
+    #[tokio::test]
+    async fn who_has_shown_no_access_token_can_send_little() {
+        let request = |bytes: usize| {
+            [
+                format!("*1\r\n${bytes}\r\n").into_bytes(),
+                vec![b'a'; bytes],
+                b"\r\n".to_vec(),
+            ]
+            .concat()
+        };
+        assert!(read_all_of(true, &request(200)).await.is_ok());
+        assert!(read_all_of(true, &request(20_000)).await.is_err());
+        assert!(read_all_of(true, b"*400\r\n").await.is_err());
+        assert!(read_all_of(false, &request(20_000)).await.is_ok());
+        let typed = |words: usize| [b"a ".repeat(words), b"\r\n".to_vec()].concat();
+        assert!(read_all_of(true, &typed(300)).await.is_ok());
+        assert!(read_all_of(true, &typed(400)).await.is_err());
+        assert!(read_all_of(false, &typed(400)).await.is_ok());
+        // A short line may have so many words that they take much memory.
+        assert!(read_all_of(false, &typed(30_000)).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn what_is_no_request_is_an_error_at_once() {
+        let nested = b"*1\r\n".repeat(500_000);
+        for (bytes, expected) in [
+            (&nested[..], "expected '$', got '*'"),
+            (b"*1\r\n\r\n", "expected '$', got ''"),
+            (b"*x\r\n", "invalid multibulk length"),
+            (b"*2000000000\r\n", "invalid multibulk length"),
+            (b"*1\r\n$-1\r\n", "invalid bulk length"),
+            (b"*1\r\n$99999999999\r\n", "the request is too large"),
+            (b"*1\r\n$9223372036854775807\r\n", "the request is too large"),
+            (b"*1\r\n$18446744073709551615\r\n", "invalid bulk length"),
+            (b"*1\r\n$1\r\nabc", "a string without its end"),
+            (b"*2\r\n$1\r\n", "connection lost"),
+            (b"PIN", "connection lost"),
+            (&[b'a'; 1 << 17], "too big inline request"),
+            (b"POST / HTTP/1.1\r\nSET a 1\r\n", "no web server"),
+            (b"PUT / HTTP/1.1\r\nhost: a\r\n\r\nSET a 1\r\n", "no web server"),
+            (b"SET a \"two words\"\r\n", "no quotes"),
+            (b"\x16\x03\x01\x02\0\r\nSET a 1\r\n", "no control characters"),
+        ] {
+            let error = read_all(bytes).await.unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
+        let many = [b"*43000\r\n".to_vec(), b"$1\r\na\r\n".repeat(43_000)].concat();
+        let why = "invalid bulk length: the request is too large";
+        assert_eq!(read_all(&many).await, Err(why.to_owned()));
+    }
+}

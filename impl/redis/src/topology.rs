@@ -1,0 +1,118 @@
+//! Which server has which slots, for clients of Redis Cluster.
+//!
+//! A router finds the right node by itself, so it has all slots. Nodes can do the same, or each can have the slots
+//! of the partitions that it leads: then these clients send their commands to the leader at once.
+
+use super::answer::Answer;
+use super::commands::{Access, Command};
+use super::connection::Connection;
+use super::failure::Failure;
+use katakv_client::Address;
+use katakv_client::client::Cluster;
+use katakv_core::{Bytes, NodeId, Partition, SLOTS, slot_of_key};
+use std::ops::Range;
+
+/// The nodes, as clients of Redis reach them.
+#[derive(Clone, Debug)]
+pub struct RedisNodes {
+    /// This node.
+    pub own: NodeId,
+    /// By node id.
+    pub addresses: Vec<Address>,
+}
+
+/// A server that clients can ask.
+pub(super) struct Server {
+    /// Forty hexadecimal digits, as in Redis.
+    pub(super) id: String,
+    pub(super) host: String,
+    pub(super) port: u16,
+}
+
+/// Some slots, and who has them: the leader, then the others.
+pub(super) struct Shard {
+    pub(super) slots: Range<u16>,
+    pub(super) servers: Vec<Server>,
+}
+
+impl RedisNodes {
+    /// Where to send commands for `partition`, if another node leads it.
+    fn elsewhere(&self, cluster: &Cluster, partition: Partition) -> Option<&Address> {
+        let leader = cluster
+            .leaders
+            .get(partition)
+            .filter(|leader| *leader != self.own)?;
+        self.addresses.get(usize::from(leader.0))
+    }
+
+    fn id(node: NodeId) -> String {
+        format!("{:040x}", u64::from(node.0) + 1)
+    }
+
+    fn server(&self, node: NodeId) -> Option<Server> {
+        let (host, port) = match self.addresses.get(usize::from(node.0))? {
+            Address::Ip(address) => (address.ip().to_string(), address.port()),
+            Address::Name(name, port) => (name.clone(), *port),
+            // The configuration rules it out.
+            Address::Unix(_) => return None,
+        };
+        let id = RedisNodes::id(node);
+        Some(Server { id, host, port })
+    }
+}
+
+impl Connection {
+    /// Sends clients of Redis Cluster to the leader, if each node has its own slots.
+    pub(super) fn moved(&self, command: &Command, words: &[Bytes]) -> Option<Failure> {
+        let nodes = self.gateway.nodes.as_ref()?;
+        let mut keys = command.keys.among(words);
+        let first = keys.next()?;
+        let partition = Partition::of_key(first);
+        let is_answered_here = (self.reads_anywhere && command.access == Access::Reads)
+            || keys.any(|key| Partition::of_key(key) != partition);
+        let address = nodes.elsewhere(&self.gateway.cluster, partition)?;
+        (!is_answered_here).then(|| Failure::new("MOVED", format_args!("{} {address}", slot_of_key(first))))
+    }
+
+    pub(super) fn reads_anywhere(&mut self, anywhere: bool) -> Result<Answer, Failure> {
+        self.reads_anywhere = anywhere;
+        Ok(Answer::OK)
+    }
+
+    /// How this server is called in Redis Cluster.
+    pub(super) fn id(&self) -> String {
+        let gateway = &self.gateway;
+        gateway
+            .nodes
+            .as_ref()
+            .map_or_else(|| gateway.id.clone(), |nodes| RedisNodes::id(nodes.own))
+    }
+
+    pub(super) fn shards(&self) -> Vec<Shard> {
+        let gateway = &self.gateway;
+        let Some(nodes) = &gateway.nodes else {
+            let own = Server {
+                id: gateway.id.clone(),
+                host: self.own_address.ip().to_canonical().to_string(),
+                port: self.own_address.port(),
+            };
+            return vec![Shard {
+                slots: 0..SLOTS,
+                servers: vec![own],
+            }];
+        };
+        let shard = |partition: Partition| {
+            let mut replicas = gateway.cluster.placement().replicas(partition);
+            let leader = gateway.cluster.leaders.get(partition);
+            replicas.sort_by_key(|node| Some(*node) != leader);
+            Shard {
+                slots: partition.slots(),
+                servers: replicas
+                    .into_iter()
+                    .filter_map(|node| nodes.server(node))
+                    .collect(),
+            }
+        };
+        Partition::all().map(shard).collect()
+    }
+}

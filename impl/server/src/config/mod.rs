@@ -1,0 +1,368 @@
+//! The configuration file: one for a whole cluster, in TOML.
+//!
+//! ```
+//! use katakv::config::{ConfigFile, EXAMPLE};
+//! use katakv_core::NodeId;
+//!
+//! let file: ConfigFile = EXAMPLE.parse()?;
+//! let server = file.server(NodeId(1), "./data".into());
+//! assert_eq!(server.timing.heartbeat.as_millis(), 50);
+//!
+//! let misspelt = EXAMPLE.replace("heartbeat_ms", "hartbeat_ms");
+//! let error = misspelt.parse::<ConfigFile>().unwrap_err();
+//! assert_eq!(error.to_string(), "unknown key `timing.hartbeat_ms`: did you mean `timing.heartbeat_ms`?");
+//! # Ok::<(), katakv::config::ConfigError>(())
+//! ```
+//!
+//! [`EXAMPLE`] explains every key; `katakv config` prints it.
+
+mod unknown_keys;
+mod values;
+
+use crate::server::{ConnectionBounds, ServerConfig};
+use katakv_client::Address;
+use katakv_client::client::ReadPreference;
+use katakv_client::placement::{Nodes, PlacementError};
+use katakv_client::security::SecuritySettings;
+use katakv_client::wire::ClusterId;
+use katakv_core::NodeId;
+use serde::Deserialize;
+use std::io::Read;
+use std::num::{NonZeroU32, NonZeroU64, NonZeroUsize};
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::time::Duration;
+use values::{from_text, one_or_more, unless_empty};
+
+/// A file with every key, its meaning and its default value.
+pub const EXAMPLE: &str = include_str!("example.toml");
+
+/// How long a file may be. It may also be a pipe or a device, which need not end.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// Why a file is not a valid configuration. Correct it; `katakv config` prints an example.
+#[derive(Debug, thiserror::Error)]
+pub enum ConfigError {
+    /// The file cannot be read.
+    #[error("cannot be read: {0}")]
+    Read(#[from] std::io::Error),
+    /// It does not end, or it is something else than a configuration.
+    #[error("is longer than {FILE_BYTES_MAX} bytes, which no configuration is")]
+    TooLong,
+    /// A key does not exist.
+    #[error("unknown key `{key}`: {suggestion}")]
+    UnknownKey {
+        /// The key, with its section.
+        key: String,
+        /// What may have been meant.
+        suggestion: String,
+    },
+    /// It is not TOML, a required key is missing, or a value has the wrong type. The message has line and
+    /// column.
+    #[error("{0}")]
+    Toml(#[from] toml::de::Error),
+    /// The nodes and the placement do not fit together.
+    #[error(transparent)]
+    Placement(#[from] PlacementError),
+}
+
+/// A configuration file. What it leaves out has a default value.
+#[derive(Clone, Debug, Deserialize)]
+pub struct ConfigFile {
+    #[serde(deserialize_with = "from_text")]
+    #[doc(hidden)]
+    pub cluster: ClusterId,
+    nodes: Vec<Address>,
+    placement: Option<Vec<Vec<u8>>>,
+    #[serde(default)]
+    redis_nodes: Vec<Address>,
+    #[serde(default)]
+    #[doc(hidden)]
+    pub node: NodeSection,
+    #[serde(default)]
+    timing: TimingSection,
+    #[serde(default)]
+    limits: LimitsSection,
+    #[serde(default)]
+    wal: WalSection,
+    #[serde(default)]
+    disk: DiskSection,
+    /// The bounds on the connections of each node and each router.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub connections: ConnectionBounds,
+    #[serde(default)]
+    #[doc(hidden)]
+    pub router: RouterSection,
+    #[serde(default)]
+    #[doc(hidden)]
+    pub security: SecuritySettings,
+    /// The keys from before 0.1.0 that the file has, each with its name of today.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub former_keys: Vec<(&'static str, &'static str)>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[doc(hidden)]
+pub struct NodeSection {
+    pub id: Option<u8>,
+    pub data: Option<PathBuf>,
+    #[serde(default)]
+    listen: Vec<Address>,
+    http: Option<Address>,
+    #[serde(default, deserialize_with = "unless_empty")]
+    redis: Option<Address>,
+    #[serde(alias = "owners")]
+    workers: Option<NonZeroUsize>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+struct TimingSection {
+    heartbeat_ms: Option<NonZeroU32>,
+    election_min_ms: Option<NonZeroU32>,
+    election_max_ms: Option<NonZeroU32>,
+    balance_after_ms: Option<u32>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+struct LimitsSection {
+    window: Option<NonZeroU32>,
+    append_entries_max: Option<NonZeroU32>,
+    append_bytes_max: Option<NonZeroU32>,
+    uncommitted_max: Option<NonZeroU32>,
+    reads_waiting_max: Option<NonZeroU32>,
+    leader_acks_max: Option<NonZeroU32>,
+    #[serde(alias = "lives_max")]
+    ttl_keys_max: Option<u32>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+struct WalSection {
+    segment_bytes: Option<NonZeroU64>,
+    checkpoint_bytes: Option<NonZeroU64>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+struct DiskSection {
+    reserve_bytes: Option<u64>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+#[doc(hidden)]
+pub struct RouterSection {
+    #[serde(deserialize_with = "one_or_more")]
+    pub listen: Vec<Address>,
+    #[serde(deserialize_with = "unless_empty")]
+    pub redis: Option<Address>,
+    #[serde(deserialize_with = "unless_empty")]
+    pub http: Option<Address>,
+    #[serde(alias = "deadline_ms")]
+    pub timeout_ms: Option<NonZeroU32>,
+    #[serde(deserialize_with = "from_text")]
+    pub prefer: ReadPreference,
+}
+
+impl ConfigFile {
+    /// Reads the file at `path`.
+    ///
+    /// # Errors
+    /// [`ConfigError`]
+    pub fn load(path: &Path) -> Result<ConfigFile, ConfigError> {
+        let mut text = String::new();
+        let mut file = std::fs::File::open(path)?.take(FILE_BYTES_MAX + 1);
+        if file.read_to_string(&mut text)? as u64 > FILE_BYTES_MAX {
+            return Err(ConfigError::TooLong);
+        }
+        text.parse()
+    }
+
+    /// The nodes, and which partitions they hold.
+    pub fn nodes(&self) -> Nodes {
+        self.parse_nodes().expect("parsing has checked the nodes")
+    }
+
+    fn parse_nodes(&self) -> Result<Nodes, PlacementError> {
+        Nodes::new(self.nodes.clone(), self.placement.as_deref())
+    }
+
+    /// The configuration of the node `id`, with its data in `data`.
+    pub fn server(&self, id: NodeId, data: PathBuf) -> ServerConfig {
+        let ConfigFile {
+            node,
+            timing,
+            limits,
+            wal,
+            disk,
+            security,
+            ..
+        } = self;
+        let mut config = ServerConfig::new(self.cluster, id, self.nodes(), data);
+        config.listen.clone_from(&node.listen);
+        config.http.clone_from(&node.http);
+        config.redis.clone_from(&node.redis);
+        config.redis_nodes.clone_from(&self.redis_nodes);
+        set(&mut config.workers, node.workers);
+        set(&mut config.timing.heartbeat, timing.heartbeat_ms.map(ms));
+        set(&mut config.timing.election_min, timing.election_min_ms.map(ms));
+        set(&mut config.timing.election_max, timing.election_max_ms.map(ms));
+        let balance_after = timing
+            .balance_after_ms
+            .map(|after| NonZeroU32::new(after).map(ms));
+        set(&mut config.balance_after, balance_after);
+        for (limit, value) in [
+            (&mut config.limits.window, limits.window),
+            (&mut config.limits.append_entries_max, limits.append_entries_max),
+            (&mut config.limits.append_bytes_max, limits.append_bytes_max),
+            (&mut config.limits.uncommitted_max, limits.uncommitted_max),
+            (&mut config.limits.reads_waiting_max, limits.reads_waiting_max),
+            (&mut config.limits.leader_acks_max, limits.leader_acks_max),
+        ] {
+            set(limit, value.map(NonZeroU32::get));
+        }
+        set(&mut config.ttl_keys_max, limits.ttl_keys_max);
+        set(
+            &mut config.wal.segment_bytes,
+            wal.segment_bytes.map(NonZeroU64::get),
+        );
+        set(
+            &mut config.checkpoint_bytes,
+            wal.checkpoint_bytes.map(NonZeroU64::get),
+        );
+        set(&mut config.disk_reserve_bytes, disk.reserve_bytes);
+        config.security.clone_from(security);
+        config.connections = self.connections;
+        config
+    }
+}
+
+fn ms(ms: NonZeroU32) -> Duration {
+    Duration::from_millis(ms.get().into())
+}
+
+/// Replaces a default value, if the file has another one.
+fn set<T>(setting: &mut T, value: Option<T>) {
+    if let Some(value) = value {
+        *setting = value;
+    }
+}
+
+impl FromStr for ConfigFile {
+    type Err = ConfigError;
+
+    fn from_str(text: &str) -> Result<ConfigFile, ConfigError> {
+        let former_keys = unknown_keys::check(&text.parse()?)?;
+        // Parsed from the text, not from the table: only then do errors name the line.
+        let file: ConfigFile = toml::from_str(text)?;
+        file.parse_nodes()?;
+        Ok(ConfigFile { former_keys, ..file })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_client::placement::Placement;
+
+    const MINIMAL: &str = r#"
+        cluster = "0000000000000001"
+        nodes = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"]
+    "#;
+
+    #[test]
+    fn an_empty_address_stands_for_none() {
+        let redis = |section: &str, address: &str| {
+            let text = format!("{MINIMAL}\n[{section}]\nredis = \"{address}\"");
+            let file: ConfigFile = text.parse().unwrap();
+            let node = file.server(NodeId(0), PathBuf::new()).redis;
+            node.or(file.router.redis).map(|address| address.to_string())
+        };
+        for section in ["node", "router"] {
+            assert_eq!(
+                redis(section, "127.0.0.1:7104").as_deref(),
+                Some("127.0.0.1:7104")
+            );
+            assert_eq!(redis(section, ""), None);
+        }
+    }
+
+    #[test]
+    fn the_example_has_the_default_values() {
+        let server = |text: &str| {
+            let file: ConfigFile = text.parse().unwrap();
+            let (http, workers) = (None, NonZeroUsize::MIN);
+            // These two have no fixed default.
+            let config = ServerConfig {
+                http,
+                workers,
+                ..file.server(NodeId(0), PathBuf::new())
+            };
+            (format!("{config:?}"), file.router.prefer)
+        };
+        assert_eq!(server(EXAMPLE), server(MINIMAL));
+        let example: ConfigFile = EXAMPLE.parse().unwrap();
+        let timeout = example
+            .router
+            .timeout_ms
+            .map(|ms| Duration::from_millis(ms.get().into()));
+        assert_eq!(
+            timeout,
+            Some(katakv_client::client::ClientOptions::default().timeout)
+        );
+    }
+
+    #[test]
+    fn a_file_that_never_ends_is_an_error() {
+        let error = ConfigFile::load(Path::new("/dev/zero")).unwrap_err();
+        assert!(matches!(error, ConfigError::TooLong), "{error}");
+    }
+
+    #[test]
+    fn errors_name_what_is_wrong() {
+        for (line, expected) in [
+            ("window = 64", "`limits.window`"),
+            ("[timing]\nheartbeat_ms = 0", "nonzero"),
+            ("[timing]\nheartbeat_ms = 'often'", "line 6"),
+            ("[node]\nid = 300", "300"),
+            ("[tining]", "`timing`"),
+            ("[router]\nprefer = 'leader'", "nearest"),
+            ("colour = 1", "unknown key `colour`"),
+        ] {
+            let error = format!("{MINIMAL}\n{line}").parse::<ConfigFile>();
+            let error = error.expect_err(line).to_string();
+            assert!(error.contains(expected), "{line}: {error}");
+        }
+        let not_hex = MINIMAL.replace("0000000000000001", "one");
+        assert!(not_hex.parse::<ConfigFile>().is_err());
+    }
+
+    #[test]
+    fn the_error_about_a_missing_placement_has_one_to_paste() {
+        let four = MINIMAL.replace("7103\"", "7103\", \"127.0.0.1:7104\"");
+        let error = four.parse::<ConfigFile>().unwrap_err().to_string();
+        let (_, placement) = error.split_once('\n').unwrap();
+        let file: ConfigFile = format!("{four}\n{placement}").parse().unwrap();
+        assert_eq!(Ok(file.nodes().placement), Placement::spread(4));
+    }
+
+    #[test]
+    fn credentials_are_those_of_the_directory_that_the_file_names() {
+        for (line, expected) in [
+            ("", None),
+            ("credentials = ''", None),
+            ("credentials = 'a/b'", Some("a/b")),
+        ] {
+            let file: ConfigFile = format!("{MINIMAL}\n[security]\n{line}").parse().unwrap();
+            let config = file.server(NodeId(0), PathBuf::new());
+            assert_eq!(config.security.credentials, expected.map(PathBuf::from), "{line}");
+        }
+    }
+
+    #[test]
+    fn zero_switches_the_balancing_off() {
+        let text = format!("{MINIMAL}\n[timing]\nbalance_after_ms = 0");
+        let file: ConfigFile = text.parse().unwrap();
+        assert_eq!(file.server(NodeId(0), PathBuf::new()).balance_after, None);
+    }
+}

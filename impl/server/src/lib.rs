@@ -1,0 +1,11 @@
+//! The two kinds of servers, put together from their parts.
+//!
+//! - [`server`]: starts all parts of a node, and stops them
+//! - [`router`]: one address for many clients
+//! - [`config`]: the configuration file
+//! - [`ops`]: backups, metrics and health checks
+
+pub mod config;
+pub mod ops;
+pub mod router;
+pub mod server;

@@ -1,0 +1,168 @@
+//! Makes a backup of a running cluster.
+
+use super::files::{self, Writer};
+use super::{BackupError, Manifest, PartitionManifest, manifest};
+use katakv_client::client::{AttemptError, Attempts, Cluster, Error, any_key_in};
+use katakv_client::wire::{ClientReply, ClientRequest, Response};
+use katakv_core::{Bytes, Index, NodeId, Partition, REPLICAS, Refusal, Reply, RequestBody};
+use katakv_storage::disk::directory;
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+/// How often to try each node of a partition.
+const ATTEMPTS_MAX: u32 = 50;
+/// The pause between two attempts.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// Writes a snapshot of every partition into `dir`, which must be empty or not exist. Each has every write that was
+/// acknowledged before. It takes the leader's snapshot if that is possible, otherwise one of another replica.
+///
+/// # Errors
+/// `Io`, `NotEmpty` or `Unavailable`. Then nothing of the backup is left in `dir`.
+pub async fn create(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupError> {
+    directory::create(dir).map_err(BackupError::io("create", dir))?;
+    if !directory::is_empty(dir).map_err(BackupError::io("list", dir))? {
+        return Err(BackupError::NotEmpty { dir: dir.to_owned() });
+    }
+    // Now another backup finds the directory in use. Otherwise the one that fails would remove the files of both.
+    let [_, unfinished] = manifest::paths(dir);
+    fs::File::create_new(&unfinished).map_err(BackupError::io("create", &unfinished))?;
+    let manifest = write(cluster, dir).await;
+    if manifest.is_err() {
+        remove_files(dir);
+    }
+    manifest
+}
+
+/// Removes what a failed backup has written, so that the next one finds the directory empty.
+fn remove_files(dir: &Path) {
+    let states = Partition::all().map(|partition| files::path(dir, partition));
+    // The manifest first: without it, nobody takes the rest for a backup.
+    for file in manifest::paths(dir).into_iter().chain(states) {
+        // Most of them may not exist. If one cannot be removed, the next backup says that the directory is not empty.
+        let _ = fs::remove_file(file);
+    }
+}
+
+async fn write(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupError> {
+    let unavailable = |partition| move |source| BackupError::Unavailable { partition, source };
+    let id = cluster.identify().await.map_err(unavailable(Partition(0)))?;
+    let mut partitions = Vec::new();
+    for partition in Partition::all() {
+        partitions.push(copy_partition(cluster, dir, partition).await?);
+    }
+    let manifest = Manifest {
+        cluster: id,
+        partitions,
+    };
+    manifest.store(dir)?;
+    Ok(manifest)
+}
+
+async fn copy_partition(
+    cluster: &Cluster,
+    dir: &Path,
+    partition: Partition,
+) -> Result<PartitionManifest, BackupError> {
+    let (applied, nodes) = find_replicas(cluster, partition)
+        .await
+        .map_err(|source| BackupError::Unavailable { partition, source })?;
+    let mut attempts = Attempts::default();
+    for _ in 0..ATTEMPTS_MAX {
+        for node in nodes {
+            match copy(cluster, dir, partition, node, applied).await? {
+                Ok(manifest) => return Ok(manifest),
+                Err(error) => attempts.record(node, error),
+            }
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    let source = Error::unanswered(&attempts, false);
+    Err(BackupError::Unavailable { partition, source })
+}
+
+/// The index up to which the leader has applied the log, confirmed by a majority, and the nodes of the
+/// partition, the leader first. Every write that was acknowledged before is there, and has to be in the
+/// backup. What some nodes say about themselves is not enough: others may know more.
+async fn find_replicas(
+    cluster: &Cluster,
+    partition: Partition,
+) -> Result<(Index, [NodeId; REPLICAS]), Error> {
+    let key = any_key_in(partition);
+    let confirmed = cluster
+        .request(partition, &RequestBody::LinearizableRead { key }, 0)
+        .await?;
+    let Reply::Value { at, .. } = confirmed.reply else {
+        return Err(Error::unanswered(AttemptError::UnexpectedReply, false));
+    };
+    let mut nodes = cluster.placement().replicas(partition);
+    nodes.sort_by_key(|node| *node != confirmed.node);
+    Ok((at.index, nodes))
+}
+
+/// Copies the snapshot of one node, page by page. The inner error says why the node does not send it.
+async fn copy(
+    cluster: &Cluster,
+    dir: &Path,
+    partition: Partition,
+    node: NodeId,
+    applied: Index,
+) -> Result<Result<PartitionManifest, AttemptError>, BackupError> {
+    let mut writer: Option<Writer> = None;
+    let (mut snapshot, mut after) = (None, None);
+    loop {
+        let request = ClientRequest::SnapshotPage {
+            partition,
+            snapshot,
+            after: after.clone(),
+        };
+        let (named, epoch_history, items, is_last) = match cluster.call(node, request).await {
+            Ok(ClientReply::SnapshotPage {
+                snapshot,
+                epoch_history,
+                items,
+                is_last,
+            }) => (snapshot, epoch_history, items, is_last),
+            // No other node would answer in another way.
+            Ok(ClientReply::Failed(source @ Error::PermissionDenied { .. })) => {
+                return Err(BackupError::Unavailable { partition, source });
+            }
+            // The node has restarted, or has closed the snapshot.
+            Ok(ClientReply::Failed(error)) => return Ok(Err(AttemptError::Rejected(error))),
+            Ok(ClientReply::Partition(Response {
+                reply: Reply::Refused(refusal),
+                ..
+            })) => return Ok(Err(AttemptError::Refused(refusal))),
+            Ok(_) => return Ok(Err(AttemptError::UnexpectedReply)),
+            Err(error) => return Ok(Err(error)),
+        };
+        snapshot = Some(named);
+        // A follower may be behind.
+        if let Some(epoch_history) = &epoch_history
+            && epoch_history.last().index < applied
+        {
+            let applied = epoch_history.last();
+            // Asks for the page after every key. That is the last one, so the node closes the snapshot.
+            let after = Some(Bytes::from(&[u8::MAX][..]));
+            let close = ClientRequest::SnapshotPage {
+                partition,
+                snapshot,
+                after,
+            };
+            let _ = cluster.call(node, close).await;
+            return Ok(Err(AttemptError::Refused(Refusal::NotCaughtUp { applied })));
+        }
+        let writer = match &mut writer {
+            Some(writer) => writer,
+            None => writer.insert(Writer::create(dir, partition, epoch_history.unwrap_or_default())?),
+        };
+        writer.page(&items)?;
+        after = items.last_key().map(Into::into).or(after);
+        if is_last {
+            break;
+        }
+    }
+    let writer = writer.expect("there was a page");
+    Ok(Ok(writer.finish()?))
+}

@@ -1,0 +1,202 @@
+//! The manifest: lines of text. The last one is the checksum of those before it.
+
+use super::BackupError;
+use katakv_client::wire::ClusterId;
+use katakv_client::wire::greeting::Release;
+use katakv_core::{EntryId, Epoch, Index, Partition};
+use katakv_storage::disk::disk;
+use std::fmt::Write;
+use std::path::{Path, PathBuf};
+use std::str::Lines;
+use std::{fs, io};
+
+const TITLE: &str = "katakv backup ";
+
+/// The format that this program writes. It follows the title.
+pub(super) const FORMAT: u32 = 2;
+
+/// What a backup holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Manifest {
+    /// The cluster that it was made of.
+    pub cluster: ClusterId,
+    /// Every partition, in order.
+    pub partitions: Vec<PartitionManifest>,
+}
+
+/// What a backup holds of one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PartitionManifest {
+    /// The partition.
+    pub partition: Partition,
+    /// The last entry whose changes it has.
+    pub last: EntryId,
+    /// How many items it has.
+    pub items: u64,
+    /// How many bytes they have.
+    pub bytes: u64,
+    /// Their checksum.
+    pub items_crc: u32,
+}
+
+impl PartitionManifest {
+    /// Of a partition without items.
+    pub(super) fn new(partition: Partition, last: EntryId) -> PartitionManifest {
+        PartitionManifest {
+            partition,
+            last,
+            items: 0,
+            bytes: 0,
+            items_crc: 0,
+        }
+    }
+
+    /// Counts an item. The result does not depend on the size of the pages.
+    pub(super) fn add(&mut self, (key, row): (&[u8], &[u8])) {
+        for part in [key, row] {
+            self.items_crc = crc32c::crc32c_append(self.items_crc, &(part.len() as u64).to_le_bytes());
+            self.items_crc = crc32c::crc32c_append(self.items_crc, part);
+            self.bytes += part.len() as u64;
+        }
+        self.items += 1;
+    }
+}
+
+/// Where the manifest is, and where it is before it is complete.
+pub(super) fn paths(dir: &Path) -> [PathBuf; 2] {
+    ["manifest", "manifest.unfinished"].map(|name| dir.join(name))
+}
+
+impl Manifest {
+    fn body(&self) -> String {
+        let mut text = format!("{TITLE}{FORMAT}\ncluster {}\n", self.cluster);
+        for of in &self.partitions {
+            let EntryId { epoch, index } = of.last;
+            let _ = writeln!(
+                text,
+                "partition {} epoch {} index {} items {} bytes {} crc {:08x}",
+                of.partition.0, epoch.0, index.0, of.items, of.bytes, of.items_crc
+            );
+        }
+        text
+    }
+
+    /// Writes the manifest, durably and atomically.
+    pub(super) fn store(&self, dir: &Path) -> Result<(), BackupError> {
+        let body = self.body();
+        let text = format!("{body}manifest crc {:08x}\n", crc32c::crc32c(body.as_bytes()));
+        let [file, unfinished] = paths(dir);
+        fs::write(&unfinished, text)
+            .and_then(|()| disk().sync(&unfinished))
+            .and_then(|()| disk().sync(dir))
+            .map_err(BackupError::io("write", &unfinished))?;
+        fs::rename(&unfinished, &file)
+            .and_then(|()| disk().sync(dir))
+            .map_err(BackupError::io("rename", &unfinished))
+    }
+
+    /// Reads the manifest of the backup in `dir`.
+    ///
+    /// # Errors
+    /// `Io` if there is none, or if a later program wrote it. `Damaged` if it cannot be read.
+    pub fn load(dir: &Path) -> Result<Manifest, BackupError> {
+        Ok(Manifest::load_with_format(dir)?.0)
+    }
+
+    /// The same, with the format of the backup: 1, or [`FORMAT`].
+    pub(super) fn load_with_format(dir: &Path) -> Result<(Manifest, u32), BackupError> {
+        let file = dir.join("manifest");
+        let text = fs::read_to_string(&file).map_err(BackupError::io("read", &file))?;
+        let damaged = |what: &str| BackupError::damaged(&file, what);
+        // The last line ends with the checksum, in every format.
+        let lines = text
+            .trim_end_matches('\n')
+            .rfind('\n')
+            .map(|end| text.split_at(end + 1));
+        let checked = lines.and_then(|(body, last)| {
+            let crc = last.strip_prefix("manifest crc ").or(last.strip_prefix("crc "))?;
+            Some((body, u32::from_str_radix(crc.trim_end_matches('\n'), 16)))
+        });
+        let (body, crc) = checked.ok_or_else(|| damaged("it has no checksum"))?;
+        if crc != Ok(crc32c::crc32c(body.as_bytes())) {
+            return Err(damaged("its checksum does not match"));
+        }
+        let mut lines = body.lines();
+        let format = lines
+            .next()
+            .and_then(|title| title.strip_prefix(TITLE)?.parse().ok());
+        let format = format.ok_or_else(|| damaged("it is not the manifest of a backup"))?;
+        if format > FORMAT {
+            let why = format!(
+                "it has format version {format}, and katakv {} reads versions 1 to {FORMAT}. Use the version of the \
+                 program that wrote it",
+                Release::OWN
+            );
+            return Err(BackupError::io("read", &file)(io::Error::new(
+                io::ErrorKind::Unsupported,
+                why,
+            )));
+        }
+        let manifest = parse(lines, format).ok_or_else(|| damaged("one of its lines cannot be read"))?;
+        Ok((manifest, format))
+    }
+}
+
+fn parse(mut lines: Lines<'_>, format: u32) -> Option<Manifest> {
+    let cluster = lines.next()?.strip_prefix("cluster ")?.parse().ok()?;
+    let partitions = lines.map(|line| parse_partition(line, format));
+    let partitions = partitions.collect::<Option<Vec<_>>>()?;
+    let is_complete = Partition::all().eq(partitions.iter().map(|of| of.partition));
+    is_complete.then_some(Manifest { cluster, partitions })
+}
+
+fn parse_partition(line: &str, format: u32) -> Option<PartitionManifest> {
+    let words: Vec<&str> = line.split(' ').collect();
+    #[rustfmt::skip]
+    let [partition, epoch, index, items, bytes, crc] = match (format, &words[..]) {
+        // It also has a checksum of the file. Those of the blocks cover the same bytes.
+        (1, &["partition", p, "last", e, i, "items", n, "bytes", b, "file", _, "state", crc])
+        | (FORMAT, &["partition", p, "epoch", e, "index", i, "items", n, "bytes", b, "crc", crc]) => [p, e, i, n, b, crc],
+        _ => return None,
+    };
+    Some(PartitionManifest {
+        partition: Partition(partition.parse().ok()?),
+        last: EntryId::new(Epoch(epoch.parse().ok()?), Index(index.parse().ok()?)),
+        items: items.parse().ok()?,
+        bytes: bytes.parse().ok()?,
+        items_crc: u32::from_str_radix(crc, 16).ok()?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_manifest_is_read_as_it_was_written_and_refused_if_a_byte_has_changed() {
+        let dir = tempfile::tempdir().unwrap();
+        let of = |partition: Partition| PartitionManifest {
+            partition,
+            last: EntryId::new(Epoch(3), Index(u64::from(partition.0) * 1000)),
+            items: 7,
+            bytes: 1 << 40,
+            items_crc: u32::from(partition.0),
+        };
+        let manifest = Manifest {
+            cluster: ClusterId(7),
+            partitions: Partition::all().map(of).collect(),
+        };
+        manifest.store(dir.path()).unwrap();
+        assert_eq!(Manifest::load(dir.path()).unwrap(), manifest);
+        let file = dir.path().join("manifest");
+        let bytes = fs::read(&file).unwrap();
+        for place in 0..bytes.len() - 1 {
+            let mut changed = bytes.clone();
+            changed[place] ^= 1;
+            fs::write(&file, changed).unwrap();
+            assert!(Manifest::load(dir.path()).is_err(), "byte {place}");
+        }
+        fs::remove_file(&file).unwrap();
+        assert!(matches!(Manifest::load(dir.path()), Err(BackupError::Io { .. })));
+    }
+}

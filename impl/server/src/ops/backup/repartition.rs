@@ -1,0 +1,97 @@
+//! Makes a backup of today from data that an older rule has divided among the partitions.
+//!
+//! The keys of one partition of today come from all former ones, so no former log leads to them. Each partition
+//! begins a new history instead: one entry, of an epoch after all former ones. The keys keep their versions, which
+//! are older than that entry. So a version that a client has kept still means what it meant, and is never given again.
+
+use super::files::{Reader, Writer};
+use super::{BackupError, Manifest};
+use katakv_client::wire::{ClusterId, Items};
+use katakv_core::{Bytes, EntryId, Epoch, EpochHistory, Index, Partition};
+use katakv_storage::disk::directory;
+use katakv_storage::merge::merge;
+use katakv_storage::store::{FIRST_EPOCH_MIN, ItemKind, row_of_format_3};
+use std::iter;
+use std::path::Path;
+
+/// The size at which a page is written.
+const PAGE_BYTES: usize = 256 << 10;
+
+/// The key and the row of an item.
+type Item = Result<(Bytes, Bytes), BackupError>;
+
+/// Writes a backup of `cluster` into `dir`, which must not exist. Each of `partitions` has the items of a former
+/// partition, in order, with rows of today. `newest` is the latest epoch of any of them. The records of clients are
+/// left out: they belong to the former partitions.
+///
+/// # Errors
+/// The first one of an item, or `Io`.
+pub fn repartition<'a>(
+    cluster: ClusterId,
+    newest: Epoch,
+    partitions: impl IntoIterator<Item = impl Iterator<Item = Item> + 'a>,
+    dir: &Path,
+) -> Result<Manifest, BackupError> {
+    directory::create(dir).map_err(BackupError::io("create", dir))?;
+    let mut history = EpochHistory::default();
+    history.append(EntryId::new(newest.next().max(FIRST_EPOCH_MIN), Index(1)));
+    let create = |partition| Ok((Writer::create(dir, partition, history.clone())?, Items::default()));
+    let mut files = Partition::all()
+        .map(create)
+        .collect::<Result<Vec<_>, BackupError>>()?;
+    // The row is a part of the order, because every former partition has a clock under the same key.
+    let mut sorted: Box<dyn Iterator<Item = _>> = Box::new(iter::empty());
+    for items in partitions {
+        sorted = Box::new(merge(sorted, items.map(|item| Ok::<_, BackupError>((item?, ())))));
+    }
+    let mut latest_clock = None;
+    for item in sorted {
+        let ((key, row), ()) = item?;
+        match ItemKind::of(&key) {
+            ItemKind::OfKey(own) => {
+                let (writer, page) = &mut files[usize::from(Partition::of_key(own).0)];
+                page.push(&key, &row);
+                if page.memory_bytes() >= PAGE_BYTES {
+                    writer.page(&std::mem::take(page))?;
+                }
+            }
+            ItemKind::Clock => latest_clock = Some((key, row)),
+            ItemKind::Other => {}
+        }
+    }
+    let mut partitions = Vec::new();
+    for (mut writer, mut page) in files {
+        latest_clock.iter().for_each(|(key, row)| page.push(key, row));
+        writer.page(&page)?;
+        partitions.push(writer.finish()?);
+    }
+    let manifest = Manifest { cluster, partitions };
+    manifest.store(dir)?;
+    Ok(manifest)
+}
+
+/// The same for a backup of format 1, which has been verified.
+pub(super) fn format_1(backup: &Path, manifest: &Manifest, dir: &Path) -> Result<Manifest, BackupError> {
+    let items_of = |partition| {
+        let (mut file, _) = Reader::open(backup, partition)?;
+        let pages = iter::from_fn(move || file.page().transpose());
+        Ok(pages.flat_map(|page| match page {
+            Ok(items) => items
+                .iter()
+                .filter_map(|(key, row)| translate(backup, key, row))
+                .collect(),
+            Err(error) => vec![Err(error)],
+        }))
+    };
+    let partitions = Partition::all()
+        .map(items_of)
+        .collect::<Result<Vec<_>, BackupError>>()?;
+    let newest = manifest.partitions.iter().map(|of| of.last.epoch).max();
+    repartition(manifest.cluster, newest.unwrap_or_default(), partitions, dir)
+}
+
+fn translate(backup: &Path, key: &[u8], row: &[u8]) -> Option<Item> {
+    let row = row_of_format_3(key, row).map_err(|error| BackupError::damaged(backup, error));
+    let item = |row: Bytes| (key.into(), row);
+    row.map(|row| row.map(item)).transpose()
+}

@@ -1,0 +1,157 @@
+//! Makes the data directory of a node from a backup.
+
+use super::manifest::FORMAT;
+use super::{BackupError, Manifest, PartitionManifest, files, repartition};
+use katakv_codec as codec;
+use katakv_core::{Base, HardState, Record, Snapshot, SnapshotData};
+use katakv_node::driver::{Driver, DriverConfig, OpenError, origin};
+use katakv_storage::disk::directory;
+use katakv_storage::store::Stores;
+use katakv_storage::wal::Wal;
+use std::fs;
+use std::path::Path;
+
+/// Reads a whole backup, and checks it against its checksums.
+///
+/// # Errors
+/// `Io`, or `Damaged` with what is wrong.
+pub fn verify(backup: &Path) -> Result<Manifest, BackupError> {
+    let manifest = Manifest::load(backup)?;
+    for expected in &manifest.partitions {
+        files::read(backup, expected, |_| Ok(()))?;
+    }
+    Ok(manifest)
+}
+
+/// Makes the data directory of a node, reads it back, and compares it with the backup. `data` must be empty
+/// or not exist. Restore all nodes of a cluster from the same backup. The cluster may get a new id: then
+/// sessions of the old cluster get an error instead of wrong answers.
+///
+/// A backup from before 0.1.0 is converted first, which needs as much space again beside `data`. The result is the
+/// manifest of the converted one.
+///
+/// # Errors
+/// [`BackupError`]. Then `data` does not exist. What was restored is in a directory with `.unfinished` after
+/// its name.
+pub fn restore(backup: &Path, data: &Path, config: DriverConfig) -> Result<Manifest, BackupError> {
+    // Checks the whole backup before it writes anything.
+    let manifest = verify(backup)?;
+    if !directory::is_empty(data).map_err(BackupError::io("list", data))? {
+        return Err(BackupError::NotEmpty { dir: data.to_owned() });
+    }
+    if Manifest::load_with_format(backup)?.1 < FORMAT {
+        let converted = directory::with_suffix(data, ".unfinished-backup");
+        let remove = || directory::remove(&converted).map_err(BackupError::io("remove", &converted));
+        remove()?;
+        let restored = repartition::format_1(backup, &manifest, &converted)
+            .and_then(|_| restore(&converted, data, config));
+        // If it stays, it only takes space.
+        let _ = remove();
+        return restored;
+    }
+    let unfinished = directory::with_suffix(data, ".unfinished");
+    directory::remove(&unfinished)
+        .and_then(|()| directory::create(&unfinished))
+        .map_err(BackupError::io("create", &unfinished))?;
+    write(backup, &manifest, &unfinished, config)?;
+    compare(&manifest, &unfinished, config)?;
+    origin::mark(&unfinished).map_err(BackupError::io("mark", &unfinished))?;
+    // Replaces an empty directory.
+    fs::rename(&unfinished, data)
+        .and_then(|()| directory::sync_name(data))
+        .map_err(BackupError::io("rename", &unfinished))?;
+    Ok(manifest)
+}
+
+/// Does what a follower does when it receives snapshots: stages them in the store, and appends records to the
+/// log that tell the store to install them.
+fn write(backup: &Path, manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), BackupError> {
+    let (stores, _partitions) = Stores::open(&dir.join("store"), config.identity())?;
+    let staging = stores.staging();
+    let mut records = Vec::new();
+    for expected in held(manifest, config) {
+        let (partition, name) = (expected.partition, staging.begin());
+        let epoch_history = files::read(backup, expected, |items| Ok(staging.put(partition, name, items)?))?;
+        if epoch_history.runs() == 0 {
+            // The partition never had an entry.
+            continue;
+        }
+        staging.finish(partition, name)?;
+        let hard = HardState {
+            epoch: expected.last.epoch,
+            ..HardState::default()
+        };
+        let state = SnapshotData::Stored(name);
+        let record = Record {
+            hard: Some(hard),
+            base: Some(Base::Installed(Snapshot { epoch_history, state })),
+            tail: None,
+        };
+        records.push((partition.0, codec::encode(&record)));
+    }
+    let (mut wal, _) = Wal::open(&dir.join("wal"), config.identity(), config.wal, |_, _, _| Ok(()))?;
+    for (partition, record) in records {
+        wal.append(partition, &record)?;
+    }
+    wal.sync()?;
+    Ok(())
+}
+
+/// Opens the node as its first start will, and compares its data with the backup.
+fn compare(manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), BackupError> {
+    let (driver, _wal) = Driver::open(dir, config, &mut Vec::new())?;
+    driver.stores().flush().map_err(OpenError::from)?;
+    for expected in held(manifest, config) {
+        let partition = expected.partition;
+        let snapshot = driver.stores().snapshot(partition);
+        let mut found = PartitionManifest::new(partition, snapshot.applied());
+        for item in snapshot.items(None) {
+            found.add(item?.parts());
+        }
+        if found != *expected {
+            return Err(BackupError::Mismatch { partition });
+        }
+    }
+    Ok(())
+}
+
+/// The partitions of the backup that the node holds.
+fn held(manifest: &Manifest, config: DriverConfig) -> impl Iterator<Item = &PartitionManifest> {
+    let is_held = move |of: &&PartitionManifest| config.placement.holds(config.id, of.partition);
+    manifest.partitions.iter().filter(is_held)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_client::placement::Placement;
+    use katakv_client::wire::ClusterId;
+    use katakv_core::{EntryId, Limits, NodeId, Partition};
+    use katakv_storage::wal::WalConfig;
+
+    #[test]
+    fn a_node_that_lacks_an_item_of_the_backup_is_not_used() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = DriverConfig {
+            cluster: ClusterId(7),
+            id: NodeId(0),
+            placement: Placement::THREE_NODES,
+            limits: Limits::default(),
+            wal: WalConfig::default(),
+        };
+        let empty = |partition| PartitionManifest::new(partition, EntryId::ZERO);
+        let mut manifest = Manifest {
+            cluster: config.cluster,
+            partitions: Partition::all().map(empty).collect(),
+        };
+        compare(&manifest, dir.path(), config).unwrap();
+        manifest.partitions[3].add((b"k", b"v"));
+        assert_eq!(
+            (manifest.partitions[3].items, manifest.partitions[3].bytes),
+            (1, 2)
+        );
+        let partition = Partition(3);
+        let compared = compare(&manifest, dir.path(), config);
+        assert!(matches!(compared, Err(BackupError::Mismatch { partition: found }) if found == partition));
+    }
+}

@@ -1,0 +1,322 @@
+//! HTTP for operators and their tools, at every node and router: the status page at `/`, `/metrics` for
+//! Prometheus, `/livez` and `/readyz` for whatever starts and stops processes.
+//!
+//! A node is alive unless one of its workers hangs. It is ready if it knows a leader of each partition, so that
+//! it can serve clients or send them to the right node, and if its replicas count, so that another node may
+//! stop. A router is ready once a node has answered it. What is alive and not ready should not be restarted for
+//! that.
+
+mod node;
+
+pub(crate) use node::NodeProbe;
+
+use super::status;
+use http_body_util::Full;
+use hyper::body::{Bytes, Incoming};
+use hyper::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, HeaderValue};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Method, Request, Response, StatusCode};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use katakv_client::client::Cluster;
+use katakv_client::security::Credentials;
+use katakv_client::stream::{self, Socket};
+use katakv_client::wire::{ClientReply, ClientRequest};
+use katakv_core::NodeId;
+use katakv_net::accept;
+use katakv_net::capacity::counters::{Bound, BoundCounters};
+use katakv_net::capacity::{Place, Places};
+use katakv_net::error::ConnectionError;
+use katakv_net::handle::ConnectionHandle;
+use katakv_net::listener::Listener;
+use katakv_node::bounds;
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
+
+/// The format of the text for Prometheus.
+const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+/// The status page. It asks for `/status` again and again.
+const PAGE: &str = include_str!("page.html");
+/// The page needs nothing but this server.
+const PAGE_POLICY: &str =
+    "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; connect-src 'self'";
+
+/// For how long an answer to `/status` is given again. Anybody may ask, and all of them together cost the nodes no
+/// more than one.
+const STATUS_KEPT: Duration = Duration::from_secs(1);
+
+/// What the handlers need.
+#[derive(Clone)]
+pub(crate) struct HttpState {
+    /// The node, unless this is a router.
+    node: Option<(NodeId, NodeProbe)>,
+    cluster: Cluster,
+    bounds: BoundCounters,
+    /// With them, it is HTTPS.
+    credentials: Option<Credentials>,
+    /// The last answer to `/status`, and when it was made.
+    last_status: Arc<Mutex<Option<(Instant, String)>>>,
+}
+
+/// Serves for ever. A new connection takes the place of the oldest one, so a probe always finds a place.
+pub(crate) async fn run(listener: Listener, http_state: HttpState) {
+    let max = (bounds::HTTP_CONNECTIONS_MAX, bounds::HTTP_CONNECTIONS_MAX);
+    let counters = http_state.bounds.clone();
+    let places = Places::new(Bound::HttpConnections, max, (0, 0), Duration::ZERO, counters);
+    let serve = |socket, connection, place| serve(socket, connection, place, http_state.clone());
+    accept::run(listener, &places, pending(), serve).await;
+}
+
+/// Serves one connection.
+async fn serve(
+    socket: Socket,
+    connection: Arc<ConnectionHandle>,
+    _place: Place,
+    http_state: HttpState,
+) -> Result<(), ConnectionError> {
+    let accepted = stream::accept_anyone(socket, http_state.credentials.as_ref());
+    let accepted = tokio::select! {
+        biased;
+        accepted = timeout(bounds::HTTP_TIMEOUT, accepted) => accepted,
+        // Another one has its place. If it stayed, silent connections would use up the files of the process.
+        closed = connection.closing() => return Err(closed),
+    };
+    let Ok(Ok((reader, writer))) = accepted else {
+        return Ok(());
+    };
+    let answer = service_fn(move |request: Request<Incoming>| {
+        let http_state = http_state.clone();
+        async move { Ok::<_, Infallible>(http_state.answer(request.method(), request.uri().path()).await) }
+    });
+    let served = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(bounds::HTTP_HEADER_TIMEOUT)
+        .keep_alive(false)
+        .serve_connection(TokioIo::new(tokio::io::join(reader, writer)), answer);
+    tokio::select! {
+        // An error is the problem of the tool, which has its own log.
+        _ = timeout(bounds::HTTP_TIMEOUT, served) => Ok(()),
+        closed = connection.closing() => Err(closed),
+    }
+}
+
+impl HttpState {
+    pub(crate) fn new(
+        node: Option<(NodeId, NodeProbe)>,
+        cluster: Cluster,
+        bounds: BoundCounters,
+        credentials: Option<Credentials>,
+    ) -> HttpState {
+        HttpState {
+            node,
+            cluster,
+            bounds,
+            credentials,
+            last_status: Arc::default(),
+        }
+    }
+
+    async fn answer(&self, method: &Method, path: &str) -> Response<Full<Bytes>> {
+        if method != Method::GET {
+            return text(StatusCode::METHOD_NOT_ALLOWED, "only GET");
+        }
+        match path {
+            "/" => {
+                let page = with(
+                    text(StatusCode::OK, PAGE),
+                    CONTENT_TYPE,
+                    "text/html; charset=utf-8",
+                );
+                with(page, CONTENT_SECURITY_POLICY, PAGE_POLICY)
+            }
+            "/status" => self.status().await,
+            "/metrics" => match self.metrics().await {
+                Some(metrics) => with(text(StatusCode::OK, metrics), CONTENT_TYPE, OPENMETRICS),
+                None => text(StatusCode::SERVICE_UNAVAILABLE, "the workers do not answer"),
+            },
+            "/livez" => match &self.node {
+                Some((_, node)) if !node.is_alive() => {
+                    text(StatusCode::SERVICE_UNAVAILABLE, "a worker hangs")
+                }
+                _ => text(StatusCode::OK, "alive"),
+            },
+            "/readyz" => match self.why_not_ready().await {
+                None => text(StatusCode::OK, "ready"),
+                Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, why),
+            },
+            _ => text(
+                StatusCode::NOT_FOUND,
+                "there are /, /status, /metrics, /livez and /readyz",
+            ),
+        }
+    }
+
+    /// The state of the whole cluster, and of this process.
+    async fn status(&self) -> Response<Full<Bytes>> {
+        // Held while the nodes are asked: others wait for the same answer.
+        let mut last = self.last_status.lock().await;
+        if let Some((made, json)) = &*last
+            && made.elapsed() < STATUS_KEPT
+        {
+            return as_json(json.clone());
+        }
+        let status = match self.cluster.send(None, ClientRequest::Status).await {
+            Ok(ClientReply::ClusterStatus(status)) => status,
+            Ok(_) => return text(StatusCode::BAD_GATEWAY, "a node has answered something else"),
+            Err(error) => return text(StatusCode::BAD_GATEWAY, error.to_string()),
+        };
+        let mut json = status::json(&status);
+        json["process"] = match &self.node {
+            Some((id, _)) => id.to_string().into(),
+            None => "router".into(),
+        };
+        json["bounds"] = self.bounds.counts().collect();
+        let json = json.to_string();
+        *last = Some((Instant::now(), json.clone()));
+        as_json(json)
+    }
+
+    async fn metrics(&self) -> Option<String> {
+        match &self.node {
+            Some((_, node)) => node.metrics().await,
+            None => Some(self.bounds.text()),
+        }
+    }
+
+    async fn why_not_ready(&self) -> Option<String> {
+        match &self.node {
+            Some((_, node)) => node.why_not_ready().await,
+            None => match self.cluster.id() {
+                Some(_) => None,
+                None => Some("no node has answered yet".to_owned()),
+            },
+        }
+    }
+}
+
+fn text(status: StatusCode, body: impl Into<String>) -> Response<Full<Bytes>> {
+    let mut body = body.into();
+    if !body.ends_with('\n') {
+        body.push('\n');
+    }
+    let mut response = Response::new(Full::new(body.into()));
+    *response.status_mut() = status;
+    response
+}
+
+fn as_json(json: String) -> Response<Full<Bytes>> {
+    with(text(StatusCode::OK, json), CONTENT_TYPE, "application/json")
+}
+
+fn with(
+    mut response: Response<Full<Bytes>>,
+    header: HeaderName,
+    value: &'static str,
+) -> Response<Full<Bytes>> {
+    response
+        .headers_mut()
+        .insert(header, HeaderValue::from_static(value));
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_client::client::ClientOptions;
+    use katakv_client::placement::Nodes;
+    use katakv_client::security::authority::{self, Wanted};
+    use katakv_client::wire::ClusterId;
+    use katakv_node::inbox::Inbox;
+    use katakv_node::metrics::Metrics;
+    use tokio::net::UnixStream;
+
+    /// The answers of a node of which nothing runs but this.
+    fn node_alone() -> (HttpState, Arc<Metrics>) {
+        let metrics = Arc::<Metrics>::default();
+        let probe = NodeProbe {
+            inbox: Inbox::new(1).0,
+            metrics: Arc::clone(&metrics),
+        };
+        let nobody = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
+        let cluster = Cluster::new(Nodes::from([nobody; 3]), ClientOptions::default());
+        let http_state = HttpState::new(Some((NodeId(0), probe)), cluster, BoundCounters::default(), None);
+        (http_state, metrics)
+    }
+
+    async fn status_code(http_state: &HttpState, path: &str) -> u16 {
+        http_state.answer(&Method::GET, path).await.status().as_u16()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_with_a_worker_that_hangs_is_to_be_restarted() {
+        let (http_state, metrics) = node_alone();
+        let next_event = || metrics.progress.wait(0, std::future::ready(()));
+        next_event().await;
+        assert_eq!(status_code(&http_state, "/livez").await, 200);
+        tokio::time::advance(bounds::ITERATION_TIMEOUT).await;
+        assert_eq!(status_code(&http_state, "/livez").await, 503);
+        next_event().await;
+        assert_eq!(status_code(&http_state, "/livez").await, 200);
+    }
+
+    #[tokio::test]
+    async fn a_node_whose_workers_do_not_answer_is_not_ready() {
+        let (http_state, _) = node_alone();
+        for path in ["/readyz", "/metrics"] {
+            assert_eq!(status_code(&http_state, path).await, 503, "{path}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_nodes_are_asked_for_their_status_at_most_once_a_second() {
+        let (http_state, _) = node_alone();
+        *http_state.last_status.lock().await = Some((Instant::now(), "earlier".to_owned()));
+        let is_earlier = async || {
+            http_state.status().await;
+            let last = http_state.last_status.lock().await;
+            last.as_ref().is_some_and(|(_, json)| json == "earlier")
+        };
+        assert!(is_earlier().await);
+        tokio::time::advance(STATUS_KEPT).await;
+        assert!(!is_earlier().await);
+    }
+
+    #[tokio::test]
+    async fn a_router_is_ready_when_a_node_has_answered() {
+        let router = HttpState {
+            node: None,
+            ..node_alone().0
+        };
+        assert_eq!(status_code(&router, "/readyz").await, 503);
+        router.cluster.check_cluster(ClusterId(7)).unwrap();
+        assert_eq!(status_code(&router, "/readyz").await, 200);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_connection_is_closed_as_soon_as_another_one_takes_its_place() {
+        let dir = tempfile::tempdir().unwrap();
+        authority::issue(dir.path(), &Wanted::default()).unwrap();
+        let credentials = Credentials::open(dir.path().join("node0")).unwrap();
+        // With them, it begins with TLS.
+        for credentials in [Some(credentials), None] {
+            let http_state = HttpState {
+                credentials,
+                ..node_alone().0
+            };
+            let counters = BoundCounters::default();
+            let places = Places::new(Bound::HttpConnections, (1, 1), (0, 0), Duration::ZERO, counters);
+            let connection = || Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into()));
+            let (silent, newer) = (connection(), connection());
+            let place = places.enter(&silent).unwrap();
+            let (socket, _other_end) = UnixStream::pair().unwrap();
+            let serving = serve(Socket::Unix(socket), silent, place, http_state);
+            let _place = places.enter(&newer).unwrap();
+            let served = serving.await;
+            assert!(matches!(served, Err(ConnectionError::Idle)), "{served:?}");
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! What a node answers.
+
+use katakv_client::wire::PartitionStatus;
+use katakv_node::bounds;
+use katakv_node::inbox::Inbox;
+use katakv_node::metrics::Metrics;
+use std::sync::Arc;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+#[derive(Clone)]
+pub(crate) struct NodeProbe {
+    pub(crate) inbox: Inbox,
+    pub(crate) metrics: Arc<Metrics>,
+}
+
+impl NodeProbe {
+    /// Whether no worker hangs. At once: it does not wait behind the requests of clients.
+    pub(super) fn is_alive(&self) -> bool {
+        self.metrics.progress.is_alive()
+    }
+
+    /// Resolves when the node has read its data, and serves.
+    pub(crate) async fn started(&self) {
+        while self.gather().await.is_none() {}
+    }
+
+    /// The metrics, if the workers answer in time.
+    pub(super) async fn metrics(&self) -> Option<String> {
+        Some(self.metrics.text(&self.gather().await?))
+    }
+
+    /// Why the node should get no requests yet, and why no other node should be stopped, if so.
+    pub(super) async fn why_not_ready(&self) -> Option<String> {
+        match self.gather().await {
+            Some(partitions) => why_not_ready(&partitions),
+            None => Some("the workers do not answer".to_owned()),
+        }
+    }
+
+    /// The state of the node's partitions, if the workers answer in time.
+    async fn gather(&self) -> Option<Vec<PartitionStatus>> {
+        let (sender, receiver) = oneshot::channel();
+        self.inbox.gather(|partitions| {
+            // After the timeout nobody receives it.
+            let _ = sender.send(partitions);
+        });
+        timeout(bounds::GATHER_TIMEOUT, receiver).await.ok()?.ok()
+    }
+}
+
+fn why_not_ready(partitions: &[PartitionStatus]) -> Option<String> {
+    let list = |concerned: fn(&PartitionStatus) -> bool| {
+        let concerned = partitions.iter().filter(|status| concerned(status));
+        let concerned: Vec<String> = concerned.map(|status| status.partition.to_string()).collect();
+        (!concerned.is_empty()).then(|| concerned.join(", "))
+    };
+    let leaderless = list(|status| status.leader.is_none());
+    if let Some(leaderless) = leaderless {
+        return Some(format!("these partitions have no known leader: {leaderless}"));
+    }
+    let not_counting = list(|status| !status.counts())?;
+    Some(format!(
+        "the replicas of these partitions do not count yet, as `katakv status` explains: {not_counting}"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{Epoch, Membership, NodeId, Partition};
+
+    #[test]
+    fn a_node_is_not_ready_before_its_replicas_count() {
+        let mut partitions: Vec<_> = Partition::all()
+            .map(|partition| PartitionStatus::example(partition, Epoch(1)))
+            .collect();
+        let why = why_not_ready(&partitions).unwrap();
+        assert!(why.contains("no known leader: p0, p1"), "{why}");
+        for status in &mut partitions {
+            status.leader = Some(NodeId(1));
+        }
+        assert_eq!(why_not_ready(&partitions), None);
+        partitions[3].recalling = true;
+        partitions[7].membership = Membership::Learner { rebuild_id: 1 };
+        let why = why_not_ready(&partitions).unwrap();
+        assert!(why.ends_with("explains: p3, p7"), "{why}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_has_not_started_before_its_workers_answer() {
+        let (inbox, _events) = Inbox::new(1);
+        let metrics = Arc::default();
+        let probe = NodeProbe { inbox, metrics };
+        assert!(
+            timeout(10 * bounds::GATHER_TIMEOUT, probe.started())
+                .await
+                .is_err()
+        );
+    }
+}

@@ -1,0 +1,150 @@
+//! The state of a cluster, partition by partition, and as JSON: for `katakv status` and the status page.
+
+use katakv_client::wire::{ClusterStatus, PartitionStatus, Status};
+use katakv_core::{Epoch, NodeId, Partition};
+use serde_json::{Value, json};
+
+/// What the nodes report about one partition.
+pub struct PartitionView<'a> {
+    pub partition: Partition,
+    /// By node; `None` if the node is down or does not hold the partition.
+    pub replicas: Vec<Option<&'a PartitionStatus>>,
+    pub epoch: Epoch,
+    pub leader: Option<NodeId>,
+    /// The leader's status: it knows how far its followers are behind.
+    pub led: Option<&'a PartitionStatus>,
+}
+
+/// The partitions, in order.
+pub fn partitions(status: &ClusterStatus) -> impl Iterator<Item = PartitionView<'_>> {
+    Partition::all().map(|partition| {
+        let replicas = status.nodes.iter().map(|node| {
+            let mut held = node.as_ref()?.partitions.iter();
+            held.find(|state| state.partition == partition)
+        });
+        let replicas: Vec<Option<&PartitionStatus>> = replicas.collect();
+        let epoch = replicas.iter().flatten().map(|state| state.epoch).max();
+        // A deposed leader may not know yet that it is: the one of the highest epoch leads.
+        let leaders = (0..).map(NodeId).zip(&replicas);
+        let leaders = leaders.filter_map(|(node, state)| Some((node, state.filter(|state| state.serving)?)));
+        let (leader, led) = leaders.max_by_key(|(_, state)| state.epoch).unzip();
+        PartitionView {
+            partition,
+            epoch: epoch.unwrap_or_default(),
+            leader,
+            led,
+            replicas,
+        }
+    })
+}
+
+/// As JSON. Ids are texts, as everywhere in the output.
+pub fn json(status: &ClusterStatus) -> Value {
+    let cluster = status.nodes.iter().flatten().next().map(|node| node.cluster);
+    let nodes = (0..).map(NodeId).zip(&status.nodes);
+    json!({
+        "cluster": cluster.map(|cluster| cluster.to_string()),
+        "nodes": nodes.map(|(node, status)| of_node(node, status.as_ref())).collect::<Vec<_>>(),
+        "partitions": partitions(status).map(of_partition).collect::<Vec<_>>(),
+        "failures": status.failures,
+    })
+}
+
+fn of_node(node: NodeId, status: Option<&Status>) -> Value {
+    let disk_usage = status.map(|status| status.disk_usage);
+    json!({
+        "node": node.to_string(),
+        "up": status.is_some(),
+        "wal_bytes": disk_usage.map(|usage| usage.wal),
+        "store_bytes": disk_usage.map(|usage| usage.store),
+        "free_bytes": disk_usage.and_then(|usage| usage.free),
+    })
+}
+
+fn of_partition(of: PartitionView<'_>) -> Value {
+    let replicas = (0..).map(NodeId).zip(&of.replicas).filter_map(|(node, state)| {
+        let state = (*state)?;
+        Some(json!({
+            "node": node.to_string(),
+            "last": state.last.to_string(),
+            "durable": state.durable.0,
+            "commit": state.commit.0,
+            "applied": state.applied.to_string(),
+            "voter": state.counts(),
+        }))
+    });
+    let behind = of.led.map(|led| {
+        let followers = led.followers.iter();
+        let json = followers
+            .map(|lag| json!({ "node": lag.node.to_string(), "entries": lag.entries, "bytes": lag.bytes }));
+        json.collect::<Vec<_>>()
+    });
+    json!({
+        "partition": of.partition.to_string(),
+        "leader": of.leader.map(|leader| leader.to_string()),
+        "epoch": of.epoch.0,
+        "leader_for_ms": of.led.map(|led| led.leader_for_ms),
+        "unreplicated": of.led.map(|led| led.unreplicated),
+        "behind": behind,
+        "replicas": replicas.collect::<Vec<_>>(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_client::wire::{ClusterId, DiskUsage, FollowerLag};
+    use katakv_core::{EntryId, Index};
+
+    #[test]
+    fn each_number_is_under_its_own_name() {
+        let mut leader = PartitionStatus::example(Partition(3), Epoch(2));
+        leader.last = EntryId::new(Epoch(2), Index(13));
+        (leader.serving, leader.recalling) = (true, true);
+        (leader.leader_for_ms, leader.unreplicated) = (700, 5);
+        leader.followers = vec![FollowerLag {
+            node: NodeId(2),
+            entries: 6,
+            bytes: 800,
+        }];
+        let node = Status {
+            cluster: ClusterId(7),
+            node: NodeId(1),
+            disk_usage: DiskUsage {
+                wal: 20,
+                store: 30,
+                free: Some(40),
+            },
+            partitions: vec![leader],
+        };
+        let shown = json(&ClusterStatus {
+            nodes: vec![None, Some(node)],
+            failures: vec!["n0: it is down".to_owned()],
+        });
+        let of_node = json!({
+            "node": "n1",
+            "up": true,
+            "wal_bytes": 20,
+            "store_bytes": 30,
+            "free_bytes": 40,
+        });
+        assert_eq!(shown["nodes"][1], of_node);
+        let of_partition = json!({
+            "partition": "p3",
+            "leader": "n1",
+            "epoch": 2,
+            "leader_for_ms": 700,
+            "unreplicated": 5,
+            "behind": [{ "node": "n2", "entries": 6, "bytes": 800 }],
+            "replicas": [{
+                "node": "n1",
+                "last": "e2:13",
+                "durable": 12,
+                "commit": 11,
+                "applied": "e2:10",
+                "voter": false,
+            }],
+        });
+        assert_eq!(shown["partitions"][3], of_partition);
+    }
+}

@@ -1,0 +1,126 @@
+//! Has the nodes answer a client's requests.
+
+use katakv_client::client::Cluster;
+use katakv_client::security::Credentials;
+use katakv_client::span::Span;
+use katakv_client::stream::Socket;
+use katakv_client::wire::{ClientFrame, ClientReply, Error, Hello, UpgradeReply};
+use katakv_net::admission::Admission;
+use katakv_net::capacity::budget::Share;
+use katakv_net::capacity::counters::{Bound, BoundCounters};
+use katakv_net::capacity::{Capacity, Place};
+use katakv_net::error::ConnectionError;
+use katakv_net::exchange::{self, Service};
+use katakv_net::handle::ConnectionHandle;
+use katakv_net::opening::{self, Opened, Purpose};
+use katakv_net::replies::ReplyPermit;
+use std::sync::Arc;
+use tokio::task::JoinSet;
+
+/// How many requests one connection may have in flight. Further ones are read when there are replies. A client opens
+/// another connection before that: so requests that wait for long do not hold up the others.
+const IN_FLIGHT_MAX: usize = 2 * katakv_client::client::IN_FLIGHT_MAX;
+
+/// Serves a client until its connection ends.
+pub(super) async fn serve(
+    socket: Socket,
+    credentials: Option<Credentials>,
+    connection: Arc<ConnectionHandle>,
+    place: Place,
+    cluster: Arc<Cluster>,
+    (capacity, admission): (Arc<Capacity>, Arc<Admission>),
+) -> Result<(), ConnectionError> {
+    // A port check sends nothing.
+    let Some(opened) = opening::open(socket, credentials.as_ref(), &connection).await? else {
+        return Ok(());
+    };
+    let Opened {
+        reader,
+        writer,
+        purpose,
+        ..
+    } = opened;
+    match purpose {
+        Purpose::Upgrade(frame) => {
+            let reply = async {
+                let _turn = admission.upgrades.lock().await;
+                let nodes = cluster.for_client(frame.token);
+                nodes.expect(frame.cluster).await?;
+                nodes.answer_upgrade(frame.request).await
+            };
+            let reply = async {
+                reply
+                    .await
+                    .map_or_else(UpgradeReply::Failed, UpgradeReply::Cluster)
+            };
+            opening::answer(writer, &connection, reply).await
+        }
+        Purpose::Hello(Hello::Peer { .. }) => Err(ConnectionError::NotAClient),
+        Purpose::Hello(Hello::Client) => {
+            let counters = capacity.counters.clone();
+            let service = RouterService {
+                cluster,
+                admission,
+                counters,
+            };
+            exchange::serve((reader, writer), &connection, place, &capacity, &service).await
+        }
+    }
+}
+
+struct RouterService {
+    cluster: Arc<Cluster>,
+    admission: Arc<Admission>,
+    counters: BoundCounters,
+}
+
+impl Service for RouterService {
+    const IN_FLIGHT_MAX: usize = IN_FLIGHT_MAX;
+
+    fn handle(&self, frame: ClientFrame, memory: Vec<Share>, reply: ReplyPermit, tasks: &mut JoinSet<()>) {
+        let ClientFrame {
+            cluster,
+            token,
+            request,
+            span,
+            ..
+        } = frame;
+        // A large request has taken its memory already. Small ones have a bound of their own, so that large
+        // ones, which may wait for a leader, do not keep them out.
+        let permit = match memory.is_empty() {
+            true => self.admission.admit(&request).map(Some),
+            false => Some(None),
+        };
+        let Some(permit) = permit else {
+            self.counters.reached(Bound::Requests);
+            return reply.send(busy(), busy);
+        };
+        let span = Span::below("router", span);
+        // The request stays in memory until a node has answered it.
+        memory.iter().for_each(Share::keep);
+        let nodes = self.cluster.for_client(token);
+        tasks.spawn(async move {
+            let answer = span.run(nodes.send(cluster, request)).await;
+            drop((memory, permit));
+            reply.send(answer.unwrap_or_else(ClientReply::Failed), no_memory);
+        });
+    }
+
+    fn closing(&self) -> impl Future<Output = ()> + Send {
+        // When the router stops, it drops its connections.
+        std::future::pending()
+    }
+}
+
+/// The reply if too many requests wait for nodes.
+fn busy() -> ClientReply {
+    let attempts = "the router has too many requests in progress".to_owned();
+    ClientReply::Failed(Error::Unavailable { attempts })
+}
+
+/// The reply instead of a large one for which there is no memory. Only reads have large ones, so nothing was
+/// changed.
+fn no_memory() -> ClientReply {
+    let attempts = "the router has no memory for the reply: too many wait to be read".to_owned();
+    ClientReply::Failed(Error::Unavailable { attempts })
+}

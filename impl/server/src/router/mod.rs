@@ -1,0 +1,260 @@
+//! The routing tier: takes clients' requests, has the right node answer, and passes the reply on.
+//! [`Cluster::send`] does that, for a router as for a client that asks the nodes itself.
+//!
+//! It is stateless. Connections to nodes, and who leads which partition, are caches that may be lost at any
+//! time. Nodes publish the elections that they win, and every reply corrects the cache. Session tokens pass
+//! through and are not kept. So a router may be killed, restarted or replaced in the middle of a session, and
+//! no guarantee changes.
+//!
+//! Its connections have the same bounds as those of a node: see [`ConnectionBounds`]. A client that sends
+//! garbage, or does not read its replies, loses its connection. Others are not affected.
+
+mod connection;
+
+use crate::ops::http::{self, HttpState};
+use crate::ops::report_ready;
+use katakv_client::Address;
+use katakv_client::client::{ClientOptions, Cluster, NoSuchNode};
+use katakv_client::placement::{Nodes, SameAddress};
+use katakv_client::security::{self, Credentials, Holder, SecurityError, SecuritySettings};
+use katakv_net::accept;
+use katakv_net::admission::Admission;
+pub use katakv_net::capacity::ConnectionBounds;
+use katakv_net::capacity::counters::BoundCounters;
+use katakv_net::capacity::{BoundTooSmall, Capacity};
+use katakv_net::closing::Closing;
+use katakv_net::listener::{ListenError, Listener};
+use katakv_node::worker::panicked;
+use katakv_redis::Gateway;
+use std::future::{Future, pending};
+use std::io;
+use std::sync::Arc;
+use tokio::task::JoinSet;
+
+/// A router's configuration.
+#[derive(Clone, Debug)]
+pub struct RouterConfig {
+    /// Where it listens. Port 0 means any free port.
+    pub listen: Vec<Address>,
+    /// Where it listens for clients of Redis, if anywhere.
+    pub redis: Option<Address>,
+    /// Where it serves the status page, metrics and health checks over HTTP, if anywhere.
+    pub http: Option<Address>,
+    /// The nodes.
+    pub nodes: Nodes,
+    /// How long an operation may take, and which replica to read from first.
+    pub options: ClientOptions,
+    /// The bounds on its clients' connections.
+    pub connections: ConnectionBounds,
+    /// Where its credentials are. It may go without on a loopback address.
+    pub security: SecuritySettings,
+}
+
+impl RouterConfig {
+    /// Checks everything except the credentials.
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), RouterError> {
+        if self.listen.is_empty() {
+            return Err(RouterError::NoAddress);
+        }
+        self.options.prefer.check(&self.nodes.placement)?;
+        let own = self.listen.iter().map(|address| ("the router", address));
+        let redis = self.redis.iter().map(|address| ("the Redis protocol", address));
+        let http = self.http.iter().map(|address| ("HTTP", address));
+        self.nodes.check_addresses(None, own.chain(redis).chain(http))?;
+        Ok(self.connections.check()?)
+    }
+
+    /// The router's credentials. `None` if it may go without.
+    pub(crate) fn credentials(&self) -> Result<Option<Credentials>, SecurityError> {
+        self.security.open(Holder::Router, self.own_addresses())
+    }
+
+    /// Everywhere it listens.
+    fn own_addresses(&self) -> impl Iterator<Item = &Address> {
+        self.listen.iter().chain(&self.redis).chain(&self.http)
+    }
+}
+
+/// Why a router did not start, or ended.
+#[derive(Debug, thiserror::Error)]
+pub enum RouterError {
+    /// It has no address. Give it one.
+    #[error("the router listens nowhere. Give it an address")]
+    NoAddress,
+    /// Reads prefer a node that does not exist. Correct the configuration.
+    #[error(transparent)]
+    Prefer(#[from] NoSuchNode),
+    /// Two servers have the same address. Correct the configuration.
+    #[error(transparent)]
+    SameAddress(#[from] SameAddress),
+    /// A bound on connections leaves no room to work. Correct the configuration.
+    #[error(transparent)]
+    Connections(#[from] BoundTooSmall),
+    /// An address is in use, or not one of this machine. Choose another one.
+    #[error(transparent)]
+    Listen(#[from] ListenError),
+    /// It would be open to everybody, or its credentials cannot be used. Correct the configuration.
+    #[error(transparent)]
+    Security(#[from] SecurityError),
+    /// A task has panicked. Start the router again, and report it.
+    #[error("an impossible state; the panic's message is on the standard error output. Report it")]
+    Panicked,
+}
+
+/// A router that listens. It serves clients while [`Router::run`] runs.
+#[derive(Debug)]
+pub struct Router {
+    config: RouterConfig,
+    credentials: Option<Credentials>,
+    listeners: Vec<Listener>,
+    /// For clients of Redis.
+    redis: Vec<Listener>,
+    http: Vec<Listener>,
+}
+
+impl Router {
+    /// Begins to listen.
+    pub async fn bind(config: RouterConfig) -> Result<Router, RouterError> {
+        config.check()?;
+        Ok(Router {
+            credentials: config.credentials()?,
+            listeners: Listener::bind_all(&config.listen).await?,
+            redis: Listener::bind_all(&config.redis).await?,
+            http: Listener::bind_all(&config.http).await?,
+            config,
+        })
+    }
+
+    /// Where it listens, with the ports that the system has chosen.
+    pub fn addresses(&self) -> io::Result<Vec<Address>> {
+        self.listeners.iter().map(Listener::address).collect()
+    }
+
+    /// Where it listens for clients of Redis, if anywhere.
+    pub fn redis_address(&self) -> io::Result<Option<Address>> {
+        self.redis.first().map(Listener::address).transpose()
+    }
+
+    /// Serves clients until `stop` is ready, then closes their connections.
+    ///
+    /// # Errors
+    /// [`RouterError::Panicked`].
+    pub async fn run(self, stop: impl Future<Output = ()>) -> Result<(), RouterError> {
+        let Router {
+            config,
+            credentials,
+            listeners,
+            redis,
+            http,
+        } = self;
+        for address in &config.listen {
+            tracing::info!(%address, "routing");
+        }
+        let cluster =
+            Cluster::new(config.nodes.clone(), config.options).with_credentials(credentials.clone());
+        // What the router asks on its own account needs no role.
+        let cluster = Arc::new(cluster.for_client(None));
+        // Dropping the set at the end ends every task.
+        let mut tasks = JoinSet::new();
+        for node in cluster.placement().nodes() {
+            let cluster = Arc::clone(&cluster);
+            tasks.spawn(async move { cluster.watch(node).await });
+        }
+        for address in config.own_addresses() {
+            tasks.spawn(security::warn_if_open(address.clone(), credentials.clone()));
+        }
+        let bounds = BoundCounters::default();
+        for listener in http {
+            let cluster = Cluster::clone(&cluster);
+            let http_state = HttpState::new(None, cluster, bounds.clone(), credentials.clone());
+            tasks.spawn(http::run(listener, http_state));
+        }
+        let connections = config.connections.within_open_files(cluster.connections_max());
+        let capacity = Arc::new(Capacity::new(connections, bounds));
+        for listener in redis {
+            let (cluster, credentials) = (Cluster::clone(&cluster), credentials.clone());
+            // When the router stops, it drops its connections.
+            let gateway = Gateway::new(
+                cluster,
+                None,
+                credentials,
+                Arc::clone(&capacity),
+                Closing::default(),
+            );
+            tasks.spawn(gateway.run(listener));
+        }
+        let admission = Arc::new(Admission::new());
+        for listener in listeners {
+            let (cluster, capacity) = (Arc::clone(&cluster), Arc::clone(&capacity));
+            let admission = Arc::clone(&admission);
+            let credentials = credentials.clone();
+            tasks.spawn(async move {
+                let serve = |socket, connection, place| {
+                    let bounds = (Arc::clone(&capacity), Arc::clone(&admission));
+                    let cluster = Arc::clone(&cluster);
+                    connection::serve(socket, credentials.clone(), connection, place, cluster, bounds)
+                };
+                accept::run(listener, &capacity.places, pending(), serve).await;
+            });
+        }
+        report_ready();
+        tokio::select! {
+            biased;
+            // Otherwise the router would run on without a listener.
+            () = panicked(&mut tasks) => Err(RouterError::Panicked),
+            () = stop => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::server::tests::panicking_log;
+    use std::net::SocketAddr;
+    use std::time::Duration;
+    use tokio::time::timeout;
+
+    fn config([listen, redis, http]: [&str; 3]) -> RouterConfig {
+        let address = |text: &str| text.parse::<Address>().unwrap();
+        RouterConfig {
+            listen: vec![address(listen)],
+            redis: Some(address(redis)),
+            http: Some(address(http)),
+            nodes: [1, 2, 3]
+                .map(|port| SocketAddr::from(([127, 0, 0, 1], port)))
+                .into(),
+            options: ClientOptions::default(),
+            connections: ConnectionBounds::default(),
+            security: SecuritySettings::default(),
+        }
+    }
+
+    /// Otherwise it would run on without a listener.
+    #[tokio::test]
+    async fn a_router_ends_when_a_task_in_the_background_panics() {
+        // The router's tasks run on this thread.
+        let _log = panicking_log("katakv_client::security");
+        let mut config = config(["127.0.0.1:0", "127.0.0.1:0", "0.0.0.0:0"]);
+        // It warns of this in the background.
+        config.security.insecure = true;
+        let router = Router::bind(config).await.unwrap();
+        let ended = timeout(Duration::from_secs(60), router.run(pending())).await;
+        assert!(matches!(ended, Ok(Err(RouterError::Panicked))), "{ended:?}");
+    }
+
+    #[test]
+    fn without_credentials_only_this_machine_can_reach_a_router() {
+        let credentials = |addresses| config(addresses).credentials();
+        let (local, open) = ("127.0.0.1:1", "0.0.0.0:1");
+        assert!(credentials([local; 3]).is_ok());
+        for addresses in [[open, local, local], [local, open, local], [local, local, open]] {
+            let refused = credentials(addresses);
+            assert!(
+                matches!(refused, Err(SecurityError::Open { .. })),
+                "{addresses:?}: {refused:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,268 @@
+//! Serves one node: sockets, clocks and threads around the [`Driver`](katakv_node::driver::Driver).
+//!
+//! ```text
+//!   peers ----> peer connections ----+                             +--> peer connections --> peers
+//!                                    |          +-----------+      |
+//!   clients --> client connections --+--> inbox | partition |------+--> replies --> clients
+//!                                    |          |  workers  |      |
+//!                        WAL --------+          +-----------+      +--> WAL
+//! ```
+//! The *partition workers* share the partitions of the node. Each has the driver and the timers of its
+//! partitions, and nobody else uses them: see `node/worker`.
+//!
+//! # Threads
+//! With one worker, one thread does everything that decides: it reads the connections, runs the worker and
+//! writes the replies, in turn. So a request never waits for another thread. With more workers, there are as
+//! many such threads. What blocks is done elsewhere: a thread syncs the WAL, two serve the storage engine, and
+//! pages of scans and snapshots are read wherever there is a free one.
+//!
+//! # What clients and peers cannot do
+//! - End the node. Bytes that cannot be decoded, or that no well-behaved peer sends, close the connection.
+//!   The node logs a warning with its address.
+//! - Fill its memory. `node/bounds.rs` and `net/bounds.rs` have a bound for every queue. When clients have
+//!   too many requests in flight, further ones get `Busy`. If a client does not read its replies, its
+//!   requests are not read either. A peer that does not keep up loses messages, which the protocol repeats.
+//! - Keep others out. A connection without progress makes room for others that need its place or its memory.
+//! - Block it. A worker never waits for a socket. It may wait for the storage engine, which waits for nobody.
+//!
+//! # When the disk fails
+//! A failed sync or a failed store ends [`serve`] with an error. Then end the process: [`wal`](katakv_storage::wal)
+//! explains why nothing is retried.
+
+#[cfg(test)]
+pub(crate) mod tests;
+
+pub use katakv_net::error::ConnectionError;
+pub use katakv_node::config::{
+    BALANCE_AFTER, CHECKPOINT_BYTES, DISK_RESERVE_BYTES, ServerConfig, TTL_KEYS_MAX, Timing, WORKERS_MAX,
+    workers_by_cores,
+};
+pub use katakv_node::error::ServeError;
+
+use crate::ops::http::{self, HttpState, NodeProbe};
+use crate::ops::report_ready;
+use katakv_client::client::{ClientOptions, Cluster, ReadPreference};
+use katakv_client::security;
+use katakv_net::accept;
+use katakv_net::admission::Admission;
+use katakv_net::capacity::Capacity;
+pub use katakv_net::capacity::ConnectionBounds;
+use katakv_net::closing::Closing;
+use katakv_net::listener::Listener;
+use katakv_node::disk_space::{self, DiskSpace};
+use katakv_node::driver::version_file;
+use katakv_node::inbox::Inbox;
+use katakv_node::metrics::Metrics;
+use katakv_node::peer_connection::PeerConnection;
+use katakv_node::service::connection::{self, Shared};
+use katakv_node::service::peer::InboundPeers;
+use katakv_node::upgrade::Upgrade;
+use katakv_node::worker::{self, WorkerContext};
+use katakv_node::{bounds, snapshots};
+use katakv_redis::{Gateway, RedisNodes};
+use std::future::Future;
+use std::sync::Arc;
+use tokio::net::TcpListener;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+/// Runs a node until `stop` resolves. It listens where the configuration says.
+///
+/// After `stop` the node transfers its leadership to other nodes, answers the requests in flight, sends
+/// `GoAway` to its clients, and syncs all records. Each step has a time limit, so the node also stops if its
+/// peers are away. If this future is dropped, the node ends as if it was killed.
+///
+/// # Errors
+/// [`ServeError`], which says what to do.
+pub async fn serve(config: ServerConfig, stop: impl Future<Output = ()>) -> Result<(), ServeError> {
+    let listeners = Listener::bind_all(config.listen()?).await?;
+    run(config, listeners, stop).await
+}
+
+/// As [`serve`], with a listener that is already bound, so that the operating system can choose the port.
+pub async fn serve_on(
+    config: ServerConfig,
+    listener: TcpListener,
+    stop: impl Future<Output = ()>,
+) -> Result<(), ServeError> {
+    run(config, vec![Listener::Tcp(Box::new(listener))], stop).await
+}
+
+async fn run(
+    config: ServerConfig,
+    listeners: Vec<Listener>,
+    stop: impl Future<Output = ()>,
+) -> Result<(), ServeError> {
+    config.check()?;
+    let credentials = config.credentials()?;
+    let (inbox, events) = Inbox::new(config.workers.get());
+    let peers = config
+        .peers()
+        .map(|(peer, _)| Arc::new(PeerConnection::new(peer)));
+    let peer_connections: Vec<Arc<PeerConnection>> = peers.collect();
+    let metrics = Arc::<Metrics>::default();
+    let options = ClientOptions {
+        // Its own answer needs no other machine.
+        prefer: ReadPreference::Node(config.id),
+        ..ClientOptions::default()
+    };
+    let cluster = Cluster::new(config.nodes.clone(), options);
+    // For the status page, and for clients of Redis. What the node asks on its own account needs no role.
+    let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
+    let probe = NodeProbe {
+        inbox: inbox.clone(),
+        metrics: Arc::clone(&metrics),
+    };
+    let mut tasks = JoinSet::new();
+    tasks.spawn({
+        let probe = probe.clone();
+        async move {
+            probe.started().await;
+            report_ready();
+        }
+    });
+    let http_state = HttpState::new(
+        Some((config.id, probe)),
+        cluster.clone(),
+        metrics.bounds.clone(),
+        credentials.clone(),
+    );
+    let http_listeners = Listener::bind_all(&config.http).await?;
+    let redis_listeners = Listener::bind_all(&config.redis).await?;
+    let (snapshots, queues) = snapshots::channels();
+    let disk_space = DiskSpace::of(&config.data, config.disk_reserve_bytes);
+    // Only commands of Redis are sent to other nodes.
+    let outgoing = config.redis.as_ref().map_or(0, |_| cluster.connections_max());
+    let connections = config.connections.within_open_files(outgoing);
+    let capacity = Arc::new(Capacity::new(connections, metrics.bounds.clone()));
+    let context = WorkerContext {
+        peer_connections: peer_connections.clone(),
+        metrics,
+        snapshots: snapshots.clone(),
+        disk_space: Arc::clone(&disk_space),
+    };
+    let (has_opened, opened) = oneshot::channel();
+    // Dropping a set ends its tasks.
+    let mut workers = JoinSet::new();
+    workers.spawn(worker::run(
+        config.clone(),
+        inbox.clone(),
+        events,
+        context,
+        queues,
+        has_opened,
+    ));
+    for listener in http_listeners {
+        tasks.spawn(http::run(listener, http_state.clone()));
+    }
+    // Only then it connects: if it is started twice, the first process has the data, and must keep its connections.
+    if opened.await.is_err() {
+        let ended = workers.join_next().await.expect("there is one task");
+        return ended.map_err(|_| ServeError::Panicked)?;
+    }
+    let state = version_file::read(&config.data)?;
+    let upgrade = Upgrade::new(config.data.clone(), config.driver().identity(), state);
+    tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
+    for (connection, (_, address)) in peer_connections.iter().zip(config.peers()) {
+        let connection = Arc::clone(connection);
+        tasks.spawn(connection.run(
+            address.clone(),
+            (config.cluster, config.id),
+            credentials.clone(),
+            Arc::clone(&upgrade),
+            inbox.clone(),
+        ));
+    }
+    for address in config.own_addresses()? {
+        tasks.spawn(security::warn_if_open(address.clone(), credentials.clone()));
+    }
+    tasks.spawn(disk_space::watch_files(Arc::clone(&disk_space)));
+    let closing = Closing::default();
+    let mut accepting = JoinSet::new();
+    for listener in redis_listeners {
+        let nodes = (!config.redis_nodes.is_empty()).then(|| RedisNodes {
+            own: config.id,
+            addresses: config.redis_nodes.clone(),
+        });
+        if nodes.is_some() {
+            for node in cluster.placement().nodes() {
+                let cluster = cluster.clone();
+                tasks.spawn(async move { cluster.watch(node).await });
+            }
+        }
+        let (cluster, capacity) = (cluster.clone(), Arc::clone(&capacity));
+        let gateway = Gateway::new(cluster, nodes, credentials.clone(), capacity, closing.clone());
+        accepting.spawn(gateway.run(listener));
+    }
+    let shared = Arc::new(Shared {
+        config,
+        credentials,
+        inbox: inbox.clone(),
+        snapshots,
+        disk_space,
+        capacity,
+        admission: Admission::new(),
+        peers: InboundPeers::default(),
+        peer_connections,
+        upgrade,
+        closing: closing.clone(),
+    });
+    for listener in listeners {
+        let shared = Arc::clone(&shared);
+        accepting.spawn(async move {
+            let serve =
+                |socket, connection, place| connection::serve(socket, connection, place, Arc::clone(&shared));
+            accept::run(listener, &shared.capacity.places, shared.closing.begun(), serve).await;
+        });
+    }
+    drop(shared);
+
+    wait_for_end(&inbox, &closing, workers, tasks, accepting, stop).await
+}
+
+/// Waits until a part of the node ends, or until `stop` resolves and the clients have their answers. Then it ends
+/// the other parts.
+async fn wait_for_end(
+    inbox: &Inbox,
+    closing: &Closing,
+    mut workers: JoinSet<Result<(), ServeError>>,
+    mut tasks: JoinSet<()>,
+    mut accepting: JoinSet<()>,
+    stop: impl Future<Output = ()>,
+) -> Result<(), ServeError> {
+    let mut ended = tokio::select! {
+        biased;
+        ended = workers.join_next() => ended,
+        // Otherwise the node would run on without a peer or a listener.
+        () = worker::panicked(&mut tasks) => Some(Ok(Err(ServeError::Panicked))),
+        () = worker::panicked(&mut accepting) => Some(Ok(Err(ServeError::Panicked))),
+        () = stop => {
+            drain(inbox, closing, &mut accepting).await;
+            None
+        }
+    };
+    accepting.shutdown().await;
+    tasks.shutdown().await;
+    inbox.stop();
+    // What has ended first says why.
+    while let Some(later) = workers.join_next().await {
+        ended.get_or_insert(later);
+    }
+    ended
+        .expect("there is one task")
+        .map_err(|_| ServeError::Panicked)?
+}
+
+/// Stops in good order: first other nodes take over, then the clients close their connections.
+async fn drain(inbox: &Inbox, closing: &Closing, accepting: &mut JoinSet<()>) {
+    let (done, transferred) = oneshot::channel();
+    inbox.transfer_leadership(done);
+    let transferred = timeout(bounds::LEADERSHIP_TRANSFER_TIMEOUT, transferred).await;
+    if transferred.is_err() {
+        tracing::warn!("stopping, although no other node has taken over some partitions");
+    }
+    closing.begin();
+    let ended = async { while accepting.join_next().await.is_some() {} };
+    let _ = timeout(bounds::DRAIN_TIMEOUT, ended).await;
+}

@@ -1,0 +1,263 @@
+//! With credentials, the certificate decides who a node or a client is, and the role what it may do.
+
+use super::{CLUSTER, Cluster, closed, framed, guarded};
+use crate::ops::backup::{self, BackupError};
+use crate::router::{ConnectionBounds, Router, RouterConfig};
+use katakv_client::client::{self, ClientOptions, Error};
+use katakv_client::security::authority::{self, Wanted};
+use katakv_client::security::{Credentials, Holder, SecuritySettings};
+use katakv_client::session::Session;
+use katakv_client::stream::{self, Socket};
+use katakv_client::wire::{ClientRequest, Hello, NodeFrame, PeerFrame, Role, SnapshotFrame, SnapshotPart};
+use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Partition};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+
+const KEY: &str = "k";
+
+/// Later than any epoch that the nodes reach by themselves.
+const LATER: Epoch = Epoch(1000);
+
+fn make_credentials(dir: &Path) {
+    authority::issue(dir, &Wanted::default()).unwrap();
+}
+
+async fn start() -> Cluster {
+    Cluster::start_with(|config| {
+        let dir = config.data.with_file_name("credentials");
+        make_credentials(&dir);
+        config.security.credentials = Some(dir.join(format!("node{}", config.id.0)));
+    })
+    .await
+}
+
+fn dir(cluster: &Cluster, name: &str) -> PathBuf {
+    cluster.data_dir.path().join("credentials").join(name)
+}
+
+/// A client that asks the nodes, with the credentials of `name`.
+fn client(cluster: &Cluster, name: &str) -> client::Client {
+    let credentials = Credentials::open(dir(cluster, name)).unwrap();
+    client::Client::with_nodes(cluster.addrs, options()).with_credentials(credentials)
+}
+
+fn options() -> ClientOptions {
+    ClientOptions {
+        timeout: Duration::from_secs(60),
+        ..ClientOptions::default()
+    }
+}
+
+async fn put(client: &client::Client) -> Result<(), Error> {
+    let mut session = Session::default();
+    let put = client.put(&mut session, KEY, "v", AckLevel::Quorum);
+    guarded(put).await.map(drop)
+}
+
+async fn get(client: &client::Client) -> Result<Option<String>, Error> {
+    let got = guarded(client.get_linearizable(&mut Session::default(), KEY)).await?;
+    Ok(got.value.map(|value| value.to_string()))
+}
+
+fn hello(from: u8) -> Vec<u8> {
+    let (cluster, from) = (CLUSTER, NodeId(from));
+    framed(&Hello::Peer {
+        cluster,
+        from,
+        to: NodeId(0),
+    })
+}
+
+/// The heartbeat of a leader in a later epoch.
+fn heartbeat(partition: Partition) -> Vec<u8> {
+    let message = Message::Append {
+        epoch: LATER,
+        prev: EntryId::ZERO,
+        commit: Index(0),
+        entries: Vec::new().into(),
+        durable: Index::ZERO,
+    };
+    framed(&NodeFrame::Message(PeerFrame::new(partition, message)))
+}
+
+/// A snapshot from that leader, without any key.
+fn empty_snapshot(partition: Partition) -> Vec<u8> {
+    let mut epoch_history = EpochHistory::default();
+    // More than the node has applied.
+    for index in 1..=100 {
+        epoch_history.append(EntryId::new(LATER, Index(index)));
+    }
+    let (number, items, is_last) = (1, Default::default(), true);
+    let parts = [
+        SnapshotPart::Begin {
+            epoch: LATER,
+            epoch_history,
+        },
+        SnapshotPart::Page {
+            number,
+            items,
+            is_last,
+        },
+    ];
+    let parts = parts.map(|part| {
+        framed(&NodeFrame::Snapshot(SnapshotFrame {
+            partition,
+            transfer: 1,
+            part,
+        }))
+    });
+    parts.concat()
+}
+
+/// The last epoch that node 0 knows.
+async fn epoch(client: &client::Client) -> Epoch {
+    loop {
+        let status = guarded(client.status()).await.unwrap();
+        if let Some(node) = &status.nodes[0] {
+            return node.partitions.iter().map(|state| state.epoch).max().unwrap();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_certificate_of_a_node_speaks_for_it() {
+    let cluster = start().await;
+    let admin = client(&cluster, "admin");
+    put(&admin).await.unwrap();
+
+    // The attacker's authority, beside the real one: so he talks to the node, whatever it shows.
+    let attacker = cluster.data_dir.path().join("attacker");
+    make_credentials(&attacker);
+    let authorities = [attacker.join("node1/ca.pem"), dir(&cluster, "node1/ca.pem")];
+    let authorities = authorities.map(|file| fs::read_to_string(file).unwrap()).concat();
+    fs::write(attacker.join("node1/ca.pem"), authorities).unwrap();
+
+    let attack: Vec<u8> = Partition::all()
+        .flat_map(|partition| [heartbeat(partition), empty_snapshot(partition)].concat())
+        .collect();
+    let attack = [hello(1), attack].concat();
+    for credentials in [
+        None,
+        Some(attacker.join("node1")),
+        Some(dir(&cluster, "admin")),
+        Some(dir(&cluster, "router")),
+        Some(dir(&cluster, "node2")),
+    ] {
+        let security = credentials.map(|dir| (Credentials::open(dir).unwrap(), Holder::Node(NodeId(0))));
+        let stream = TcpStream::connect(cluster.addrs[0]).await.unwrap();
+        let (mut reader, mut writer) = stream::connect(Socket::Tcp(Box::new(stream)), security.as_ref())
+            .await
+            .unwrap();
+        // The node may close before it has read all bytes.
+        let _ = writer.write_all(&attack).await;
+        let _ = guarded(reader.read_to_end(&mut Vec::new())).await;
+        assert!(epoch(&admin).await < LATER, "{security:?}");
+        assert_eq!(get(&admin).await, Ok(Some("v".to_owned())), "{security:?}");
+    }
+
+    // The same bytes with the certificate of node 1: the node believes them.
+    let security = (
+        Credentials::open(dir(&cluster, "node1")).unwrap(),
+        Holder::Node(NodeId(0)),
+    );
+    let mut connections = Vec::new();
+    while epoch(&admin).await < LATER {
+        // The real node 1 connects again and again, which ends this connection.
+        let stream = TcpStream::connect(cluster.addrs[0]).await.unwrap();
+        let (reader, mut writer) = stream::connect(Socket::Tcp(Box::new(stream)), Some(&security))
+            .await
+            .unwrap();
+        let _ = writer
+            .write_all(&[hello(1), heartbeat(Partition(0))].concat())
+            .await;
+        connections.push((reader, writer));
+    }
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_role_may_do_what_it_says_at_a_node_and_through_a_router() {
+    let cluster = start().await;
+    let config = RouterConfig {
+        listen: vec!["127.0.0.1:0".parse().unwrap()],
+        redis: None,
+        http: None,
+        nodes: cluster.addrs.into(),
+        options: options(),
+        security: SecuritySettings {
+            credentials: Some(dir(&cluster, "router")),
+            insecure: false,
+        },
+        connections: ConnectionBounds::default(),
+    };
+    let router = Router::bind(config).await.unwrap();
+    let address = router.addresses().unwrap().remove(0);
+    let _router = tokio::spawn(router.run(std::future::pending()));
+    let routed = |name: &str| {
+        let credentials = Credentials::open(dir(&cluster, name)).unwrap();
+        client::Client::with_router(address.clone(), options()).with_credentials(credentials)
+    };
+    put(&client(&cluster, "admin")).await.unwrap();
+    // Without its token, a client has only its certificate, which a router does not pass on.
+    fs::remove_file(dir(&cluster, "admin").join("token")).unwrap();
+    let denied = |needed| Err(Error::PermissionDenied { needed });
+    for (name, client, role) in [
+        ("read", client(&cluster, "read"), Some(Role::Read)),
+        ("write", client(&cluster, "write"), Some(Role::Write)),
+        ("admin", client(&cluster, "admin"), Some(Role::Admin)),
+        ("router", client(&cluster, "router"), None),
+        ("read, routed", routed("read"), Some(Role::Read)),
+        ("write, routed", routed("write"), Some(Role::Write)),
+        ("admin without its token, routed", routed("admin"), None),
+        ("router, routed", routed("router"), None),
+    ] {
+        let expected = |needed| match role >= Some(needed) {
+            true => Ok(()),
+            false => denied(needed),
+        };
+        assert_eq!(get(&client).await.map(drop), expected(Role::Read), "{name}");
+        assert_eq!(put(&client).await, expected(Role::Write), "{name}");
+        let quarantine = guarded(client.quarantine(NodeId(0), Partition(0), EntryId::ZERO)).await;
+        assert_eq!(quarantine.map(drop), expected(Role::Admin), "{name}");
+        let status = guarded(client.status()).await.unwrap();
+        assert!(status.nodes[0].is_some(), "{name}");
+    }
+
+    // A client that may read each key may not copy everything, and learns at once what is missing.
+    let credentials = Credentials::open(dir(&cluster, "write")).unwrap();
+    let nodes = client::Cluster::new(cluster.addrs, options()).with_credentials(credentials);
+    let copied = guarded(backup::create(&nodes, &cluster.data_dir.path().join("backup"))).await;
+    let Err(BackupError::Unavailable { source, .. }) = copied else {
+        panic!("{copied:?}");
+    };
+    let needed = Role::Admin;
+    assert_eq!(source, Error::PermissionDenied { needed });
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_without_credentials_learns_that_it_needs_some() {
+    let cluster = start().await;
+    let mut stream = BufReader::new(TcpStream::connect(cluster.addrs[0]).await.unwrap());
+    stream.get_mut().write_all(&framed(&Hello::Client)).await.unwrap();
+    closed(&mut stream).await;
+    let connection = client::Connection::open(cluster.addrs[0]).await.unwrap();
+    let error = guarded(connection.call(None, ClientRequest::Status, super::NEVER)).await;
+    let error = error.unwrap_err().to_string();
+    assert!(error.contains("--credentials"), "{error}");
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_admin_finishes_an_upgrade() {
+    let cluster = start().await;
+    let denied = super::upgrade::finish(&client(&cluster, "write")).await;
+    assert_eq!(denied, Err(Error::PermissionDenied { needed: Role::Admin }));
+    assert!(!cluster.data_dir.path().join("0/version").exists());
+    super::upgrade::finish(&client(&cluster, "admin")).await.unwrap();
+    assert!(cluster.data_dir.path().join("0/version").exists());
+    cluster.stop_all().await;
+}

@@ -1,0 +1,234 @@
+//! Versions: nodes agree on one, and use a new one only after the operator has confirmed it.
+
+use super::connections::peer_hello;
+use super::{CLUSTER, Cluster, bind, closed, connect, guarded};
+use crate::server::ServerConfig;
+use katakv_client::client::{Client, ClientOptions, Error, Session, UpgradeStep};
+use katakv_client::wire::frame;
+use katakv_client::wire::greeting::{FIRST, Greeting, Release, SPOKEN};
+use katakv_core::{AckLevel, NodeId, UpgradeState, WireVersion, WireVersions};
+use katakv_node::driver::{Driver, version_file};
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+
+const NEWEST: WireVersion = SPOKEN.newest;
+
+fn options() -> ClientOptions {
+    ClientOptions {
+        timeout: Duration::from_secs(60),
+        ..ClientOptions::default()
+    }
+}
+
+/// What the disk of each node says.
+fn states(cluster: &Cluster) -> [UpgradeState; 3] {
+    ["0", "1", "2"].map(|node| version_file::read(&cluster.data_dir.path().join(node)).unwrap())
+}
+
+/// Asks until every node has answered in time.
+pub(super) async fn finish(client: &Client) -> Result<(), Error> {
+    guarded(async {
+        loop {
+            match client.finish_upgrade().await {
+                Err(Error::Unavailable { .. }) => {}
+                finished => return finished.map(drop),
+            }
+        }
+    })
+    .await
+}
+
+/// Runs `serve` for each connection to a new address.
+async fn listen<F: Future<Output = ()> + Send + 'static>(
+    tasks: &mut JoinSet<()>,
+    serve: impl Fn(TcpStream) -> F + Send + 'static,
+) -> SocketAddr {
+    let listener = bind().await;
+    let address = listener.local_addr().unwrap();
+    tasks.spawn(async move {
+        let mut connections = JoinSet::new();
+        while let Ok((stream, _)) = listener.accept().await {
+            connections.spawn(serve(stream));
+        }
+    });
+    address
+}
+
+/// An address at which `node` seems to run 0.1.0: it closes connections that begin with another version.
+async fn as_first_release(tasks: &mut JoinSet<()>, node: SocketAddr) -> SocketAddr {
+    listen(tasks, move |mut from| async move {
+        let mut header = [0; 5];
+        if from.read_exact(&mut header).await.is_ok()
+            && header[4] == frame::VERSION
+            && let Ok(mut to) = TcpStream::connect(node).await
+        {
+            let _ = to.write_all(&header).await;
+            let _ = copy_bidirectional(&mut from, &mut to).await;
+        }
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_new_version_is_used_once_the_operator_confirms_it_and_then_for_good() {
+    let mut cluster = Cluster::start().await;
+    cluster.put("k", "before", AckLevel::All).await;
+    assert_eq!(states(&cluster), [UpgradeState::at(FIRST); 3]);
+    let client = Client::with_nodes(cluster.addrs, options());
+    finish(&client).await.unwrap();
+    assert_eq!(states(&cluster), [UpgradeState::at(NEWEST); 3]);
+
+    cluster.restart_all().await;
+    cluster.put("k", "after", AckLevel::All).await;
+    let step = client.versions().await.unwrap().next_step();
+    assert_eq!(step, Some(UpgradeStep::Done(NEWEST)));
+    finish(&client).await.unwrap();
+
+    // The node itself stays away, or its connection would replace this one.
+    cluster.stop(1).await;
+    let mut old_peer = connect(cluster.addrs[0]).await;
+    old_peer.write_all(&peer_hello(CLUSTER, 1)).await.unwrap();
+    closed(&mut old_peer).await;
+
+    // A node that has lost its disk learns the version from its peers.
+    let data = cluster.data_dir.path().join("1");
+    let config = ServerConfig::new(CLUSTER, NodeId(1), cluster.addrs, data.clone());
+    Driver::rebuild(&data, config.driver(), 7).unwrap();
+    assert_eq!(states(&cluster)[1], UpgradeState::at(FIRST));
+    cluster.restart(1).await;
+    cluster.put("k", "rebuilt", AckLevel::All).await;
+    assert_eq!(states(&cluster), [UpgradeState::at(NEWEST); 3]);
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_node_promises_while_one_is_old_or_away_or_named_twice() {
+    let (mut cluster, mut tasks) = (Cluster::start().await, JoinSet::new());
+    cluster.put("k", "v", AckLevel::All).await;
+    let [n0, n1, n2] = cluster.addrs;
+    let old = as_first_release(&mut tasks, n1).await;
+    let refused = finish(&Client::with_nodes([n0, old, n2], options()))
+        .await
+        .unwrap_err();
+    assert!(
+        refused.to_string().contains("waits for n1, which runs 0.1.0"),
+        "{refused}"
+    );
+
+    let twice = Client::with_nodes([n0, n1, n1], options()).finish_upgrade().await;
+    assert!(matches!(twice, Err(Error::Unavailable { .. })), "{twice:?}");
+
+    cluster.stop(2).await;
+    let away = Client::with_nodes(cluster.addrs, options())
+        .finish_upgrade()
+        .await
+        .unwrap_err();
+    assert!(away.to_string().contains("n2, which does not answer"), "{away}");
+    assert_eq!(states(&cluster), [UpgradeState::at(FIRST); 3]);
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_interrupted_upgrade_goes_on_by_itself_only_if_every_node_has_promised() {
+    let mut cluster = Cluster::start().await;
+    let promised = UpgradeState::at(FIRST).promise(NEWEST);
+    for node in 0..3 {
+        cluster.put("k", "v", AckLevel::All).await;
+        assert!(states(&cluster).iter().all(|state| state.active == FIRST));
+        cluster.stop(node).await;
+        let data = cluster.data_dir.path().join(node.to_string());
+        let config = ServerConfig::new(CLUSTER, NodeId(node as u8), cluster.addrs, data);
+        version_file::write(&config.data, config.driver().identity(), promised).unwrap();
+        cluster.restart(node).await;
+    }
+    guarded(async {
+        while states(&cluster) != [UpgradeState::at(NEWEST); 3] {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_talks_to_peers_that_do_not_greet() {
+    let (mut cluster, mut tasks) = (Cluster::start().await, JoinSet::new());
+    cluster.stop(0).await;
+    let real = cluster.addrs;
+    for peer in [1, 2] {
+        cluster.addrs[peer] = as_first_release(&mut tasks, real[peer]).await;
+    }
+    cluster.restart(0).await;
+    cluster.addrs = real;
+    cluster.put("k", "v", AckLevel::All).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_client_that_cannot_talk_to_a_server_names_both_versions() {
+    let mut tasks = JoinSet::new();
+    let from_before_the_first_release = listen(&mut tasks, |mut client| async move {
+        if frame::read_any(&mut client, 64)
+            .await
+            .is_ok_and(|hello| hello.unwrap().version.0 == 3)
+        {
+            let _ = client.write_all(&[2, 0, 0, 0, 3, 0]).await;
+            let _ = client.read_to_end(&mut Vec::new()).await;
+        }
+    });
+    let older = from_before_the_first_release.await;
+    let from_the_future = listen(&mut tasks, |mut client| async move {
+        let (speaks, release) = (WireVersions::only(WireVersion(99)), Release([9, 0, 0]));
+        let _ = frame::read_any(&mut client, 64).await;
+        let _ = Greeting { speaks, release }.send(&mut client).await;
+        let _ = client.read_to_end(&mut Vec::new()).await;
+    });
+    for (address, theirs) in [
+        (older, "wire version 3;"),
+        (from_the_future.await, "9.0.0 and speaks wire version 99;"),
+    ] {
+        for client in [
+            Client::with_router(address.into(), options()),
+            Client::with_nodes([address; 3], options()),
+        ] {
+            let mut session = Session::default();
+            let error = guarded(client.put(&mut session, "k", "v", AckLevel::Quorum))
+                .await
+                .unwrap_err();
+            let names_both =
+                |why: &str| why.contains(theirs) && why.contains(&format!("needs version {SPOKEN}"));
+            assert!(
+                matches!(&error, Error::Invalid(why) if names_both(why)),
+                "{error}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_node_tells_its_versions_to_a_program_that_it_cannot_talk_to() {
+    let cluster = Cluster::start().await;
+    let mut older = connect(cluster.addrs[0]).await;
+    older.write_all(&[3, 0, 0, 0, 3, 1, 0]).await.unwrap();
+    let mut later = connect(cluster.addrs[0]).await;
+    let speaks = WireVersions::only(WireVersion(99));
+    Greeting {
+        speaks,
+        ..Greeting::OWN
+    }
+    .send(&mut later)
+    .await
+    .unwrap();
+    for mut stream in [older, later] {
+        let said = guarded(frame::read_any(&mut stream, 64)).await.unwrap().unwrap();
+        assert_eq!(
+            said.decode_as::<Greeting>(WireVersion(13)).unwrap(),
+            Greeting::OWN
+        );
+        closed(&mut stream).await;
+    }
+    cluster.stop_all().await;
+}

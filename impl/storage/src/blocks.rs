@@ -1,0 +1,70 @@
+//! Files of blocks, each with its length and checksum: event logs and backups consist of them.
+//!
+//! ```text
+//! block := length 4 | crc 4 | bytes        integers are little-endian
+//! ```
+
+use std::io::{self, Read, Write};
+
+/// The length of a block without its bytes.
+pub const HEADER_BYTES: u64 = 8;
+
+/// Why a block cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum BlockError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error("the file ends within a block")]
+    Truncated,
+    #[error("a block is damaged")]
+    Damaged,
+}
+
+pub fn write(file: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
+    let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
+    file.write_all(&length.to_le_bytes())?;
+    file.write_all(&crc32c::crc32c(bytes).to_le_bytes())?;
+    file.write_all(bytes)
+}
+
+/// Reads the next block, of at most `bytes_max` bytes. `None` at the end of the file.
+pub fn read(file: &mut impl Read, bytes_max: u32) -> Result<Option<Vec<u8>>, BlockError> {
+    let mut header = Vec::new();
+    file.take(HEADER_BYTES).read_to_end(&mut header)?;
+    let (length, crc) = match header[..] {
+        [] => return Ok(None),
+        [a, b, c, d, e, f, g, h] => (u32::from_le_bytes([a, b, c, d]), u32::from_le_bytes([e, f, g, h])),
+        _ => return Err(BlockError::Truncated),
+    };
+    if length > bytes_max {
+        return Err(BlockError::Damaged);
+    }
+    let mut bytes = Vec::new();
+    file.take(length.into()).read_to_end(&mut bytes)?;
+    match bytes.len() == length as usize {
+        false => Err(BlockError::Truncated),
+        true if crc32c::crc32c(&bytes) != crc => Err(BlockError::Damaged),
+        true => Ok(Some(bytes)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_block_is_read_if_it_is_whole_and_not_too_long() {
+        let mut file = Vec::new();
+        write(&mut file, b"12345").unwrap();
+        for (bytes_max, fits) in [(4, false), (5, true), (6, true)] {
+            let read = read(&mut &file[..], bytes_max);
+            match fits {
+                true => assert_eq!(read.unwrap(), Some(b"12345".to_vec())),
+                false => assert!(matches!(read, Err(BlockError::Damaged)), "{read:?}"),
+            }
+        }
+        file.pop();
+        assert!(matches!(read(&mut &file[..], 5), Err(BlockError::Truncated)));
+        assert_eq!(read(&mut &file[..0], 5).unwrap(), None);
+    }
+}

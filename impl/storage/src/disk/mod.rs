@@ -1,0 +1,112 @@
+//! Files, and the tables of the storage engine.
+//!
+//! Each thread has a [`Disk`]. It is that of the operating system, unless the thread was given another one with
+//! [`enter`], as in a simulation.
+//!
+//! - `os`: the files of the operating system; `lsm`: the tables there
+//! - `tree`: what the store needs of any tables
+//! - `directory`: directories whose names survive a crash
+
+pub mod directory;
+mod lsm;
+mod os;
+pub mod tree;
+
+use std::any::Any;
+use std::cell::Cell;
+use std::fmt::Debug;
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+use tree::Tree;
+
+/// A file system. Functions without a comment are those of [`std::fs`].
+pub trait Disk: Sync {
+    fn open(&self, path: &Path, mode: Mode) -> io::Result<Box<dyn File>>;
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
+    fn write(&self, path: &Path, content: &[u8]) -> io::Result<()>;
+    fn exists(&self, path: &Path) -> io::Result<bool>;
+    fn metadata(&self, path: &Path) -> io::Result<Metadata>;
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
+    fn remove_file(&self, path: &Path) -> io::Result<()>;
+    fn remove_dir(&self, path: &Path) -> io::Result<()>;
+    fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
+
+    /// The paths of everything in a directory.
+    fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>>;
+
+    /// Creates a directory for the present user alone.
+    fn create_private_directory(&self, path: &Path) -> io::Result<()>;
+
+    /// Makes the names in a directory durable, or what a file holds.
+    fn sync(&self, path: &Path) -> io::Result<()>;
+
+    /// Locks a directory. `None` if another process has locked it.
+    fn lock(&self, dir: &Path) -> io::Result<Option<Lock>>;
+
+    /// How many bytes are free on the file system of `path`, or of its nearest parent that exists.
+    fn free_bytes(&self, path: &Path) -> io::Result<u64>;
+
+    /// How much of a file of so many bytes is written when it is created.
+    fn preallocated(&self, bytes: u64) -> u64;
+
+    /// Opens the tables in `dir`, or creates them.
+    fn open_tree(&self, dir: &Path) -> io::Result<Box<dyn Tree>>;
+}
+
+/// How a file is opened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    Read,
+    /// It must exist, and keeps its content.
+    Write,
+    /// It is empty then, whether it existed or not.
+    Create,
+    /// It must not exist.
+    CreateNew,
+}
+
+/// An open file. Functions without a comment are those of [`std::fs::File`].
+pub trait File: Read + Write + Debug + Send + Sync {
+    fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
+    fn sync_all(&self) -> io::Result<()>;
+    fn sync_data(&self) -> io::Result<()>;
+    fn metadata(&self) -> io::Result<Metadata>;
+
+    /// Makes reads and writes bypass the page cache, if the file system takes blocks of so many bytes that way. Returns
+    /// whether it does.
+    fn bypass_page_cache(&self, block_bytes: u64) -> bool;
+}
+
+/// What is known of a file or a directory.
+#[derive(Clone, Copy, Debug)]
+pub struct Metadata {
+    pub is_dir: bool,
+    pub bytes: u64,
+    pub inode: u64,
+    pub device: u64,
+    /// If the file system says it.
+    pub created: Option<SystemTime>,
+}
+
+/// Keeps a directory locked until it is dropped.
+pub type Lock = Box<dyn Any + Send + Sync>;
+
+thread_local! {
+    static CURRENT: Cell<&'static dyn Disk> = const { Cell::new(&os::Os) };
+}
+
+/// The disk of this thread.
+pub fn disk() -> &'static dyn Disk {
+    CURRENT.get()
+}
+
+/// Does `work` with another disk.
+pub fn enter<T>(disk: &'static dyn Disk, work: impl FnOnce() -> T) -> T {
+    katakv_platform::with_replaced(&CURRENT, disk, work)
+}
+
+/// The content of a file, as text.
+pub fn read_text(path: &Path) -> io::Result<String> {
+    String::from_utf8(disk().read(path)?).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+}

@@ -1,0 +1,15 @@
+//! What a node keeps on its disk. Nothing here knows a socket.
+//!
+//! - [`wal`]: the write-ahead log, which makes records durable
+//! - [`store`]: the keys and values of each partition
+//! - [`disk`]: files and tables, which a simulation replaces
+//! - `blocks` frames the contents of files with checksums, and `merge` reads sorted rows as one
+
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod blocks;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod disk;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod merge;
+pub mod store;
+pub mod wal;

@@ -1,0 +1,259 @@
+//! The storage engine: the rows of all partitions of a node, in one LSM tree.
+//!
+//! Each write to the tree is atomic and durable. So after a crash the data and the applied positions of all
+//! partitions are those of the same flush.
+
+use super::changes::Changes;
+use super::error::StoreError;
+use super::layout::{
+    FORMAT, GENERATION_PREFIX_BYTES, IDENTITY, KINDS, VALUE, decode_number, generation_key, generations_end,
+    partition_end, position_key, quarantine_key, quarantined_id, row_key,
+};
+use crate::disk::disk;
+use crate::disk::tree::{Slice, Tree};
+use crate::wal::Identity;
+use katakv_codec as codec;
+use katakv_core::{Entry, EntryId, Partition};
+use katakv_platform::sizes;
+use serde::{Deserialize, Serialize};
+use std::ops::Bound::{Included, Unbounded};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{io, iter};
+use tokio::sync::Notify;
+
+/// With so many sorted runs, a flush first waits for a compaction. Each run makes reads slower.
+pub(super) const RUNS_MAX: usize = 24;
+
+/// Where a partition is: the last entry that it has applied, and the generation of its data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Position {
+    pub(super) applied: EntryId,
+    pub(super) generation: u64,
+}
+
+/// The open engine.
+pub(super) struct Engine {
+    dir: PathBuf,
+    pub(super) tree: Box<dyn Tree>,
+    /// There may be tables to merge.
+    pub(super) compaction_due: Notify,
+}
+
+impl Engine {
+    pub(super) fn open(dir: &Path, identity: Identity) -> Result<Engine, StoreError> {
+        let tree = disk().open_tree(dir).map_err(|error| match error.kind() {
+            io::ErrorKind::Unsupported => StoreError::UnknownFormat { dir: dir.to_owned() },
+            _ => StoreError::engine("open the store", dir)(error),
+        })?;
+        let engine = Engine {
+            dir: dir.to_owned(),
+            tree,
+            compaction_due: Notify::new(),
+        };
+        engine.check_identity(identity)?;
+        Ok(engine)
+    }
+
+    /// A new store gets the identity. Any other store must have it.
+    fn check_identity(&self, expected: Identity) -> Result<(), StoreError> {
+        let (dir, version) = (self.dir.clone(), self.tree.version());
+        let Some(found) = version.get(&IDENTITY).map_err(self.failed("read"))? else {
+            if version.runs() > 0 {
+                return Err(StoreError::NoIdentity { dir });
+            }
+            let row = [&[FORMAT], &expected.0[..]].concat();
+            let written = self
+                .tree
+                .write(&mut iter::once(Ok((IDENTITY.into(), Some(row.into())))));
+            return written.map_err(self.failed("create the store"));
+        };
+        let found = match found.split_first() {
+            Some((&FORMAT, found)) => found,
+            Some((&newer, found)) if newer > FORMAT && found.len() >= expected.0.len() => {
+                return Err(StoreError::newer_format(&dir, newer));
+            }
+            _ => return Err(StoreError::UnknownFormat { dir }),
+        };
+        match found.try_into().map(Identity) {
+            Ok(found) if found == expected => Ok(()),
+            Ok(found) => Err(StoreError::WrongIdentity { dir, expected, found }),
+            Err(_) => Err(StoreError::NoIdentity { dir }),
+        }
+    }
+
+    /// The position of a partition at the last flush.
+    pub(super) fn position(&self, partition: Partition) -> Result<Position, StoreError> {
+        let found = self.tree.version().get(&position_key(partition));
+        match found.map_err(self.failed("read"))? {
+            Some(row) => codec::decode(&row).map_err(|_| self.damaged(partition)),
+            None => Ok(Position::default()),
+        }
+    }
+
+    /// What `decode` makes of the row with the value of `key`.
+    pub(super) fn get<T>(
+        &self,
+        partition: Partition,
+        generation: u64,
+        key: &[u8],
+        decode: impl FnOnce(&[u8]) -> Option<T>,
+    ) -> Result<Option<T>, StoreError> {
+        let found = self
+            .tree
+            .version()
+            .get(&row_key(partition, generation, VALUE, key));
+        let decode = |row: Slice| decode(&row).ok_or_else(|| self.damaged(partition));
+        found.map_err(self.failed("read"))?.map(decode).transpose()
+    }
+
+    /// The entries in quarantine from `from` on, in order. Each is read when the iterator gets there.
+    pub(super) fn quarantined(
+        &self,
+        partition: Partition,
+        from: EntryId,
+    ) -> impl Iterator<Item = Result<Entry, StoreError>> {
+        let from = Included(quarantine_key(partition, from));
+        let rows = self.tree.version().range(from, partition_end(partition));
+        rows.map(move |row| {
+            let (key, row) = row.map_err(self.failed("read"))?;
+            let entry = quarantined_id(&key).zip(codec::decode(&row).ok());
+            let (id, payload) = entry.ok_or_else(|| self.damaged(partition))?;
+            Ok(Entry { id, payload })
+        })
+    }
+
+    /// Makes the changes of several partitions and their new positions durable, atomically.
+    pub(super) fn commit(&self, changes: &[(Partition, Arc<Changes>)]) -> Result<(), StoreError> {
+        while self.tree.version().runs() >= RUNS_MAX && self.compact()? {}
+        self.write(
+            changes
+                .iter()
+                .flat_map(|(partition, changes)| rows(*partition, changes))
+                .map(Ok),
+        )
+    }
+
+    /// Adds items, in order, to a generation that is coming in. They are durable then.
+    pub(super) fn stage<'a>(
+        &self,
+        partition: Partition,
+        generation: u64,
+        items: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+    ) -> Result<(), StoreError> {
+        let mut whole_key = generation_key(partition, generation);
+        self.write(items.map(|(key, row)| {
+            whole_key.truncate(GENERATION_PREFIX_BYTES);
+            whole_key.extend_from_slice(key);
+            Ok((whole_key[..].into(), Some(row.into())))
+        }))
+    }
+
+    fn write(
+        &self,
+        mut rows: impl Iterator<Item = io::Result<(Slice, Option<Slice>)>>,
+    ) -> Result<(), StoreError> {
+        self.tree.write(&mut rows).map_err(self.failed("write a table"))?;
+        self.compaction_due.notify_one();
+        Ok(())
+    }
+
+    /// Merges some tables, if there are too many. Returns whether there may be more to merge.
+    pub(super) fn compact(&self) -> Result<bool, StoreError> {
+        self.tree.compact().map_err(self.failed("compact the store"))
+    }
+
+    /// Whether a generation has a row that is not removed.
+    pub(super) fn has_rows(&self, partition: Partition, generation: u64) -> Result<bool, StoreError> {
+        let [from, end] =
+            [generation, generation + 1].map(|generation| generation_key(partition, generation));
+        let first = self.tree.version().range(Included(from), end).next().transpose();
+        Ok(first.map_err(self.failed("read"))?.is_some())
+    }
+
+    /// The generations of a partition that the tables have rows of. A removed one is among them until its tables are
+    /// merged. So the time of this does not grow with their size, and a node can wait for it when it starts.
+    pub(super) fn generations_in_tables(&self, partition: Partition) -> Result<Vec<u64>, StoreError> {
+        let (mut generations, version) = (Vec::new(), self.tree.version());
+        let mut from = generation_key(partition, 0);
+        while let Some(key) = version.first_key_in_tables(&from).map_err(self.failed("read"))?
+            && *key < *generations_end(partition)
+        {
+            let generation = key.get(2..GENERATION_PREFIX_BYTES).and_then(decode_number);
+            let generation = generation.ok_or_else(|| self.damaged(partition))?;
+            generations.push(generation);
+            from = generation_key(partition, generation + 1);
+        }
+        Ok(generations)
+    }
+
+    /// Removes some rows of a generation, from the key `from` on. Returns the key to go on from, until none
+    /// is left.
+    pub(super) fn remove(
+        &self,
+        partition: Partition,
+        generation: u64,
+        from: Option<Vec<u8>>,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
+        let from = Included(from.unwrap_or_else(|| generation_key(partition, generation)));
+        let mut rows = self
+            .tree
+            .version()
+            .range(from, generation_key(partition, generation + 1))
+            .fuse();
+        // The key is copied: the table's index would otherwise keep the whole block in memory that it was read from.
+        let removed = rows.by_ref().take(sizes().removed_rows_max);
+        self.write(removed.map(|row| Ok((row?.0[..].into(), None))))?;
+        let next = rows.next().transpose().map_err(self.failed("read"))?;
+        Ok(next.map(|(key, _)| key.to_vec()))
+    }
+
+    /// Removes what deletes and overwrites have left in the files. Compactions do that while keys are written, and
+    /// nobody writes while the disk is nearly full. It rewrites the remaining data before it removes the old files,
+    /// so this does nothing if that takes more than `bytes_max`.
+    pub(super) fn remove_deleted_keys(&self, bytes_max: u64) -> Result<(), StoreError> {
+        let mut bytes = 0;
+        for row in self.tree.version().range(Unbounded, IDENTITY.into()) {
+            let (key, row) = row.map_err(self.failed("read"))?;
+            bytes += (key.len() + row.len()) as u64;
+            if bytes > bytes_max {
+                return Ok(());
+            }
+        }
+        self.tree.compact_all().map_err(self.failed("compact the store"))
+    }
+
+    pub(super) fn damaged(&self, partition: Partition) -> StoreError {
+        let dir = self.dir.clone();
+        StoreError::Damaged { dir, partition }
+    }
+
+    /// For `map_err`.
+    pub(super) fn failed(&self, action: &'static str) -> impl FnOnce(io::Error) -> StoreError {
+        StoreError::engine(action, &self.dir)
+    }
+}
+
+/// All that a flush writes of one partition, in order.
+fn rows(partition: Partition, changes: &Changes) -> impl Iterator<Item = (Slice, Option<Slice>)> {
+    let position = (
+        position_key(partition).into(),
+        Some(codec::encode(&changes.position).into()),
+    );
+    let data = KINDS.flat_map(move |kind| changes.encoded(partition, kind, Unbounded));
+    let quarantined = changes.quarantined.iter().map(move |(id, payload)| {
+        (
+            quarantine_key(partition, *id).into(),
+            Some(codec::encode(payload).into()),
+        )
+    });
+    iter::once(position).chain(data).chain(quarantined)
+}
+
+impl std::fmt::Debug for Engine {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Engine")
+            .field("dir", &self.dir)
+            .finish_non_exhaustive()
+    }
+}

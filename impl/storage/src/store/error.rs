@@ -1,0 +1,110 @@
+//! The errors of the store, and what to do about each.
+
+use super::layout::FORMAT;
+use crate::wal::Identity;
+use katakv_core::Partition;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// An error of the store. In a running node only `Engine`, `Damaged` and `Panicked` are possible, and each
+/// ends it.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each message explains its fields")]
+pub enum StoreError {
+    /// The engine refused an operation. Check the disk and its free space. If the store does not open after a
+    /// crash, rebuild the replica from its peers. The kind `Unsupported` means that a later program wrote the store.
+    #[error(
+        "cannot {action} in {}: {source}. {}",
+        dir.display(),
+        match source.kind() {
+            io::ErrorKind::Unsupported => "Start the version of the program that wrote it",
+            _ => "Check the disk and its free space; if it does not open, rebuild this replica from its peers",
+        }
+    )]
+    Engine {
+        action: &'static str,
+        dir: PathBuf,
+        source: io::Error,
+    },
+
+    /// The store belongs to another node or cluster. Configure this node's own directory.
+    #[error(
+        "{}: the store belongs to {found}, this node is {expected}. Configure this node's own directory",
+        dir.display()
+    )]
+    WrongIdentity {
+        dir: PathBuf,
+        expected: Identity,
+        found: Identity,
+    },
+
+    /// The store is not new and has no readable identity: it is damaged, or another program's. If it was this
+    /// node's, rebuild the replica from its peers.
+    #[error(
+        "{}: the store does not say which node it belongs to. If it was this node's, rebuild this replica \
+         from its peers",
+        dir.display()
+    )]
+    NoIdentity { dir: PathBuf },
+
+    /// Another version of the program wrote this store, in another format. Rebuild the replica from its
+    /// peers.
+    #[error(
+        "{}: the store has another format than this version's. Rebuild this replica from its peers",
+        dir.display()
+    )]
+    UnknownFormat { dir: PathBuf },
+
+    /// A row cannot be decoded: the store is damaged. Rebuild the replica from its peers.
+    #[error("{}: a row of {partition} is damaged. Rebuild this replica from its peers", dir.display())]
+    Damaged { dir: PathBuf, partition: Partition },
+
+    /// A peer sent an item of a snapshot that no store can hold. It is not a KataKV node: close its
+    /// connection.
+    #[error("an item of {bytes} bytes that no store can hold")]
+    Item { bytes: usize },
+
+    /// The engine has panicked while it wrote changes, because of a bug in it or here. End the process.
+    #[error("the storage engine has panicked; its message is on the standard error output")]
+    Panicked,
+
+    /// The operating system has no thread left. Free some.
+    #[error("cannot start the thread of the store: {0}")]
+    Thread(#[source] io::Error),
+}
+
+impl StoreError {
+    /// Whether data is lost, so that the node has to be rebuilt.
+    pub fn needs_rebuild(&self) -> bool {
+        match self {
+            StoreError::Engine { source, .. } => source.kind() == io::ErrorKind::InvalidData,
+            other => matches!(other, StoreError::Damaged { .. }),
+        }
+    }
+
+    /// Whether it is the format of the store that this program cannot read.
+    #[doc(hidden)]
+    pub fn is_other_format(&self) -> bool {
+        match self {
+            StoreError::Engine { source, .. } => source.kind() == io::ErrorKind::Unsupported,
+            other => matches!(other, StoreError::UnknownFormat { .. }),
+        }
+    }
+
+    pub(super) fn newer_format(dir: &Path, found: u8) -> StoreError {
+        let why = format!(
+            "it has format version {found}, and katakv {} reads version {FORMAT}",
+            env!("CARGO_PKG_VERSION")
+        );
+        StoreError::engine("open the store", dir)(io::Error::new(io::ErrorKind::Unsupported, why))
+    }
+
+    /// For `map_err`: the engine in `dir` could not do `action`, a verb.
+    pub(super) fn engine(action: &'static str, dir: &Path) -> impl FnOnce(io::Error) -> StoreError {
+        move |source| StoreError::Engine {
+            action,
+            dir: dir.to_owned(),
+            source,
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! The rows of format 3, which backups of format 1 have, too. Their keys are those of today. The numbers in them
+//! are little-endian.
+
+use super::StoreError;
+use super::layout::{CLIENT, CLOCK, DEADLINE, VALUE};
+use katakv_core::{Bytes, Epoch};
+
+/// The earliest epoch with which the history of a partition begins whose keys have come from format 3. No other
+/// history begins so late: the partition would have had to fail in all those elections.
+pub const FIRST_EPOCH_MIN: Epoch = Epoch(1000);
+
+/// The row of today for an item of format 3. `None` for the record of a client: those are not carried over.
+///
+/// # Errors
+/// `Item` if no store of that format has such an item.
+pub fn row_of_format_3(key: &[u8], row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+    let number_bytes = match key.first() {
+        Some(&VALUE) if row.len() >= 16 => 16,
+        Some(&(DEADLINE | CLOCK)) if row.len() == 8 => 8,
+        Some(&CLIENT) => return Ok(None),
+        _ => {
+            let bytes = key.len() + row.len();
+            return Err(StoreError::Item { bytes });
+        }
+    };
+    let mut row = row.to_vec();
+    row[..number_bytes].chunks_mut(8).for_each(<[u8]>::reverse);
+    Ok(Some(row.into()))
+}

@@ -1,0 +1,280 @@
+//! The key-value store of one node on disk. Replicas apply committed entries to it.
+//!
+//! # Guarantees
+//! [`PartitionStore`] applies an entry in memory, and reads see it at once. The *flusher*, a background
+//! task, moves applied changes from the memtable into the embedded engine, because a commit of the engine
+//! can stall for longer than an election takes. For each partition the engine holds the data of all entries
+//! up to some index, and that index: both move in one atomic, durable write, for all partitions together.
+//!
+//! ```text
+//!    apply --> [ waiting ] --> [ flushing ] --> engine (LSM tree)
+//!                  1               2             3        a read looks in this order
+//! ```
+//!
+//! The store has no journal. A crash loses the memtable, and so takes the store back to an earlier applied entry;
+//! then the replica applies the later ones again from its log. So before entries leave the log, the node has
+//! the engine synced ([`Stores::request_sync`]). If the whole store is lost after that, the replica is
+//! rebuilt from its peers, as when the log is lost.
+//!
+//! # Bounds
+//! The memtable holds at most [`MEMTABLE_BYTES_MAX`]. When it is full, `apply` flushes it itself and logs a
+//! warning. A node slows its writes down before that. Each partition also keeps 2 MiB of values that it has read lately.
+//!
+//! # Failure
+//! When the engine fails, [`Stores::failure`] returns the error from then on, and the node has to end. Until
+//! it has ended, entries are only applied in memory and reads may be wrong. So nothing may leave the node
+//! after a failure.
+//!
+//! # Where things are
+//! `partition.rs` is the store of one partition, and `recent_reads.rs` its cache. `changes.rs` and `memtable.rs` hold what is not
+//! in the engine yet, `flusher.rs` moves it there. `engine.rs` wraps the tree, and `layout.rs` has the format of its
+//! rows, `format_3.rs` an earlier one. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it.
+//! `staging.rs` takes in a snapshot of another node. `garbage_collector.rs` removes the data that it replaces,
+//! and compacts the tables.
+
+mod changes;
+mod engine;
+mod error;
+mod flusher;
+mod format_3;
+mod garbage_collector;
+mod layout;
+mod memtable;
+mod partition;
+mod recent_reads;
+mod scan;
+mod snapshot;
+mod staging;
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub mod test_support;
+#[cfg(test)]
+mod tests;
+
+pub use error::StoreError;
+#[doc(hidden)]
+pub use format_3::FIRST_EPOCH_MIN;
+pub use format_3::row_of_format_3;
+#[doc(hidden)]
+pub use layout::ItemKind;
+pub use layout::KEY_BYTES_MAX;
+pub use memtable::SyncTicket;
+pub use partition::PartitionStore;
+pub use scan::ScanView;
+pub use snapshot::{Page, SnapshotCheck, StoreSnapshot};
+pub use staging::Staging;
+
+use crate::wal::Identity;
+use engine::{Engine, Position};
+use garbage_collector::Garbage;
+use katakv_core::{Partition, StoreData};
+use katakv_platform::BackgroundTask;
+use memtable::Memtable;
+use parking_lot::Mutex;
+use snapshot::Pending;
+use staging::Gathering;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+/// How many bytes of keys and values may wait for the engine. Each change counts a fixed number of bytes
+/// more.
+pub const MEMTABLE_BYTES_MAX: usize = 64 << 20;
+
+/// The stores of all partitions of a node.
+///
+/// Dropping it moves all applied changes into the engine, unless the engine has failed.
+#[derive(Debug)]
+pub struct Stores {
+    shared: Arc<Shared>,
+    staging: Staging,
+    tasks: Vec<BackgroundTask>,
+}
+
+/// What the parts of the store share.
+#[derive(Debug)]
+struct Shared {
+    engine: Engine,
+    memtable: Memtable,
+    /// Locked during a flush.
+    flushing: Mutex<()>,
+    pending: Pending,
+    garbage: UnboundedSender<Garbage>,
+    /// Whether [`Garbage::DeletedKeys`] waits for the garbage collector.
+    deleted_keys_wait: AtomicBool,
+    gathering: Gathering,
+    /// The last number that a generation got.
+    last_generation: AtomicU64,
+}
+
+impl Stores {
+    /// Opens the store in `dir`, or creates one, and returns it with the store of each partition, in order.
+    ///
+    /// # Errors
+    /// Any [`StoreError`].
+    pub fn open(dir: &Path, identity: Identity) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
+        Stores::open_bounded(dir, identity, MEMTABLE_BYTES_MAX)
+    }
+
+    fn open_bounded(
+        dir: &Path,
+        identity: Identity,
+        bytes_max: usize,
+    ) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
+        let engine = Engine::open(dir, identity)?;
+        let (mut positions, mut last_generation) = (Vec::new(), 0);
+        for partition in Partition::all() {
+            let position = engine.position(partition)?;
+            let generations = engine.generations_in_tables(partition)?.into_iter();
+            last_generation = generations.fold(last_generation.max(position.generation), u64::max);
+            positions.push(position);
+        }
+        let (garbage, received) = unbounded_channel();
+        let shared = Arc::new(Shared {
+            engine,
+            memtable: Memtable::new(bytes_max, &positions),
+            flushing: Mutex::default(),
+            pending: Pending::default(),
+            garbage,
+            deleted_keys_wait: AtomicBool::new(false),
+            gathering: Gathering::default(),
+            last_generation: AtomicU64::new(last_generation),
+        });
+        let mut stores = Stores {
+            staging: Staging(Arc::clone(&shared)),
+            shared: Arc::clone(&shared),
+            tasks: Vec::new(),
+        };
+        let flusher = flusher::run(Arc::clone(&shared));
+        let collector = garbage_collector::run(Arc::clone(&shared), received);
+        let flusher = BackgroundTask::spawn("store-flusher", flusher).map_err(StoreError::Thread)?;
+        stores.tasks.push(flusher);
+        let collector = BackgroundTask::spawn("store-gc", collector).map_err(StoreError::Thread)?;
+        stores.tasks.push(collector);
+        let open = |(partition, position): (Partition, Position)| {
+            PartitionStore::open(Arc::clone(&shared), partition, position)
+        };
+        let partitions = Partition::all().zip(positions).map(open);
+        Ok((stores, partitions.collect::<Result<_, _>>()?))
+    }
+
+    /// Takes in snapshots of other nodes.
+    pub fn staging(&self) -> &Staging {
+        &self.staging
+    }
+
+    /// Returns the snapshot to which a replica's store has given this name, once.
+    pub fn take_snapshot(&self, name: u64) -> Option<StoreSnapshot> {
+        self.shared.pending.take_snapshot(name)
+    }
+
+    /// Returns the oldest view that the store of `partition` has made for a scan, once.
+    pub fn take_view(&self, partition: Partition) -> Option<ScanView> {
+        self.shared.pending.take_view(partition)
+    }
+
+    /// A snapshot of all that a partition has applied.
+    pub fn snapshot(&self, partition: Partition) -> StoreSnapshot {
+        StoreSnapshot::newest(&self.shared, partition)
+    }
+
+    /// The names of all snapshots of a partition that are on the disk, whole or in part. The replica uses one of them.
+    ///
+    /// # Errors
+    /// The engine's failure.
+    pub fn generations(&self, partition: Partition) -> Result<Vec<u64>, StoreError> {
+        let (engine, mut generations) = (&self.shared.engine, Vec::new());
+        for generation in engine.generations_in_tables(partition)? {
+            generations.extend(engine.has_rows(partition, generation)?.then_some(generation));
+        }
+        Ok(generations)
+    }
+
+    /// Removes every generation that `is_needed` rejects. A crash may have interrupted its transfer or its
+    /// removal.
+    ///
+    /// # Errors
+    /// The engine's failure.
+    pub fn clean(&self, is_needed: impl Fn(Partition, u64) -> bool) -> Result<(), StoreError> {
+        for partition in Partition::all() {
+            for generation in self.shared.engine.generations_in_tables(partition)? {
+                if !is_needed(partition, generation) {
+                    self.staging.discard(partition, generation);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes deleted keys from the disk in the background, unless this takes more than `bytes_max` on the
+    /// way. Returns `false` if an earlier call waits for that, and does it for this one, too: it may take longer
+    /// than the time between two calls.
+    pub fn remove_deleted_keys(&self, bytes_max: u64) -> bool {
+        let is_new = !self.shared.deleted_keys_wait.swap(true, Ordering::AcqRel);
+        if is_new {
+            let _ = self.shared.garbage.send(Garbage::DeletedKeys { bytes_max });
+        }
+        is_new
+    }
+
+    /// How much of [`MEMTABLE_BYTES_MAX`] waits for the engine.
+    pub fn memtable_bytes(&self) -> usize {
+        self.shared.memtable.bytes()
+    }
+
+    /// The engine's failure, if it has failed.
+    pub fn failure(&self) -> Option<Arc<StoreError>> {
+        self.shared.memtable.failure()
+    }
+
+    /// Requests a sync of all applied entries. [`Stores::synced`] says when it is done.
+    pub fn request_sync(&self) -> SyncTicket {
+        self.shared.memtable.request_sync()
+    }
+
+    /// Whether a requested sync is done. Then no crash takes a partition back to before the entry that it had
+    /// applied at the request.
+    pub fn synced(&self, ticket: SyncTicket) -> bool {
+        self.shared.memtable.synced(ticket)
+    }
+
+    /// Moves all applied entries into the engine, where they are durable.
+    ///
+    /// # Errors
+    /// The engine's failure.
+    pub fn flush(&self) -> Result<(), Arc<StoreError>> {
+        self.shared.flush()
+    }
+
+    /// All that a partition has applied. It needs as much memory as the partition's data: it is for comparing
+    /// a node with the checker's.
+    ///
+    /// # Errors
+    /// The engine's failure.
+    pub fn dump(&self, partition: Partition) -> Result<StoreData, Arc<StoreError>> {
+        self.snapshot(partition).dump().map_err(Arc::new)
+    }
+
+    /// As [`Stores::dump`], for a snapshot that [`Staging`] has taken in.
+    ///
+    /// # Errors
+    /// The engine's failure.
+    pub fn dump_staged(&self, partition: Partition, generation: u64) -> Result<StoreData, Arc<StoreError>> {
+        self.staging.finish(partition, generation).map_err(Arc::new)?;
+        let position = Position {
+            generation,
+            ..Position::default()
+        };
+        let snapshot = StoreSnapshot::at(&self.shared, partition, position);
+        snapshot.dump().map_err(Arc::new)
+    }
+}
+
+impl Drop for Stores {
+    fn drop(&mut self) {
+        self.tasks.clear();
+        // After a failure the node ends, and the log has everything.
+        let _ = self.shared.flush();
+    }
+}

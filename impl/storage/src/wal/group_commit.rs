@@ -1,0 +1,236 @@
+//! Group commit: one task of the node owns the log, and one sync makes the records of all callers durable. It
+//! has a thread of its own, because a sync blocks.
+//!
+//! While a sync runs, submissions queue up. When it returns, all of them form the next group. So a slower
+//! disk or a higher load makes groups larger, and not syncs more frequent.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::error::WalError;
+use super::log::Wal;
+use katakv_platform::{self as platform, BackgroundTask};
+
+/// How many submissions form one group at most: callers may submit as fast as they are taken, and a group
+/// must end.
+const GROUP_SUBMISSIONS_MAX: usize = 256;
+
+/// Partition and payload of records, in the order in which they are appended.
+type Records = Vec<(u8, Vec<u8>)>;
+
+#[derive(Debug)]
+enum Submission {
+    Append(Records),
+    /// Replaces all earlier records of one producer. Once it is synced, segments that no producer needs are
+    /// purged.
+    Checkpoint {
+        producer: usize,
+        records: Records,
+    },
+}
+
+/// How many records of a partition one group commit has synced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Synced {
+    /// The partition.
+    pub partition: u8,
+    /// How many of its records are newly synced: the oldest ones in flight. At least 1.
+    pub records: u32,
+}
+
+/// What is reported after each group.
+#[derive(Debug)]
+pub enum GroupResult {
+    /// The group is synced.
+    Synced {
+        /// Every partition with records in the group, once, in ascending order.
+        synced: Vec<Synced>,
+        /// How long it took to append and sync the group.
+        took: Duration,
+    },
+    /// A flush or sync failed, and group commit has stopped: end the process. This is the last report, and
+    /// [`WalHandle::shutdown`] returns the reason. Records that were submitted and not reported as synced may or may
+    /// not survive.
+    Failed,
+}
+
+/// The task that owns the log.
+#[derive(Debug)]
+struct GroupCommit<N> {
+    wal: Wal,
+    submissions: UnboundedReceiver<Submission>,
+    notify: N,
+    /// By producer: the segment in which its last checkpoint begins.
+    checkpoints: Vec<Option<u64>>,
+}
+
+impl<N: FnMut(GroupResult)> GroupCommit<N> {
+    /// Runs until the handle is gone and the queue is empty, or until something fails.
+    async fn run(mut self) -> Result<(), WalError> {
+        let mut group = Vec::new();
+        while self
+            .submissions
+            .recv_many(&mut group, GROUP_SUBMISSIONS_MAX)
+            .await
+            > 0
+        {
+            let began = Instant::now();
+            match self.commit(group.drain(..)).await {
+                Ok(synced) if synced.is_empty() => {}
+                Ok(synced) => {
+                    let took = began.elapsed();
+                    (self.notify)(GroupResult::Synced { synced, took });
+                }
+                Err(error) => {
+                    // Before the report: its receiver can submit nothing any more.
+                    self.submissions.close();
+                    (self.notify)(GroupResult::Failed);
+                    return Err(error);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Appends and syncs one group.
+    async fn commit(&mut self, group: impl Iterator<Item = Submission>) -> Result<Vec<Synced>, WalError> {
+        let mut records_of = BTreeMap::new();
+        for submission in group {
+            match submission {
+                Submission::Append(records) => {
+                    for (partition, payload) in records {
+                        self.wal.append(partition, &payload)?;
+                        *records_of.entry(partition).or_insert(0) += 1;
+                    }
+                }
+                Submission::Checkpoint { producer, records } => {
+                    let mut begins_in = None;
+                    for (partition, payload) in records {
+                        let appended = self.wal.append(partition, &payload)?;
+                        begins_in.get_or_insert(appended.segment);
+                    }
+                    // Without records, it needs no segment.
+                    self.checkpoints[producer] = Some(begins_in.unwrap_or(u64::MAX));
+                }
+            }
+        }
+        self.wal.flush()?;
+        platform::disk_latency().await;
+        self.wal.sync()?;
+        // `None` is the minimum: no segment is purged before every producer has made a checkpoint.
+        let first_needed = self.checkpoints.iter().copied().min().flatten();
+        if let Some(segment) = first_needed.filter(|segment| *segment < u64::MAX) {
+            self.wal.purge_before(segment)?;
+        }
+        Ok(synced_of(records_of))
+    }
+}
+
+fn synced_of(records_of: BTreeMap<u8, u32>) -> Vec<Synced> {
+    let synced = |(partition, records)| Synced { partition, records };
+    records_of.into_iter().map(synced).collect()
+}
+
+/// Submits records to the log. Producers share it by reference or `Arc`.
+///
+/// Dropping it syncs and reports all submitted records first.
+#[derive(Debug)]
+pub struct WalHandle {
+    submissions: UnboundedSender<Submission>,
+    ended: oneshot::Receiver<Result<(), WalError>>,
+    payload_bytes_max: usize,
+    /// After `submissions`: when that is dropped, the task ends once it has emptied the queue.
+    _task: BackgroundTask,
+}
+
+impl WalHandle {
+    /// Starts group commit. The log holds the records of `producers` producers, and each of them makes
+    /// checkpoints of its own records ([`WalHandle::checkpoint`]).
+    ///
+    /// `notify` is called after each sync. It should only pass the result on, because the next group waits
+    /// for it. It must not own the handle.
+    ///
+    /// # Errors
+    /// `Io` if the operating system has no thread left.
+    pub fn start(
+        wal: Wal,
+        producers: usize,
+        notify: impl FnMut(GroupResult) + Send + 'static,
+    ) -> Result<WalHandle, WalError> {
+        let payload_bytes_max = wal.payload_bytes_max();
+        let file = wal.segment_path(1);
+        let (sender, submissions) = unbounded_channel();
+        let (end, ended) = oneshot::channel();
+        let group_commit = GroupCommit {
+            wal,
+            submissions,
+            notify,
+            checkpoints: vec![None; producers],
+        };
+        let task = BackgroundTask::spawn("wal", async move {
+            let _ = end.send(group_commit.run().await);
+        });
+        Ok(WalHandle {
+            submissions: sender,
+            ended,
+            payload_bytes_max,
+            _task: task.map_err(WalError::io("start the thread for", &file))?,
+        })
+    }
+
+    /// Submits records of any partitions. They are appended in this order, with no others in between. This
+    /// returns before they are appended; `notify` reports that they are synced.
+    ///
+    /// The queue has no bound: a caller has to limit what it has in flight.
+    ///
+    /// # Errors
+    /// `PayloadTooLarge`, or `Poisoned` after a failure, which [`GroupResult::Failed`] reports. None of the records is
+    /// appended then.
+    pub fn append(&self, records: Vec<(u8, Vec<u8>)>) -> Result<(), WalError> {
+        match records.is_empty() {
+            true => Ok(()),
+            false => self.submit(records, Submission::Append),
+        }
+    }
+
+    /// Submits records that replace all earlier ones of `producer`; none if it has no partitions. Once they are synced,
+    /// the segments before the last checkpoints of all producers are purged. These records are not reported.
+    /// Otherwise as [`WalHandle::append`].
+    ///
+    /// # Errors
+    /// As [`WalHandle::append`].
+    ///
+    /// # Panics
+    /// Group commit panics if there is no such producer.
+    pub fn checkpoint(&self, producer: usize, records: Vec<(u8, Vec<u8>)>) -> Result<(), WalError> {
+        self.submit(records, |records| Submission::Checkpoint { producer, records })
+    }
+
+    fn submit(
+        &self,
+        records: Records,
+        submission: impl FnOnce(Records) -> Submission,
+    ) -> Result<(), WalError> {
+        let max = self.payload_bytes_max;
+        if let Some((_, payload)) = records.iter().find(|(_, payload)| payload.len() > max) {
+            let bytes = payload.len();
+            return Err(WalError::PayloadTooLarge { bytes, max });
+        }
+        let submitted = self.submissions.send(submission(records));
+        submitted.map_err(|_| WalError::Poisoned)
+    }
+
+    /// Waits until all submitted records are synced and reported.
+    ///
+    /// # Errors
+    /// The failure that came before, so that some records are not synced.
+    pub async fn shutdown(self) -> Result<(), WalError> {
+        drop(self.submissions);
+        // Without a result, group commit has panicked.
+        self.ended.await.unwrap_or(Err(WalError::Poisoned))
+    }
+}
