@@ -9,7 +9,7 @@
 //! | `processes` | real processes: their leader is killed, their disks are lost, and they are restarted in turn |
 //! | `simulate` | whole clusters with faults, in one process, each decided by one seed |
 //! | `validate` | processes to model: what nodes have recorded is replayed through the protocol |
-//! | `seeded_bugs` | a test of the tests: patches put bugs into the code, and a layer must catch each |
+//! | `seeded_bugs` | a test of the tests: patches put bugs into the code, and a layer must catch each. The crate in `mutate` builds them |
 //! | `cli` | the commands, and the main job that runs every check in turn |
 #![allow(
     missing_docs,
@@ -17,10 +17,12 @@
 )]
 
 pub mod cli;
-mod data_dir;
+#[doc(hidden)]
+pub mod data_dir;
 mod processes;
 pub mod replay;
-mod seeded_bugs;
+#[doc(hidden)]
+pub mod seeded_bugs;
 mod simulate;
 pub mod validate;
 

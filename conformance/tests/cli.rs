@@ -146,23 +146,6 @@ fn a_divergence_is_a_failure_and_is_drawn() {
     assert!(dir.path().join("divergence.html").exists(), "{text}");
 }
 
-/// A program that prints nothing stands for `cargo`, which finds no mistakes.
-#[test]
-fn only_a_diff_may_have_no_mistakes_to_try() {
-    let programs = tempfile::tempdir().unwrap();
-    std::os::unix::fs::symlink("/bin/true", programs.path().join("cargo")).unwrap();
-    let mutate = |option, code, found: &str| {
-        let mut mutate = program();
-        mutate.args(["mutate", "katakv-core", "--", option, "mistyped"]);
-        let (found_code, out, err) = output(mutate.env("PATH", programs.path()));
-        let text = out + &err;
-        assert_eq!(found_code, code, "{text}");
-        assert!(text.contains(found), "{text}");
-    };
-    mutate("-f", 1, "nothing would be checked");
-    mutate("--in-diff", 0, "no mistakes to try");
-}
-
 /// Before the checks begin, since these take minutes.
 #[test]
 fn a_file_without_a_matrix_is_an_error_at_once() {

@@ -108,7 +108,7 @@ pub struct SeedSelection {
 }
 
 /// How many clusters the simulation tries before a seeded bug survives.
-pub const MATRIX_SEEDS: u64 = 1000;
+const MATRIX_SEEDS: u64 = 1000;
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -246,9 +246,9 @@ JSON:
     #[command(after_help = "\
 Examples:
   katakv-conformance mutate katakv-core                                    all of the core, five minutes
-  katakv-conformance mutate katakv --tests lib -- --file 'impl/storage/src/wal/**' the write-ahead log
-  katakv-conformance mutate katakv --seconds 20 -- --shard 0/6 --sharding round-robin
-                                                                           every sixth mistake in the server
+  katakv-conformance mutate katakv-storage -- --file '**/wal/**'           the write-ahead log
+  katakv-conformance mutate katakv-node --seconds 20 -- --shard 0/6 --sharding round-robin
+                                                                           every sixth mistake in a node
   git diff main > my.diff; katakv-conformance mutate katakv-core -- --in-diff my.diff
 
 JSON:

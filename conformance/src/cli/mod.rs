@@ -9,43 +9,48 @@
 //! | `replay.rs` | `generate` and `replay` |
 //! | `simulate.rs` | `simulate`: whole clusters, each from one seed |
 //! | `recorded.rs` | `failover`, `lifecycle` and `validate`, which validate what nodes have recorded |
+//! | `wrong_code.rs` | `matrix` and `mutate`, which need the sources |
 //! | `former.rs` | names from before 0.1.0 |
 //! | `visited_edges.rs` | how much of the model real nodes have visited |
 
-mod args;
+#[doc(hidden)]
+pub mod args;
 mod former;
 mod main_job;
 mod model;
-mod part;
+#[doc(hidden)]
+pub mod part;
 mod recorded;
 mod replay;
 mod simulate;
 mod visited_edges;
+#[doc(hidden)]
+pub mod wrong_code;
 
 use crate::data_dir::DataDir;
 use crate::processes::NodeProcess;
-use crate::seeded_bugs::catalog::SeededBug;
 use crate::seeded_bugs::layers::{self, Layer};
 use crate::seeded_bugs::matrix::Matrix;
-use crate::seeded_bugs::{self, catalog, mutation};
-use anyhow::ensure;
-use args::{Args, Command, MATRIX_SEEDS};
+use args::{Args, Command};
 use clap::{CommandFactory, Parser};
 use katakv_model::process::terminal::{note, say};
 use katakv_model::report::Report;
 use katakv_model::scopes;
-use part::Part;
 use std::process::ExitCode;
-use std::time::Duration;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
     let args = Args::parse();
     former::hint();
-    let result = match args.command {
+    exit_code(match args.command {
         None => main_job::run(args.all, None, None),
         Some(command) => run(command),
-    };
+    })
+}
+
+/// `result` says whether everything holds. An error is printed.
+#[doc(hidden)]
+pub fn exit_code(result: anyhow::Result<bool>) -> ExitCode {
     match result {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
@@ -69,13 +74,7 @@ fn run(command: Command) -> anyhow::Result<bool> {
             // Read first: everything else takes minutes.
             let mut matrix = matrix.map(|file| Matrix::read(&file)).transpose()?;
             if let Some(text) = with_matrix {
-                let data_dir = DataDir::new(None)?;
-                matrix = Some(seeded_bugs::run(
-                    &bugs_named(&[text])?,
-                    &[],
-                    MATRIX_SEEDS,
-                    data_dir.path(),
-                )?);
+                matrix = Some(wrong_code::matrix(&text)?);
             }
             return main_job::run(all, Some(&directory), matrix.as_ref());
         }
@@ -131,44 +130,12 @@ fn run(command: Command) -> anyhow::Result<bool> {
                 output.json,
             )
         }
-        Command::Mutate {
-            package,
-            tests,
-            seconds,
-            json,
-            select,
-        } => {
-            let time = Duration::from_secs(seconds);
-            (
-                Part::of_mutation(&mutation::run(&package, &tests, time, &select)?),
-                json,
-            )
-        }
-        Command::Matrix {
-            only,
-            layer,
-            seeds,
-            shard,
-            output,
-        } => {
-            let data_dir = DataDir::new(output.data)?;
-            let mut bugs = bugs_named(&only)?;
-            if let Some(shard) = shard {
-                bugs = shard.of(bugs)?;
-            }
-            (
-                Part::of_matrix(&seeded_bugs::run(&bugs, &layer, seeds, data_dir.path())?)?,
-                output.json,
-            )
+        Command::Mutate { .. } => return wrong_code::pass_on(),
+        Command::Matrix { only, shard, .. } => {
+            // A mistyped name is an error before anything is built.
+            wrong_code::bugs(&only, shard)?;
+            return wrong_code::pass_on();
         }
     };
     Ok(part.print(json))
-}
-
-/// The seeded bugs that have one of `texts` in their names. Without a text, all of them.
-fn bugs_named(texts: &[String]) -> anyhow::Result<Vec<&'static SeededBug>> {
-    let is_chosen = |bug: &&SeededBug| texts.is_empty() || texts.iter().any(|text| bug.name.contains(text));
-    let bugs: Vec<&SeededBug> = catalog::ALL.iter().filter(is_chosen).collect();
-    ensure!(!bugs.is_empty(), "no seeded bug has such a name");
-    Ok(bugs)
 }

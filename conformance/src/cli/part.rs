@@ -1,7 +1,6 @@
 //! What a check returns.
 
 use crate::seeded_bugs::matrix::Matrix;
-use crate::seeded_bugs::mutation::Mutation;
 use katakv_model::process::terminal::say;
 use serde_json::{Value, json};
 
@@ -26,15 +25,6 @@ impl Part {
             say(self.text.trim_end());
         }
         self.holds
-    }
-
-    pub fn of_mutation(mutation: &Mutation) -> Part {
-        Part {
-            text: mutation.to_string(),
-            summary: mutation.summary(),
-            holds: mutation.holds(),
-            json: json!(mutation),
-        }
     }
 
     pub fn of_matrix(matrix: &Matrix) -> anyhow::Result<Part> {

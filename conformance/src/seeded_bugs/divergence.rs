@@ -41,7 +41,7 @@ impl ShrunkDivergence {
     }
 
     /// What a replay has left in `output`, if it diverged.
-    pub(super) fn load(output: &Path) -> anyhow::Result<Option<ShrunkDivergence>> {
+    pub fn load(output: &Path) -> anyhow::Result<Option<ShrunkDivergence>> {
         match fs::read(output.join(FILE)) {
             Ok(found) => Ok(serde_json::from_slice(&found)?),
             Err(_) => Ok(None),

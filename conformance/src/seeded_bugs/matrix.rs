@@ -121,7 +121,7 @@ impl Matrix {
     }
 }
 
-pub(super) fn names(layers: &[Layer]) -> String {
+pub fn names(layers: &[Layer]) -> String {
     let names: Vec<&str> = layers.iter().map(|layer| layer.name()).collect();
     if names.is_empty() {
         "nothing".into()

@@ -36,6 +36,7 @@ pub use request::{ClientFrame, ClientRequest};
 pub use role::{InvalidRole, Role};
 pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
+#[doc(hidden)]
 pub use upgrade::{UpgradeFrame, UpgradeReply, UpgradeRequest};
 
 /// Its name before 0.1.0.

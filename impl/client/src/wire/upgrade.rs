@@ -7,6 +7,7 @@ use katakv_core::{NodeId, UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct UpgradeFrame {
     /// The cluster that the request is for, if the client knows.
     pub cluster: Option<ClusterId>,
@@ -15,6 +16,7 @@ pub struct UpgradeFrame {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub enum UpgradeRequest {
     /// A node answers for itself, a router for all nodes.
     Versions,
@@ -25,6 +27,7 @@ pub enum UpgradeRequest {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub enum UpgradeReply {
     Node(NodeVersions),
     Cluster(ClusterVersions),

@@ -120,6 +120,7 @@ pub(super) fn decode_version(bytes: &[u8]) -> Option<EntryId> {
 }
 
 /// What an item of a snapshot is about.
+#[doc(hidden)]
 pub enum ItemKind<'a> {
     /// The value or the deadline of this key.
     OfKey(&'a [u8]),
@@ -128,6 +129,7 @@ pub enum ItemKind<'a> {
 }
 
 impl ItemKind<'_> {
+    #[doc(hidden)]
     pub fn of(item_key: &[u8]) -> ItemKind<'_> {
         match item_key {
             [VALUE | DEADLINE, key @ ..] => ItemKind::OfKey(key),

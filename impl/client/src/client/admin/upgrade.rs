@@ -28,6 +28,7 @@ impl Cluster {
     }
 
     /// What each node says of its versions.
+    #[doc(hidden)]
     pub async fn versions(&self) -> ClusterVersions {
         let mut asked = JoinSet::new();
         for node in self.placement().nodes() {

@@ -17,7 +17,7 @@ pub struct Workspace {
 
 /// Where the sources are that this program was built from.
 pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// What Cargo has built.
@@ -85,16 +85,16 @@ impl Workspace {
         &self.copy
     }
 
-    /// Builds what `cargo` names, and returns the program that was built last.
-    pub fn build_program(&self, cargo: &[&str]) -> anyhow::Result<PathBuf> {
-        let Build { mut programs, errors } = self.build(cargo)?;
+    /// Builds what `cargo` names, and returns the programs.
+    pub fn build_programs(&self, cargo: &[&str]) -> anyhow::Result<Vec<PathBuf>> {
+        let Build { programs, errors } = self.build(cargo)?;
         let errors: Vec<String> = errors.into_iter().map(|error| error.text).collect();
         ensure!(
             errors.is_empty(),
             "the code does not compile:\n{}",
             errors.join("\n")
         );
-        programs.pop().context("cargo has built no program")
+        Ok(programs)
     }
 
     /// Runs Cargo.

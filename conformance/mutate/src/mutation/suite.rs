@@ -2,8 +2,8 @@
 //! look for a mistake that call its function. Quick ones come first, those that call little else, those that
 //! are named like it, and those of another module than the ones before.
 
-use crate::seeded_bugs::changes::{ACTIVE, REACHED};
-use crate::seeded_bugs::layers::passes;
+use crate::changes::{ACTIVE, REACHED};
+use crate::run::passes;
 use anyhow::{Context, ensure};
 use katakv_model::process::terminal::{ParallelProgress, note};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,0 +1,65 @@
+//! Builds wrong code, to test the tests. `katakv-conformance` starts this program for `matrix` and `mutate`, with
+//! its own arguments. It is a crate of its own, so that the main job builds no parser of Rust.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `matrix` | the seeded bugs, and which layer of tests catches each; `place` finds their code |
+//! | `mutation` | small mistakes that a tool makes, and whether tests notice them |
+//! | `changes` | how wrong code gets into a source file |
+//! | `workspace` | the copy of the workspace, and its build |
+//! | `run` | runs a program that may crash or hang |
+
+mod changes;
+mod matrix;
+mod mutation;
+mod place;
+mod run;
+mod workspace;
+
+use anyhow::bail;
+use clap::Parser;
+use katakv_conformance::cli::args::{Args, Command};
+use katakv_conformance::cli::part::Part;
+use katakv_conformance::cli::{exit_code, wrong_code};
+use katakv_conformance::data_dir::DataDir;
+use serde_json::json;
+use std::process::ExitCode;
+use std::time::Duration;
+
+fn main() -> ExitCode {
+    exit_code(run(Args::parse().command))
+}
+
+/// Returns whether everything holds.
+fn run(command: Option<Command>) -> anyhow::Result<bool> {
+    match command {
+        Some(Command::Mutate {
+            package,
+            tests,
+            seconds,
+            json,
+            select,
+        }) => {
+            let mutation = mutation::run(&package, &tests, Duration::from_secs(seconds), &select)?;
+            let part = Part {
+                text: mutation.to_string(),
+                summary: mutation.summary(),
+                holds: mutation.holds(),
+                json: json!(mutation),
+            };
+            Ok(part.print(json))
+        }
+        Some(Command::Matrix {
+            only,
+            layer,
+            seeds,
+            shard,
+            output,
+        }) => {
+            let (bugs, data_dir) = (wrong_code::bugs(&only, shard)?, DataDir::new(output.data)?);
+            let matrix = matrix::run(&bugs, &layer, seeds, data_dir.path())?;
+            Ok(Part::of_matrix(&matrix)?.print(output.json))
+        }
+        _ => bail!("this program has only `matrix` and `mutate`: run `katakv-conformance`"),
+    }
+}

@@ -1,0 +1,68 @@
+//! `matrix` and `mutate` build wrong code. They need the sources, where Cargo builds and runs `katakv-mutate`.
+
+use crate::replay::traces::Shard;
+use crate::seeded_bugs::catalog::{self, SeededBug};
+use crate::seeded_bugs::matrix::Matrix;
+use anyhow::{Context, ensure};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+const NO_CARGO: &str = "cargo does not start, and this command builds code";
+
+/// The seeded bugs that `--only` and `--shard` choose.
+pub fn bugs(only: &[String], shard: Option<Shard>) -> anyhow::Result<Vec<&'static SeededBug>> {
+    let bugs = catalog::named(only)?;
+    match shard {
+        Some(shard) => shard.of(bugs),
+        None => Ok(bugs),
+    }
+}
+
+/// Passes on the arguments of this process. Returns whether everything holds.
+pub(super) fn pass_on() -> anyhow::Result<bool> {
+    let status = tool(sources())?.args(std::env::args_os().skip(1)).status();
+    Ok(status.context(NO_CARGO)?.success())
+}
+
+/// Tries the seeded bugs with `text` in their names.
+pub(super) fn matrix(text: &str) -> anyhow::Result<Matrix> {
+    let mut tool = tool(sources())?;
+    tool.args(["matrix", "--json", &format!("--only={text}")]);
+    let output = tool.stderr(Stdio::inherit()).output().context(NO_CARGO)?;
+    serde_json::from_slice(&output.stdout).context("the seeded bugs could not be tried")
+}
+
+/// Where this crate was built from.
+fn sources() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+fn tool(sources: &Path) -> anyhow::Result<Command> {
+    ensure!(
+        sources.join("mutate/Cargo.toml").is_file(),
+        "this command needs the sources, and they are not in {}. Run it in a clone of the repository, after \
+         `cargo run --release --`",
+        sources.display()
+    );
+    let mut cargo = Command::new("cargo");
+    let profile = if cfg!(debug_assertions) { "dev" } else { "release" };
+    cargo.args(["run", "--locked", "--bin=katakv-mutate", "--profile", profile]);
+    cargo
+        .arg("--manifest-path")
+        .arg(sources.join("../Cargo.toml"))
+        .arg("--");
+    Ok(cargo)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_the_sources_it_says_that_it_needs_them() {
+        let empty = tempfile::tempdir().unwrap();
+        let error = tool(empty.path()).unwrap_err().to_string();
+        assert!(error.contains("needs the sources"), "{error}");
+        assert!(tool(sources()).is_ok());
+    }
+}
