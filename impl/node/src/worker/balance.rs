@@ -5,11 +5,11 @@
 //! other leader transfers its leadership once it has led for a while. Clients wait for a moment, as for every
 //! leadership transfer.
 
-use super::Worker;
+use super::leaders::Leaders;
 use super::transfer_leadership::cannot_lead;
-use crate::error::ServeError;
+use crate::driver::{Driver, Replica};
 use katakv_client::placement::Placement;
-use katakv_core::{Input, Log, NodeId, PARTITIONS, Partition, Role};
+use katakv_core::{Log, NodeId, PARTITIONS, Partition, Role};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -37,44 +37,39 @@ impl Balance {
             next: Instant::now(),
         }
     }
+
+    /// A partition to transfer now, and the node that should lead it and can.
+    pub(super) fn next_transfer(
+        &mut self,
+        driver: &Driver,
+        leaders: &mut Leaders,
+    ) -> Option<(Partition, NodeId)> {
+        let now = Instant::now();
+        let after = self.after.filter(|_| self.next <= now)?;
+        self.next = now + PAUSE.min(after);
+        let (partition, to) = driver.partitions().find_map(|partition| {
+            let to = self.leaders[usize::from(partition.0)];
+            let is_settled = leaders.since(partition) + after <= now;
+            (is_settled && can_transfer(driver.node(partition), to)).then_some((partition, to))
+        })?;
+        // If it does not succeed, the next attempt comes as late as this one.
+        leaders.renew(partition, now);
+        tracing::info!(%partition, %to, "transferring leadership, to balance the nodes");
+        Some((partition, to))
+    }
 }
 
-impl Worker {
-    /// Transfers one partition to the node that should lead it, if that node can.
-    pub(super) fn balance_leaders(&mut self) -> Result<(), ServeError> {
-        let now = Instant::now();
-        let Some(after) = self.balance.after.filter(|_| self.balance.next <= now) else {
-            return Ok(());
-        };
-        self.balance.next = now + PAUSE.min(after);
-        let mut partitions = self.driver.partitions();
-        let next = partitions.find_map(|partition| {
-            let to = self.balance.leaders[usize::from(partition.0)];
-            let is_settled = self.leaders[usize::from(partition.0)].since + after <= now;
-            (is_settled && self.can_transfer(partition, to)).then_some((partition, to))
-        });
-        let Some((partition, to)) = next else {
-            return Ok(());
-        };
-        // If it does not succeed, the next attempt comes as late as this one.
-        self.leaders[usize::from(partition.0)].since = now;
-        tracing::info!(%partition, %to, "transferring leadership, to balance the nodes");
-        self.handle(partition, Input::Transfer { to: Some(to) })
-    }
-
-    /// Whether this node leads `partition`, and `to` could go on at once.
-    pub(super) fn can_transfer(&self, partition: Partition, to: NodeId) -> bool {
-        let node = self.driver.node(partition);
-        let Role::Leader(leadership) = node.role() else {
-            return false;
-        };
-        let peers = node.config().peers.iter().zip(&leadership.progress);
-        let mut matched = peers
-            .filter(|(peer, _)| **peer == to)
-            .map(|(_, progress)| progress.matched);
-        node.serving()
-            && node.transfer_target().is_none()
-            && cannot_lead(node, to).is_none()
-            && matched.any(|matched| matched.0 + ENTRIES_BEHIND_MAX >= node.log().last().index.0)
-    }
+/// Whether `node` leads, and `to` could go on at once.
+pub(super) fn can_transfer(node: &Replica, to: NodeId) -> bool {
+    let Role::Leader(leadership) = node.role() else {
+        return false;
+    };
+    let peers = node.config().peers.iter().zip(&leadership.progress);
+    let mut matched = peers
+        .filter(|(peer, _)| **peer == to)
+        .map(|(_, progress)| progress.matched);
+    node.serving()
+        && node.transfer_target().is_none()
+        && cannot_lead(node, to).is_none()
+        && matched.any(|matched| matched.0 + ENTRIES_BEHIND_MAX >= node.log().last().index.0)
 }

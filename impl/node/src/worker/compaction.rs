@@ -15,9 +15,11 @@
 //! the next ones.
 
 use super::Worker;
-use crate::driver::Compaction;
+use crate::disk_space::DiskSpace;
+use crate::driver::{Compaction, Driver};
 use crate::error::ServeError;
-use katakv_core::{Index, Input, PARTITIONS};
+use crate::snapshots::ActiveTransfers;
+use katakv_core::{Index, Input, PARTITIONS, Partition};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -62,7 +64,7 @@ impl WalUsage {
         bytes.map(|bytes| bytes.load(Ordering::Relaxed)).sum()
     }
 
-    /// Whether the logs may keep entries for followers that are catching up. `log_bytes` as in [`Worker::log_bytes`].
+    /// Whether the logs may keep entries for followers that are catching up. `log_bytes` as in [`log_bytes`].
     fn has_room_for_followers(&self, log_bytes: u64) -> bool {
         let kept_bytes = self.checkpoint_bytes().max(log_bytes);
         kept_bytes < self.interval_bytes.saturating_mul(RETAINED_INTERVALS_MAX)
@@ -75,7 +77,7 @@ pub(super) struct CompactionProgress {
     usage: Arc<WalUsage>,
     /// How many bytes had been appended when its last checkpoint was due.
     last_due_at: u64,
-    /// [`Worker::log_bytes`] after the last checkpoint.
+    /// [`log_bytes`] after the last checkpoint.
     kept_bytes: u64,
     /// When the last checkpoint was due because the disk was nearly full, and how many entries were applied
     /// by then.
@@ -107,7 +109,7 @@ impl CompactionProgress {
         appended_bytes >= self.usage.interval_bytes.max(2 * self.usage.checkpoint_bytes())
     }
 
-    /// Whether the logs take too much memory. `log_bytes` as in [`Worker::log_bytes`].
+    /// Whether the logs take too much memory. `log_bytes` as in [`log_bytes`].
     fn is_due_for_memory(&self, log_bytes: u64) -> bool {
         log_bytes >= self.usage.interval_bytes.max(2 * self.kept_bytes)
     }
@@ -122,72 +124,86 @@ impl CompactionProgress {
         is_due
     }
 
-    fn begin(&mut self, compaction: Compaction) {
-        self.last_due_at = self.usage.appended_bytes.load(Ordering::Relaxed);
-        self.begun = Some(compaction);
+    /// Begins a compaction when a checkpoint is due. Once the store is synced, returns it, and how far each log may be
+    /// compacted.
+    fn ready(
+        &mut self,
+        driver: &Driver,
+        disk_space: &DiskSpace,
+        transfers: &ActiveTransfers,
+    ) -> Option<(Compaction, Vec<(Partition, Index)>)> {
+        let log_bytes = log_bytes(driver);
+        let is_due = self.is_due() || self.is_due_for_memory(log_bytes);
+        if self.begun.is_none() && (self.disk_needs_room(driver, disk_space) || is_due) {
+            self.begun = Some(driver.begin_compaction());
+            self.last_due_at = self.usage.appended_bytes.load(Ordering::Relaxed);
+        }
+        let retained_bytes =
+            usize::try_from(self.usage.interval_bytes / RETAINED_DIVISOR).unwrap_or(usize::MAX);
+        let needed = |partition| {
+            let needed = first_of(driver.needed_by_followers(partition), transfers.oldest(partition));
+            needed.filter(|_| self.usage.has_room_for_followers(log_bytes))
+        };
+        let compactable = driver.compactable(self.begun.as_ref()?, retained_bytes, needed)?;
+        Some((self.begun.take()?, compactable))
+    }
+
+    /// The records of the checkpoint of `worker`, once its logs are compacted. Without any, the compaction begins again.
+    fn checkpoint(
+        &mut self,
+        driver: &Driver,
+        worker: usize,
+        compaction: Compaction,
+    ) -> Option<Vec<(u8, Vec<u8>)>> {
+        let Some(records) = driver.checkpoint(compaction) else {
+            self.begun = Some(driver.begin_compaction());
+            return None;
+        };
+        self.appended(&records);
+        self.usage.checkpoint_bytes[worker].store(bytes(&records), Ordering::Relaxed);
+        self.kept_bytes = log_bytes(driver);
+        Some(records)
+    }
+
+    /// Whether the disk is nearly full, and entries were applied since this was last true.
+    fn disk_needs_room(&mut self, driver: &Driver, disk_space: &DiskSpace) -> bool {
+        let applied = driver
+            .partitions()
+            .map(|partition| driver.node(partition).applied().index.0);
+        disk_space.bytes_to_make_room().is_some() && self.is_due_on_low_disk(applied.sum())
     }
 }
 
 impl Worker {
-    /// Begins a compaction when a checkpoint is due, and finishes both when the store is synced.
+    /// Compacts the logs and appends a checkpoint, when it is time for that.
     pub(super) fn compact(&mut self) -> Result<(), ServeError> {
-        let log_bytes = self.log_bytes();
-        let is_due = self.compaction.is_due() || self.compaction.is_due_for_memory(log_bytes);
-        if self.compaction.begun.is_none() && (self.disk_needs_room() || is_due) {
-            self.compaction.begin(self.driver.begin_compaction());
-        }
-        let CompactionProgress { usage, begun, .. } = &mut self.compaction;
-        let Some(compaction) = begun else {
+        let ready = self
+            .compaction
+            .ready(&self.driver, &self.disk_space, &self.active_transfers);
+        let Some((compaction, compactable)) = ready else {
             return Ok(());
         };
-        let retained_bytes = usize::try_from(usage.interval_bytes / RETAINED_DIVISOR).unwrap_or(usize::MAX);
-        let needed = |partition| {
-            let needed = first_of(
-                self.driver.needed_by_followers(partition),
-                self.active_transfers.oldest(partition),
-            );
-            needed.filter(|_| usage.has_room_for_followers(log_bytes))
-        };
-        let Some(compactable) = self.driver.compactable(compaction, retained_bytes, needed) else {
-            return Ok(());
-        };
-        let compaction = begun.take().expect("it was there just now");
         for (partition, to) in compactable {
             self.handle(partition, Input::Compact { to })?;
         }
         self.execute_effects()?;
-        let Some(records) = self.driver.checkpoint(compaction) else {
-            self.compaction.begun = Some(self.driver.begin_compaction());
+        let Some(records) = self.compaction.checkpoint(&self.driver, self.index, compaction) else {
             return Ok(());
         };
-        self.compaction.appended(&records);
-        self.compaction.usage.checkpoint_bytes[self.index].store(bytes(&records), Ordering::Relaxed);
-        self.compaction.kept_bytes = self.log_bytes();
         self.wal.checkpoint(self.index, records)?;
         if let Some(bytes_max) = self.disk_space.bytes_to_make_room() {
             self.driver.stores().remove_deleted_keys(bytes_max);
         }
         Ok(())
     }
+}
 
-    /// What the logs take in memory, divided by [`MEMORY_FACTOR`], so that it can be compared with bytes of records.
-    fn log_bytes(&self) -> u64 {
-        let partitions = self.driver.partitions();
-        let bytes = partitions.map(|partition| self.driver.node(partition).log().bytes() as u64);
-        bytes.sum::<u64>() / MEMORY_FACTOR
-    }
-
-    /// Whether the disk is nearly full, and entries were applied since this was last true.
-    fn disk_needs_room(&mut self) -> bool {
-        if self.disk_space.bytes_to_make_room().is_none() {
-            return false;
-        }
-        let applied = self
-            .driver
-            .partitions()
-            .map(|partition| self.driver.node(partition).applied().index.0);
-        self.compaction.is_due_on_low_disk(applied.sum())
-    }
+/// What the logs take in memory, divided by [`MEMORY_FACTOR`], so that it can be compared with bytes of records.
+fn log_bytes(driver: &Driver) -> u64 {
+    let bytes = driver
+        .partitions()
+        .map(|partition| driver.node(partition).log().bytes() as u64);
+    bytes.sum::<u64>() / MEMORY_FACTOR
 }
 
 /// From where on the log is needed, by followers that are catching up and by those that receive a snapshot.

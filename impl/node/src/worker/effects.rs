@@ -4,11 +4,11 @@
 use super::Worker;
 use super::scans::Page;
 use crate::bounds;
-use crate::driver::{Output, Replica};
+use crate::driver::Output;
 use crate::error::ServeError;
 use crate::metrics::Kind;
 use katakv_client::wire::PeerFrame;
-use katakv_core::{EntryId, Refusal, Reply, RequestId};
+use katakv_core::{Refusal, Reply, RequestId};
 use std::mem;
 use tokio::time::Instant;
 
@@ -19,7 +19,7 @@ impl Worker {
             self.recorder.end_iteration();
             return Ok(());
         }
-        self.sent_bytes += mem::take(&mut self.reply_bytes);
+        self.backpressure.replies_sent();
         let now = Instant::now();
         let (mut records, mut snapshots) = (Vec::new(), Vec::new());
         let mut frames: Vec<Vec<PeerFrame>> = self.peer_connections.iter().map(|_| Vec::new()).collect();
@@ -48,7 +48,7 @@ impl Worker {
                     });
                 }
                 Output::Arm { partition, timer } => {
-                    self.arm(partition, timer, now);
+                    self.timers.arm(&self.driver, partition, timer, now);
                     self.recorder.armed(partition, timer);
                 }
             }
@@ -102,51 +102,11 @@ impl Worker {
         if pending.was_deferred && pending.kind == Kind::Read {
             self.metrics.read_waited(took);
         }
-        if let Reply::Written { at, .. } = &reply
-            && is_unapplied(self.driver.node(pending.partition), *at)
-            && let Some(permit) = pending.reply_slot.permit.take()
-        {
-            self.unapplied.push((pending.partition, *at, permit));
+        if let Reply::Written { at, .. } = &reply {
+            let share = &mut pending.reply_slot.permit;
+            self.backpressure
+                .acknowledged(&self.driver, pending.partition, *at, share);
         }
         pending.reply_slot.reply(reply);
-    }
-
-    /// Returns the shares of writes that are applied by now.
-    pub(super) fn release_applied(&mut self) {
-        let driver = &self.driver;
-        self.unapplied
-            .retain(|(partition, at, _)| is_unapplied(driver.node(*partition), *at));
-    }
-}
-
-/// Whether a leader still has to apply one of its own entries. After another election nobody knows whether it
-/// ever will.
-fn is_unapplied(node: &Replica, at: EntryId) -> bool {
-    at.epoch == node.epoch() && at.index > node.applied().index
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::config::ServerConfig;
-    use crate::driver::Driver;
-    use katakv_client::wire::ClusterId;
-    use katakv_core::{Epoch, Index, NodeId, Partition};
-    use std::net::SocketAddr;
-
-    /// Otherwise what a failover has truncated would keep its share of the memory for ever.
-    #[test]
-    fn only_an_entry_of_this_epoch_is_still_to_be_applied() {
-        let data_dir = tempfile::tempdir().unwrap();
-        let nodes = [SocketAddr::from(([127, 0, 0, 1], 1)); 3];
-        let config = ServerConfig::new(ClusterId(1), NodeId(0), nodes, data_dir.path().to_owned());
-        let (driver, _wal) = Driver::open(data_dir.path(), config.driver(), &mut Vec::new()).unwrap();
-        let is_unapplied = |epoch, index| {
-            let at = EntryId::new(Epoch(epoch), Index(index));
-            super::is_unapplied(driver.node(Partition(3)), at)
-        };
-        // The node is new: it has applied nothing, and has seen no election.
-        assert!(is_unapplied(0, 1));
-        assert!(!is_unapplied(0, 0) && !is_unapplied(1, 1));
     }
 }

@@ -31,7 +31,7 @@ impl Worker {
                 permit: _permit,
             } => self.handle_message(from, frame, &connection),
             Event::Connected(peer) => {
-                self.note_activity();
+                self.timers.note_activity(&self.driver);
                 let asks = |partition: &Partition| self.driver.node(*partition).asks(peer);
                 let asking: Vec<Partition> = self.driver.partitions().filter(asks).collect();
                 asking
@@ -46,8 +46,7 @@ impl Worker {
             Event::Gather(gather) => {
                 let mut partitions = self.driver.status();
                 for status in &mut partitions {
-                    let leader = &self.leaders[usize::from(status.partition.0)];
-                    status.leader_for_ms = leader.since.elapsed().as_millis() as u64;
+                    status.leader_for_ms = self.leaders.since(status.partition).elapsed().as_millis() as u64;
                 }
                 gather.add(partitions);
                 Ok(())
@@ -79,7 +78,8 @@ impl Worker {
     ) -> Result<(), ServeError> {
         let must_drop = |frame: &PeerFrame| {
             let epoch = self.driver.node(frame.partition).epoch();
-            self.disk_space.must_drop(&frame.message, epoch) || self.store_drops(&frame.message)
+            self.disk_space.must_drop(&frame.message, epoch)
+                || self.backpressure.drops(self.driver.stores(), &frame.message)
         };
         if connection.is_closed() || must_drop(&frame) {
             self.discard_snapshot(&frame);
@@ -135,7 +135,7 @@ impl Worker {
                 snapshot,
                 after,
             } => self.read_snapshot_page(partition, snapshot, after, reply_slot),
-            ClientRequest::Watch { known } => self.watchers.push(known, reply_slot),
+            ClientRequest::Watch { known } => self.leaders.watch(known, reply_slot),
             ClientRequest::Status => unreachable!("every worker is asked for its part, by `Event::Gather`"),
         }
         Ok(())
@@ -152,7 +152,7 @@ impl Worker {
         if !self.has_room_for_ttl_keys(partition, &body) {
             return reply_slot.reply(Refusal::TooManyTtlKeys);
         }
-        if self.store_refuses(&body) {
+        if self.backpressure.refuses(self.driver.stores(), &body) {
             return reply_slot.reply(Refusal::Busy);
         }
         stamp_ttls(&mut body);

@@ -10,10 +10,9 @@
 //! ```
 //! The protocol makes no assumption about timers. If leader and follower disagree, that costs a pre-vote.
 
-use super::Worker;
-use super::timers::Pace;
-use crate::driver::Replica;
-use katakv_core::{EntryId, Index, Leadership, Log, Partition, Progress, Role, Timer};
+use super::timers::{Pace, Timers};
+use crate::driver::{Driver, Replica};
+use katakv_core::{EntryId, Index, Leadership, Log, PARTITIONS, Partition, Progress, Role, Timer};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -24,14 +23,14 @@ const LEADER_IDLE_AFTER: Duration = Duration::from_secs(2);
 
 /// The last activity of a replica.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Activity {
+struct Activity {
     at: Instant,
     /// The end of its log then.
     last: EntryId,
 }
 
 impl Activity {
-    pub(super) fn new(at: Instant) -> Activity {
+    fn new(at: Instant) -> Activity {
         Activity {
             at,
             last: EntryId::ZERO,
@@ -64,33 +63,56 @@ fn is_at_rest(leadership: &Leadership, last: Index) -> bool {
         && leadership.reads.waiting.is_empty()
 }
 
-impl Worker {
+/// The timers of a worker's replicas, each at the pace that its activity asks for.
+#[derive(Debug)]
+pub(super) struct PacedTimers {
+    timers: Timers,
+    activity: [Activity; PARTITIONS as usize],
+}
+
+impl PacedTimers {
+    pub(super) fn new(timers: Timers) -> PacedTimers {
+        let activity = [Activity::new(Instant::now()); PARTITIONS as usize];
+        PacedTimers { timers, activity }
+    }
+
     /// Restarts the timer of a partition.
-    pub(super) fn arm(&mut self, partition: Partition, timer: Timer, now: Instant) {
-        let pace = self.pace(partition, now);
+    pub(super) fn arm(&mut self, driver: &Driver, partition: Partition, timer: Timer, now: Instant) {
+        let pace = self.pace(driver, partition, now);
         self.timers.arm(partition, timer, pace, now);
     }
 
+    /// When the next timer fires.
+    pub(super) fn next(&self) -> Option<Instant> {
+        self.timers.next()
+    }
+
+    /// Returns a timer that is due, and disarms it.
+    pub(super) fn pop_due(&mut self, now: Instant) -> Option<(Partition, Timer)> {
+        self.timers.pop_due(now)
+    }
+
     /// Brings the next heartbeat forward where a leader is no longer idle.
-    pub(super) fn end_idleness(&mut self) {
+    pub(super) fn end_idleness(&mut self, driver: &Driver) {
         let now = Instant::now();
-        for partition in self.driver.partitions() {
-            if self.timers.has_idle_heartbeat(partition) && self.pace(partition, now) == Pace::Normal {
+        for partition in driver.partitions() {
+            if self.timers.has_idle_heartbeat(partition) && self.pace(driver, partition, now) == Pace::Normal
+            {
                 self.timers.arm(partition, Timer::Heartbeat, Pace::Normal, now);
             }
         }
     }
 
     /// Ends the idle time of the partitions that this node leads. A peer that has just restarted does not know of it.
-    pub(super) fn note_activity(&mut self) {
-        for partition in self.driver.partitions() {
-            if let Role::Leader(_) = self.driver.node(partition).role() {
+    pub(super) fn note_activity(&mut self, driver: &Driver) {
+        for partition in driver.partitions() {
+            if let Role::Leader(_) = driver.node(partition).role() {
                 self.activity[usize::from(partition.0)].at = Instant::now();
             }
         }
     }
 
-    fn pace(&mut self, partition: Partition, now: Instant) -> Pace {
-        self.activity[usize::from(partition.0)].pace(self.driver.node(partition), now)
+    fn pace(&mut self, driver: &Driver, partition: Partition, now: Instant) -> Pace {
+        self.activity[usize::from(partition.0)].pace(driver.node(partition), now)
     }
 }

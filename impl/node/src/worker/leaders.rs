@@ -1,46 +1,73 @@
 //! Reports who leads: to the log and the metrics of this node, and to routers that watch for elections.
 
-use super::Worker;
 use crate::bounds;
+use crate::driver::Driver;
+use crate::metrics::Metrics;
 use crate::reply_slot::ReplySlot;
 use katakv_client::wire::{ClientReply, Elections};
 use katakv_core::{Epoch, NodeId, PARTITIONS, Partition};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::mem;
+use std::sync::Arc;
 use tokio::time::Instant;
 
-/// The leader of a partition, as this worker has reported it last.
+/// Who leads the partitions of one worker, as it has reported it last.
+pub(super) struct Leaders {
+    reported: [ReportedLeader; PARTITIONS as usize],
+    watchers: Arc<Watchers>,
+    /// The first worker also answers the watchers that have waited long enough.
+    is_first: bool,
+}
+
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ReportedLeader {
+struct ReportedLeader {
     epoch: Epoch,
     leader: Option<NodeId>,
     /// When that began.
-    pub(super) since: Instant,
+    since: Instant,
 }
 
-impl ReportedLeader {
-    pub(super) fn none() -> ReportedLeader {
-        ReportedLeader {
+impl Leaders {
+    pub(super) fn new(watchers: Arc<Watchers>, is_first: bool) -> Leaders {
+        let none = ReportedLeader {
             epoch: Epoch::ZERO,
             leader: None,
             since: Instant::now(),
+        };
+        Leaders {
+            reported: [none; PARTITIONS as usize],
+            watchers,
+            is_first,
         }
     }
-}
 
-impl Worker {
+    /// Since when the partition has its leader, or none.
+    pub(super) fn since(&self, partition: Partition) -> Instant {
+        self.reported[usize::from(partition.0)].since
+    }
+
+    /// The partition's leader counts as new.
+    pub(super) fn renew(&mut self, partition: Partition, now: Instant) {
+        self.reported[usize::from(partition.0)].since = now;
+    }
+
+    /// A router waits for news of elections.
+    pub(super) fn watch(&self, known: Vec<Epoch>, reply_slot: ReplySlot) {
+        self.watchers.push(known, reply_slot);
+    }
+
     /// Reports changes of leaders.
-    pub(super) fn report_leaders(&mut self) {
-        for partition in self.driver.partitions() {
-            let node = self.driver.node(partition);
-            let reported = &mut self.leaders[usize::from(partition.0)];
+    pub(super) fn report(&mut self, driver: &Driver, metrics: &Metrics) {
+        for partition in driver.partitions() {
+            let node = driver.node(partition);
+            let reported = &mut self.reported[usize::from(partition.0)];
             let (epoch, leader) = (node.epoch(), node.leader());
             if (reported.epoch, reported.leader) == (epoch, leader) {
                 continue;
             }
             if (reported.leader.is_some(), leader.is_some()) == (false, true) {
-                self.metrics.leader_found(reported.since.elapsed());
+                metrics.leader_found(reported.since.elapsed());
             }
             if reported.leader != leader {
                 reported.since = Instant::now();
@@ -49,16 +76,15 @@ impl Worker {
             let leader = leader.map(tracing::field::display);
             tracing::info!(node = %node.id(), %partition, %epoch, leader, "leader changed");
         }
-        self.notify_watchers();
+        self.notify_watchers(driver);
     }
 
-    /// Notifies the watchers if there is news. The first worker also answers those that have waited long
-    /// enough.
-    fn notify_watchers(&self) {
+    /// Notifies the watchers if there is news.
+    fn notify_watchers(&self, driver: &Driver) {
         let mut watchers = self.watchers.0.lock();
-        let mut is_due = self.index == 0;
-        for partition in self.driver.partitions() {
-            let won = self.driver.node(partition).elected().map(|elected| elected.epoch);
+        let mut is_due = self.is_first;
+        for partition in driver.partitions() {
+            let won = driver.node(partition).elected().map(|elected| elected.epoch);
             let known = &mut watchers.won[usize::from(partition.0)];
             is_due |= mem::replace(known, won) != won;
         }
@@ -68,8 +94,8 @@ impl Worker {
     }
 
     /// When the first worker has to answer the next watcher.
-    pub(super) fn next_watcher_deadline(&self) -> Option<Instant> {
-        let state = (self.index == 0).then(|| self.watchers.0.lock())?;
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        let state = self.is_first.then(|| self.watchers.0.lock())?;
         state.waiting.front().map(|watcher| watcher.deadline)
     }
 }
@@ -97,7 +123,7 @@ struct Watcher {
 
 impl Watchers {
     /// Adds a router. If too many wait, the one that has waited longest gets a reply without news.
-    pub(super) fn push(&self, known: Vec<Epoch>, reply_slot: ReplySlot) {
+    fn push(&self, known: Vec<Epoch>, reply_slot: ReplySlot) {
         let mut state = self.0.lock();
         if state.waiting.len() >= bounds::WATCHERS_MAX
             && let Some(oldest) = state.waiting.pop_front()

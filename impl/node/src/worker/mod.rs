@@ -17,7 +17,7 @@
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
 //! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
-//! partitions, and `backpressure.rs` slows down writes that the store cannot keep up with.
+//! partitions, and `backpressure.rs` slows down clients that the node cannot keep up with.
 
 mod backpressure;
 mod balance;
@@ -50,14 +50,15 @@ use super::metrics::{Kind, Metrics};
 use super::peer_connection::PeerConnection;
 use super::reply_slot::ReplySlot;
 use super::snapshots::{ActiveTransfers, SnapshotChannels};
+use backpressure::Backpressure;
 use balance::Balance;
 use batches::Batches;
 use compaction::CompactionProgress;
 use deferred::{DeferredRequest, DeferredRequests};
-use idle::Activity;
-use katakv_core::{EntryId, Input, PARTITIONS, Partition, Refusal, Request, RequestId, Role};
+use idle::PacedTimers;
+use katakv_core::{Input, PARTITIONS, Partition, Refusal, Request, RequestId, Role};
 use katakv_storage::wal::WalHandle;
-use leaders::{ReportedLeader, Watchers};
+use leaders::Leaders;
 use repeated_acks::RepeatedAcks;
 use spans::LogSpans;
 use std::collections::BTreeMap;
@@ -65,9 +66,8 @@ use std::future::ready;
 use std::ops::ControlFlow;
 use std::pin::Pin;
 use std::sync::Arc;
-use timers::Timers;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep};
 
 struct Worker {
@@ -87,16 +87,14 @@ struct Worker {
     /// One for each peer.
     peer_connections: Vec<Arc<PeerConnection>>,
     repeated_acks: RepeatedAcks,
-    timers: Timers,
-    activity: [Activity; PARTITIONS as usize],
+    timers: PacedTimers,
     /// Wakes the worker at the next deadline. It stays registered: a new timer for each iteration would wake
     /// the runtime each time.
     alarm: Pin<Box<Sleep>>,
     batches: Batches,
     log_spans: LogSpans,
     deferred: DeferredRequests,
-    watchers: Arc<Watchers>,
-    leaders: [ReportedLeader; PARTITIONS as usize],
+    leaders: Leaders,
     balance: Balance,
     compaction: CompactionProgress,
     disk_space: Arc<DiskSpace>,
@@ -104,20 +102,12 @@ struct Worker {
     ttl_keys_max: usize,
     /// Requests without a reply.
     pending: BTreeMap<RequestId, PendingRequest>,
-    /// Writes that were acknowledged before they were applied. Their entries take memory, so they keep their
-    /// shares of the budget for requests in flight.
-    unapplied: Vec<(Partition, EntryId, OwnedSemaphorePermit)>,
+    backpressure: Backpressure,
     last_request: RequestId,
     /// Set while the node transfers its leadership; dropped when this worker leads nothing.
     stopping: Option<Arc<oneshot::Sender<()>>>,
     /// What the driver has returned since the last effects were executed.
     outputs: Vec<Output>,
-    /// The bytes of the replies among them.
-    reply_bytes: usize,
-    /// The bytes of the replies that were sent in this iteration.
-    sent_bytes: usize,
-    /// Requests were left to the next iteration.
-    is_behind: bool,
     /// The partition whose requests come first: the one after that which has had too many replies.
     first: Partition,
     recorder: Recorder,
@@ -152,7 +142,7 @@ impl Worker {
 
     /// One iteration. It ends early if the worker has to stop.
     fn iterate(&mut self, events: impl Iterator<Item = Event>) -> Result<ControlFlow<()>, ServeError> {
-        (self.sent_bytes, self.is_behind) = (0, false);
+        self.backpressure.begin_iteration();
         // Messages and synced records are inputs at once, requests join a batch.
         for event in events {
             if let Event::Stop = event {
@@ -173,12 +163,12 @@ impl Worker {
         self.transfer_leadership()?;
         self.balance_leaders()?;
         self.execute_effects()?;
-        self.end_idleness();
-        self.release_applied();
+        self.timers.end_idleness(&self.driver);
+        self.backpressure.release_applied(&self.driver);
 
         self.disk_space.check();
         self.compact()?;
-        self.report_leaders();
+        self.leaders.report(&self.driver, &self.metrics);
         match self.driver.stores().failure() {
             Some(error) => Err(ServeError::Store(error)),
             None => Ok(ControlFlow::Continue(())),
@@ -191,7 +181,7 @@ impl Worker {
             self.timers.next(),
             self.deferred.next_deadline(),
             self.next_clock_check(),
-            self.next_watcher_deadline(),
+            self.leaders.next_deadline(),
         ];
         let deadline = deadlines.into_iter().flatten().min();
         let deadline = deadline.unwrap_or_else(|| Instant::now() + bounds::ITERATION_TIMEOUT);
@@ -203,7 +193,7 @@ impl Worker {
         let received = tokio::select! {
             biased;
             received = self.events.recv_many(events, bounds::EVENTS_PER_ITERATION_MAX) => Some(received),
-            () = ready(()), if self.is_behind => None,
+            () = ready(()), if self.backpressure.is_behind() => None,
             () = &mut self.alarm => None,
         };
         // Nobody is left who could send a request or a message.
@@ -221,8 +211,7 @@ impl Worker {
 
     fn submit_batches(&mut self) -> Result<(), ServeError> {
         // No partition was served, so the order stays.
-        self.is_behind |= self.sent_bytes >= bounds::REPLY_BYTES_PER_ITERATION;
-        if self.is_behind {
+        if !self.backpressure.may_go_on() {
             return Ok(());
         }
         let mut partitions: Vec<Partition> = self.driver.partitions().collect();
@@ -238,7 +227,7 @@ impl Worker {
                 }
                 self.send_large_replies()?;
             }
-            if self.is_behind {
+            if self.backpressure.is_behind() {
                 self.first = Partition(partition.0 + 1);
                 break;
             }
@@ -248,8 +237,7 @@ impl Worker {
 
     /// The partition's next batch, unless the connections have to deal with many replies first.
     fn next_batch(&mut self, partition: Partition) -> Option<Vec<Request>> {
-        if self.sent_bytes >= bounds::REPLY_BYTES_PER_ITERATION {
-            self.is_behind = true;
+        if !self.backpressure.may_go_on() {
             return None;
         }
         let linearizable_reads_max = self.linearizable_reads_max(partition);
@@ -287,9 +275,9 @@ impl Worker {
         (node.config().limits.reads_waiting_max as usize).saturating_sub(waiting)
     }
 
-    /// Sends replies before they take much memory. After that, the budget of the connections bounds them.
+    /// Sends replies before they take much memory.
     fn send_large_replies(&mut self) -> Result<(), ServeError> {
-        match self.reply_bytes > bounds::REPLY_BYTES_PER_STEP {
+        match self.backpressure.has_large_replies() {
             true => self.execute_effects(),
             false => Ok(()),
         }
@@ -342,7 +330,7 @@ impl Worker {
         match &handled {
             Ok(()) => {
                 let outputs = &self.outputs[before..];
-                self.reply_bytes += outputs.iter().map(Output::reply_bytes).sum::<usize>();
+                self.backpressure.add_replies(outputs);
                 let is_scan = |output: &&Output| matches!(output, Output::Page { .. });
                 self.open_scans[usize::from(partition.0)] += outputs.iter().filter(is_scan).count();
             }

@@ -1,10 +1,10 @@
 //! Starts the workers: opens the node, and divides its partitions among several tasks.
 
 use super::compaction::{CompactionProgress, WalUsage};
-use super::timers::Pace;
+use super::leaders::{Leaders, Watchers};
+use super::timers::{Pace, Timers};
 use super::{
-    Activity, Balance, Batches, DeferredRequests, LogSpans, RepeatedAcks, ReportedLeader, Timers, Watchers,
-    Worker, scans,
+    Backpressure, Balance, Batches, DeferredRequests, LogSpans, PacedTimers, RepeatedAcks, Worker, scans,
 };
 use crate::config::ServerConfig;
 use crate::disk_space::DiskSpace;
@@ -181,26 +181,21 @@ pub(super) fn open(
         events,
         peer_connections: peer_connections.clone(),
         repeated_acks: RepeatedAcks::new(config.timing.heartbeat),
-        activity: [Activity::new(Instant::now()); PARTITIONS as usize],
-        timers,
+        timers: PacedTimers::new(timers),
         alarm: Box::pin(sleep_until(now)),
         batches: Batches::default(),
         log_spans: LogSpans::default(),
         deferred: DeferredRequests::default(),
-        watchers: Arc::clone(&watchers),
-        leaders: [ReportedLeader::none(); PARTITIONS as usize],
+        leaders: Leaders::new(Arc::clone(&watchers), index == 0),
         balance: Balance::new(config.balance_after, &config.nodes.placement),
         compaction: CompactionProgress::new(Arc::clone(&usage)),
         disk_space: Arc::clone(&disk_space),
         ttl_keys_max: config.ttl_keys_max as usize,
         pending: BTreeMap::new(),
-        unapplied: Vec::new(),
+        backpressure: Backpressure::new(metrics.bounds.clone()),
         last_request: RequestId(index as u64),
         stopping: None,
         outputs: Vec::new(),
-        reply_bytes: 0,
-        sent_bytes: 0,
-        is_behind: false,
         first: Partition(0),
         recorder,
         metrics: Arc::clone(&metrics),

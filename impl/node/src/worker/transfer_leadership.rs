@@ -1,4 +1,4 @@
-//! Lets another node lead: when this node is about to stop, and when an operator asks for it.
+//! Lets another node lead: when this node is about to stop, when it leads too much, and when an operator asks for it.
 
 use super::Worker;
 use crate::error::ServeError;
@@ -28,6 +28,14 @@ impl Worker {
             self.stopping = None;
         }
         Ok(())
+    }
+
+    /// Transfers a partition that another node should lead.
+    pub(super) fn balance_leaders(&mut self) -> Result<(), ServeError> {
+        match self.balance.next_transfer(&self.driver, &mut self.leaders) {
+            Some((partition, to)) => self.handle(partition, Input::Transfer { to: Some(to) }),
+            None => Ok(()),
+        }
     }
 
     /// An operator wants `to` to lead. The client repeats this request until `to` leads. So a transfer that

@@ -33,7 +33,7 @@ async fn a_node_that_stops_begins_each_leadership_transfer_once() {
 async fn a_follower_that_has_missed_several_heartbeats_cannot_lead() {
     let mut single = SingleWorker::leading().await;
     for missed in 0..=MISSED_HEARTBEATS_MAX + 1 {
-        let can_lead = single.worker.can_transfer(P, FOLLOWERS[1]);
+        let can_lead = balance::can_transfer(single.worker.driver.node(P), FOLLOWERS[1]);
         assert_eq!(can_lead, missed <= MISSED_HEARTBEATS_MAX, "{missed}");
         single.input(P, Input::Timeout(Timer::Heartbeat));
         single.acknowledge(P, &FOLLOWERS[..1]).await;
@@ -47,8 +47,11 @@ async fn leadership_is_not_transferred_to_a_follower_that_is_far_behind() {
     for (writes, can_lead) in [(ENTRIES_BEHIND_MAX, true), (1, false)] {
         single.iterate((0..writes).map(|_| request(P, write(put(P, 1))).0));
         single.acknowledge(P, &FOLLOWERS[..1]).await;
-        assert_eq!(single.worker.can_transfer(P, FOLLOWERS[1]), can_lead);
-        assert!(single.worker.can_transfer(P, FOLLOWERS[0]));
+        assert_eq!(
+            balance::can_transfer(single.worker.driver.node(P), FOLLOWERS[1]),
+            can_lead
+        );
+        assert!(balance::can_transfer(single.worker.driver.node(P), FOLLOWERS[0]));
     }
 }
 

@@ -13,7 +13,8 @@ use crate::inbox::Inbox;
 use crate::snapshots;
 use katakv_client::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame};
 use katakv_core::{
-    AckLevel, Bytes, Entry, Epoch, Index, Log, Message, NodeId, Op, Payload, Reply, RequestBody, Timer,
+    AckLevel, Bytes, Entry, EntryId, Epoch, Index, Log, Message, NodeId, Op, Payload, Reply, RequestBody,
+    Timer,
 };
 use katakv_net::handle::ConnectionHandle;
 use katakv_net::replies::ReplyPermit;
