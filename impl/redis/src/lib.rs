@@ -9,7 +9,7 @@
 //!   `outbox.rs`: answers that the client has yet to read
 //! - `topology.rs`: which server has which slots
 //! - `commands/`: every command, each in one place
-//! - `keyspace/`: reads the keys that commands need, and makes their changes as one transaction
+//! - `commands/keyspace/`: reads the keys that commands need, and makes their changes as one transaction
 //!
 //! What differs from Redis is in `specs/redis.md`.
 
@@ -20,7 +20,6 @@ mod commands;
 mod connection;
 mod cursors;
 mod failure;
-mod keyspace;
 mod outbox;
 mod queue;
 mod request;

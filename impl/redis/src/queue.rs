@@ -2,8 +2,8 @@
 
 use super::answer::Answer;
 use super::failure::Failure;
-use super::keyspace::Call;
 use super::request::bytes_of;
+use crate::commands::keyspace::Call;
 use katakv_net::capacity::budget::Share;
 
 /// How many commands a transaction may have, and how many bytes they may have together. They fit into a

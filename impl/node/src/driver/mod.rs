@@ -20,10 +20,10 @@
 //!
 //! # Example
 //! ```
-//! use katakv::node::driver::{Driver, DriverConfig, Output};
-//! use katakv::placement::Placement;
-//! use katakv::wal::WalConfig;
-//! use katakv::wire::ClusterId;
+//! use katakv_node::driver::{Driver, DriverConfig, Output};
+//! use katakv_client::placement::Placement;
+//! use katakv_storage::wal::WalConfig;
+//! use katakv_client::wire::ClusterId;
 //! use katakv_core::{Epoch, Input, Limits, Message, NodeId, Partition, Timer};
 //!
 //! let data_dir = tempfile::tempdir()?;

@@ -2,8 +2,8 @@
 
 use super::{Command, Run, capitals, shown};
 use crate::answer::Answer;
+use crate::commands::keyspace::{Stop, Value, View};
 use crate::failure::Failure;
-use crate::keyspace::{Stop, Value, View};
 use katakv_core::limits::TTL_MS_MAX;
 use katakv_core::{Bytes, decimal};
 

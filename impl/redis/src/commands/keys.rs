@@ -2,8 +2,8 @@
 
 use super::{Command, Keys, Run, capitals, check_database};
 use crate::answer::Answer;
+use crate::commands::keyspace::{Combine, Stop, View};
 use crate::failure::Failure;
-use crate::keyspace::{Combine, Stop, View};
 use katakv_core::Bytes;
 
 const DELETE: Command = Command {

@@ -5,6 +5,7 @@ mod cluster;
 mod connection;
 mod expiry;
 mod keys;
+pub(crate) mod keyspace;
 mod numbers;
 mod pattern;
 mod replication;
@@ -17,8 +18,8 @@ mod transactions;
 use super::answer::Answer;
 use super::connection::Connection;
 use super::failure::Failure;
-use super::keyspace::{Combine, Stop, View};
 use katakv_core::{Bytes, decimal};
+use keyspace::{Combine, Stop, View};
 use std::pin::Pin;
 
 /// What a command on keys does. The first word is its name.

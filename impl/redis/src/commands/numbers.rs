@@ -2,8 +2,8 @@
 
 use super::{Command, Run};
 use crate::answer::Answer;
+use crate::commands::keyspace::{Stop, View};
 use crate::failure::Failure;
-use crate::keyspace::{Stop, View};
 use katakv_core::{Bytes, decimal};
 
 pub(super) const COMMANDS: &[Command] = &[

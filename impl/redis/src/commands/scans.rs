@@ -3,9 +3,9 @@
 use super::pattern::{literal_prefix, matches};
 use super::{Access, AnswerFuture, Command, Keys, Run, capitals};
 use crate::answer::Answer;
+use crate::commands::keyspace::{Call, Combine};
 use crate::connection::Connection;
 use crate::failure::Failure;
-use crate::keyspace::{Call, Combine};
 use katakv_client::client::{Cursor, Partition, any_key_in};
 use katakv_core::limits::{KEY_BYTES_MAX, SCAN_KEYS_MAX};
 use katakv_core::{Bytes, decimal};

@@ -2,8 +2,8 @@
 
 use super::{Command, Keys, Run, capitals, expiry};
 use crate::answer::Answer;
+use crate::commands::keyspace::{Combine, Stop, Value, View};
 use crate::failure::Failure;
-use crate::keyspace::{Combine, Stop, Value, View};
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{Bytes, decimal};
 

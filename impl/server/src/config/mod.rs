@@ -1,6 +1,7 @@
 //! The configuration file: one for a whole cluster, in TOML.
 //!
 //! ```
+//! # use katakv_server as katakv;
 //! use katakv::config::{ConfigFile, EXAMPLE};
 //! use katakv_core::NodeId;
 //!

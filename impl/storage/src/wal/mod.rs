@@ -77,6 +77,7 @@
 //!
 //! # Example
 //! ```
+//! # use katakv_storage as katakv;
 //! use katakv::wal::{Identity, Lsn, Wal, WalConfig};
 //!
 //! let data_dir = tempfile::tempdir()?;

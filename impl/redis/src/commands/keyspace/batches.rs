@@ -5,7 +5,7 @@
 use super::{Call, Connection, View};
 use crate::answer::Answer;
 use crate::commands::Access;
-use crate::keyspace::Stop;
+use crate::commands::keyspace::Stop;
 use katakv_client::client::{Error, Partition};
 use katakv_core::Transaction;
 use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, transaction_bytes};

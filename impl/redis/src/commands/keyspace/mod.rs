@@ -8,14 +8,14 @@ mod batches;
 mod split;
 mod view;
 
-pub(super) use batches::Batches;
-pub(super) use split::Combine;
-pub(super) use view::{Stop, Value, View};
+pub(crate) use batches::Batches;
+pub(crate) use split::Combine;
+pub(crate) use view::{Stop, Value, View};
 
-use super::answer::Answer;
-use super::commands::{Access, Command, OnKeys};
-use super::connection::Connection;
-use super::failure::Failure;
+use super::{Access, Command, OnKeys};
+use crate::answer::Answer;
+use crate::connection::Connection;
+use crate::failure::Failure;
 use katakv_client::client::{Condition, Error, GetResponse, Partition};
 use katakv_core::{Bytes, Transaction};
 use std::collections::BTreeMap;
@@ -29,22 +29,22 @@ const READS_MAX: usize = 64;
 
 /// A command on keys, with its name and arguments.
 #[derive(Debug)]
-pub(super) struct Call {
-    pub(super) command: &'static Command,
-    pub(super) run: OnKeys,
-    pub(super) words: Vec<Bytes>,
+pub(crate) struct Call {
+    pub(crate) command: &'static Command,
+    pub(crate) run: OnKeys,
+    pub(crate) words: Vec<Bytes>,
 }
 
 impl Connection {
     /// Executes one command.
-    pub(super) async fn execute(&mut self, call: &Call) -> Result<Answer, Failure> {
+    pub(crate) async fn execute(&mut self, call: &Call) -> Result<Answer, Failure> {
         let answers = self.execute_atomically(slice::from_ref(call), &[]).await?;
         let mut answers = answers.unwrap_or_default();
         Ok(answers.pop().unwrap_or(Answer::Null))
     }
 
     /// Executes commands as one transaction. `None` if a condition does not hold.
-    pub(super) async fn execute_atomically(
+    pub(crate) async fn execute_atomically(
         &mut self,
         calls: &[Call],
         conditions: &[Condition],
@@ -181,7 +181,7 @@ impl Connection {
 }
 
 /// The partition of all these keys. `None` if there are none.
-pub(super) fn one_partition<'a>(keys: impl Iterator<Item = &'a Bytes>) -> Result<Option<Partition>, Failure> {
+pub(crate) fn one_partition<'a>(keys: impl Iterator<Item = &'a Bytes>) -> Result<Option<Partition>, Failure> {
     let mut partitions = keys.map(|key| Partition::of_key(key));
     let first = partitions.next();
     match partitions.all(|partition| Some(partition) == first) {
