@@ -26,10 +26,11 @@ pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 
 const EXAMPLES: &str = "\
 Without a command, the main job: check, mutants, replay, simulate, failover and lifecycle, then a verdict. It takes
-about a minute on two cores, and says what it has left out. With --all it leaves out nothing: ten minutes or more.
+about a minute on two cores, and says what it has left out. With --all it takes no sample: ten minutes or more.
 
 Examples:
   katakv-conformance                      the main job
+  katakv-conformance --verbose            the same, with the tables of every part
   katakv-conformance --all                all of it, as in CI
   katakv-conformance report page          the main job, and page/index.html with tables and counterexamples
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
@@ -46,11 +47,20 @@ Exit codes:
 #[derive(Debug, Parser)]
 #[command(name = "katakv-conformance", version, after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 pub struct Args {
-    /// Leave nothing out of the main job.
-    #[arg(long)]
-    pub all: bool,
+    #[command(flatten)]
+    pub job: JobFlags,
     #[command(subcommand)]
     pub command: Option<Command>,
+}
+
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct JobFlags {
+    /// Take no sample: the standard scopes, every mutant, every trace, more seeds.
+    #[arg(long)]
+    pub all: bool,
+    /// Print the tables of every part, and not only of one that fails.
+    #[arg(long, short)]
+    pub verbose: bool,
 }
 
 /// What commands with real nodes share.
@@ -122,9 +132,8 @@ Examples:
         /// The directory of the page. It is created if it does not exist.
         #[arg(value_name = "DIR")]
         directory: PathBuf,
-        /// Leave nothing out of the main job.
-        #[arg(long)]
-        all: bool,
+        #[command(flatten)]
+        job: JobFlags,
         /// Add the seeded bugs that `matrix --json` has written to FILE.
         #[arg(long, value_name = "FILE")]
         matrix: Option<PathBuf>,

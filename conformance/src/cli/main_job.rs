@@ -1,8 +1,8 @@
 //! The main job: from the model to three processes, then a verdict.
 //!
-//! The short run takes a sample of the two longest parts, and says what it leaves out. `--all` runs everything.
+//! The short run takes a sample of the two longest parts, and says what it leaves out. `--all` runs these whole.
 
-use super::args::{COMPARED, REPLAYED, TraceSelection};
+use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
 use super::part::Part;
 use super::{model, recorded, replay, simulate};
 use crate::data_dir::DataDir;
@@ -30,6 +30,8 @@ const MATRIX: &str = "matrix";
 
 #[derive(Default)]
 struct MainJob {
+    /// Whether the parts that hold print their tables, too.
+    verbose: bool,
     report: Report,
     took: Vec<Duration>,
 }
@@ -43,12 +45,17 @@ impl MainJob {
         left_out: Option<String>,
         run: impl FnOnce(&mut Report) -> anyhow::Result<Part>,
     ) {
-        say(format_args!("\n== {name}: {title}\n"));
+        match self.verbose {
+            true => say(format_args!("\n== {name}: {title}\n")),
+            false => say(format_args!("== {name}: {title}")),
+        }
         let started = Instant::now();
         let (holds, summary) = match run(&mut self.report) {
             Ok(part) => {
-                let summary = part.summary.clone();
-                (part.print(false), summary)
+                if self.verbose || !part.holds {
+                    say(part.text.trim_end());
+                }
+                (part.holds, part.summary)
             }
             Err(error) => {
                 say(format_args!("{error:#}"));
@@ -74,15 +81,19 @@ impl MainJob {
     }
 }
 
-/// Runs every part, and returns whether all hold. Leaves nothing out if `all` is true. Writes the report page
+/// Runs every part, and returns whether all hold. Writes the report page
 /// to `page_dir`, with an earlier matrix of seeded bugs if there is one.
-pub fn run(all: bool, page_dir: Option<&Path>, matrix: Option<&Matrix>) -> anyhow::Result<bool> {
+pub fn run(flags: JobFlags, page_dir: Option<&Path>, matrix: Option<&Matrix>) -> anyhow::Result<bool> {
+    let JobFlags { all, verbose } = flags;
     if let Some(dir) = page_dir {
         // Now, and not after minutes.
         fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     }
     let (memory, disk) = (DataDir::in_memory(None)?, DataDir::new(None)?);
-    let mut job = MainJob::default();
+    let mut job = MainJob {
+        verbose,
+        ..MainJob::default()
+    };
     let (set, larger) = match all {
         true => (ScopeSet::Standard, None),
         false => (ScopeSet::Quick, Some(larger_scopes())),
@@ -91,7 +102,7 @@ pub fn run(all: bool, page_dir: Option<&Path>, matrix: Option<&Matrix>) -> anyho
         "check",
         &format!("every state of the {set} scopes, against every property"),
         larger,
-        |report| Ok(model::check(&scopes::of(set), report)),
+        |report| Ok(model::check(&scopes::of(set), report, verbose)),
     );
     // Some mutants need scopes that are searched only for them.
     let mutants_of = if all { scopes::all() } else { scopes::of(set) };
@@ -125,18 +136,30 @@ pub fn run(all: bool, page_dir: Option<&Path>, matrix: Option<&Matrix>) -> anyho
     };
     let seeds = if all { SEEDS } else { SEEDS_SHORT };
     let other_seeds = (!all).then(|| format!("{} of {SEEDS} seeds", SEEDS - SEEDS_SHORT));
-    job.run("simulate", title, other_seeds, |_| {
-        simulate::simulate_some(seeds, all.then(|| found(&COMPARED)).as_deref())
+    job.run("simulate", title, other_seeds, |report| {
+        let part = simulate::simulate_some(seeds, all.then(|| found(&COMPARED)).as_deref())?;
+        report
+            .texts
+            .push(("Simulated clusters".to_owned(), part.text.clone()));
+        Ok(part)
     });
-    job.run("failover", "three processes; the leader is killed", None, |_| {
-        recorded::failover(&disk.path().join("failover"), KILLS)
-    });
+    let on_step: fn(&str) = if verbose { recorded::print_step } else { |_| {} };
+    job.run(
+        "failover",
+        "three processes; the leader is killed",
+        None,
+        |report| {
+            let part = recorded::failover(&disk.path().join("failover"), KILLS, on_step)?;
+            report.texts.push(("Failovers".to_owned(), part.text.clone()));
+            Ok(part)
+        },
+    );
     job.run(
         "lifecycle",
         "load, kills, a lost disk, a rolling restart; the recording is validated",
         None,
         |report| {
-            let part = recorded::lifecycle(&disk.path().join("lifecycle"), &found(&COMPARED))?;
+            let part = recorded::lifecycle(&disk.path().join("lifecycle"), &found(&COMPARED), on_step)?;
             let title = "What processes recorded, and which edges they visited".to_owned();
             report.texts.push((title, part.text.clone()));
             Ok(part)
@@ -146,7 +169,7 @@ pub fn run(all: bool, page_dir: Option<&Path>, matrix: Option<&Matrix>) -> anyho
         job.add(matrix);
     }
 
-    let MainJob { report, took } = job;
+    let MainJob { report, took, .. } = job;
     say(format_args!("\n== verdict\n\n{}", verdict(&report.parts, &took)));
     if let Some(dir) = page_dir {
         report

@@ -31,11 +31,12 @@ use crate::data_dir::DataDir;
 use crate::processes::NodeProcess;
 use crate::seeded_bugs::layers::{self, Layer};
 use crate::seeded_bugs::matrix::Matrix;
-use args::{Args, Command};
+use args::{Args, Command, JobFlags};
 use clap::{CommandFactory, Parser};
 use katakv_model::process::terminal::{note, say};
 use katakv_model::report::Report;
 use katakv_model::scopes;
+use recorded::print_step;
 use std::process::ExitCode;
 
 /// Runs the command that the process was started with.
@@ -43,7 +44,7 @@ pub fn main() -> ExitCode {
     let args = Args::parse();
     former::hint();
     exit_code(match args.command {
-        None => main_job::run(args.all, None, None),
+        None => main_job::run(args.job, None, None),
         Some(command) => run(command),
     })
 }
@@ -67,7 +68,7 @@ fn run(command: Command) -> anyhow::Result<bool> {
     let (part, json) = match command {
         Command::Report {
             directory,
-            all,
+            job,
             matrix,
             with_matrix,
         } => {
@@ -76,11 +77,20 @@ fn run(command: Command) -> anyhow::Result<bool> {
             if let Some(text) = with_matrix {
                 matrix = Some(wrong_code::matrix(&text)?);
             }
-            return main_job::run(all, Some(&directory), matrix.as_ref());
+            return main_job::run(job, Some(&directory), matrix.as_ref());
         }
         Command::Node { json } => return serde_json::from_str::<NodeProcess>(&json)?.run().map(|()| true),
         Command::Katakv { args } => return Err(former::katakv(&args)),
-        Command::All => return main_job::run(true, None, None),
+        Command::All => {
+            return main_job::run(
+                JobFlags {
+                    all: true,
+                    verbose: true,
+                },
+                None,
+                None,
+            );
+        }
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Args::command(), "katakv-conformance", &mut script);
@@ -102,7 +112,7 @@ fn run(command: Command) -> anyhow::Result<bool> {
         }
         Command::Check { what } => {
             let scopes = scopes::named(&what).expect("clap has checked the names");
-            (model::check(&scopes, report), false)
+            (model::check(&scopes, report, true), false)
         }
         Command::Mutants => (model::mutants(&scopes::all(), report), false),
         Command::Generate { scope, output } => (replay::generate(scope, &output)?, false),
@@ -121,12 +131,15 @@ fn run(command: Command) -> anyhow::Result<bool> {
         Command::Validate { dir, scopes, json } => (recorded::validate(&dir, &scopes)?, json),
         Command::Lifecycle { scopes, output } => {
             let data_dir = DataDir::new(output.data)?;
-            (recorded::lifecycle(data_dir.path(), &scopes)?, output.json)
+            (
+                recorded::lifecycle(data_dir.path(), &scopes, print_step)?,
+                output.json,
+            )
         }
         Command::Failover { kills, output } => {
             let data_dir = DataDir::new(output.data)?;
             (
-                recorded::failover(data_dir.path(), usize::from(kills))?,
+                recorded::failover(data_dir.path(), usize::from(kills), print_step)?,
                 output.json,
             )
         }

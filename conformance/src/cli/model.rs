@@ -10,14 +10,20 @@ use katakv_model::show::{live_check, table};
 use katakv_model::{Scope, mutants, mutants::Mutant};
 use serde_json::Value;
 
-/// Checks `scopes` exhaustively. Prints the line of each scope as soon as it is done.
-pub fn check(scopes: &[Scope], report: &mut Report) -> Part {
-    say(table::scope_titles());
+/// Checks `scopes` exhaustively. Prints the line of a scope as soon as it is done, if it fails or with `verbose`.
+pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
+    if verbose {
+        say(table::scope_titles());
+    }
     let reports = live_check::check(
         scopes,
         SearchOptions::with_threads(threads()),
         |scope, stage| report.sample(scope, stage),
-        |report| say(table::scope(report)),
+        |report| {
+            if verbose || !report.passes() {
+                say(table::scope(report));
+            }
+        },
     );
     let unique: usize = reports.iter().map(|report| report.unique).sum();
     let exhausted = reports.iter().filter(|report| report.exhausted).count();

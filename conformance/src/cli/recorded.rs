@@ -12,9 +12,9 @@ use serde_json::json;
 use std::path::Path;
 
 /// Kills the leader of three real processes `kills` times.
-pub fn failover(data_dir: &Path, kills: usize) -> anyhow::Result<Part> {
+pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Result<Part> {
     let (mut unavailable_ms, report) =
-        failover::run(data_dir, kills, print_step).context("the failover failed")?;
+        failover::run(data_dir, kills, on_step).context("the failover failed")?;
     let json = json!({"unavailable_ms": unavailable_ms, "validated": report});
     unavailable_ms.sort();
     let (median, worst) = (unavailable_ms[kills / 2], unavailable_ms[kills - 1]);
@@ -31,8 +31,8 @@ pub fn failover(data_dir: &Path, kills: usize) -> anyhow::Result<Part> {
 }
 
 /// Runs three real processes through everything that happens to a cluster.
-pub fn lifecycle(data_dir: &Path, scopes: &[Scope]) -> anyhow::Result<Part> {
-    let report = lifecycle::run(data_dir, print_step).context("the cluster failed")?;
+pub fn lifecycle(data_dir: &Path, scopes: &[Scope], on_step: fn(&str)) -> anyhow::Result<Part> {
+    let report = lifecycle::run(data_dir, on_step).context("the cluster failed")?;
     Ok(with_coverage(&report, scopes))
 }
 
@@ -47,7 +47,7 @@ pub fn validate(dir: &Path, scopes: &[Scope]) -> anyhow::Result<Part> {
     Ok(with_coverage(&report, scopes))
 }
 
-fn print_step(step: &str) {
+pub fn print_step(step: &str) {
     note(format_args!("  {step}"));
 }
 
