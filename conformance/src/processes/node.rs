@@ -1,6 +1,6 @@
 //! What one of the processes runs: the server that `katakv serve` starts, without the command line around it.
 
-use super::nodes::CLUSTER;
+use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_node::event_log::EventLogConfig;
 use katakv_server::server::{self, ServerConfig};
@@ -10,6 +10,8 @@ use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
+
+const CLUSTER: ClusterId = ClusterId(1);
 
 /// Several on any machine, so that their iterations mix in the event log.
 const WORKERS: NonZeroUsize = NonZeroUsize::new(3).unwrap();

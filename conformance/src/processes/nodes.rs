@@ -4,7 +4,6 @@ use super::node::NodeProcess;
 use super::node_ids;
 use anyhow::{Context, ensure};
 use katakv_client::client::{Client, ClientOptions};
-use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_node::driver::Driver;
 use katakv_platform::loopback::unused_addresses;
@@ -12,8 +11,6 @@ use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
-
-pub const CLUSTER: ClusterId = ClusterId(1);
 
 /// Three nodes that record what they do. Dropping this kills them.
 pub struct Processes {

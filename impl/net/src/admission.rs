@@ -25,8 +25,8 @@ pub struct Admission {
     pub upgrades: Mutex<()>,
 }
 
-impl Admission {
-    pub fn new() -> Admission {
+impl Default for Admission {
+    fn default() -> Admission {
         let budget = |size| Arc::new(Semaphore::new(size));
         Admission {
             peers: budget(bounds::PEERS_MAX),
@@ -37,7 +37,9 @@ impl Admission {
             upgrades: Mutex::default(),
         }
     }
+}
 
+impl Admission {
     /// A share for executing a request, if there is one left.
     pub fn admit(&self, request: &ClientRequest) -> Option<OwnedSemaphorePermit> {
         let (budget, bytes) = match request {
@@ -71,7 +73,7 @@ mod tests {
 
     #[test]
     fn writes_that_wait_for_all_replicas_leave_room_for_the_others() {
-        let admission = Admission::new();
+        let admission = Admission::default();
         let admit = |level| {
             let (key, value) = ("k".into(), vec![0; VALUE_BYTES_MAX].into());
             let op = Op::Put { key, value };
@@ -83,7 +85,7 @@ mod tests {
 
     #[test]
     fn however_many_reads_wait_writes_go_on_and_operators_see_why() {
-        let admission = Admission::new();
+        let admission = Admission::default();
         let key = Bytes::from("k");
         let read = ClientRequest::for_key(&key, RequestBody::StaleRead { key: key.clone() });
         let waiting: Vec<_> = std::iter::from_fn(|| admission.admit(&read)).collect();

@@ -181,6 +181,7 @@ fn end_before(
 }
 
 /// Who the certificate in a file is for, if anybody.
+#[cfg(any(test, feature = "authority"))]
 pub(super) fn holder_of(certificate: &Path) -> Option<Holder> {
     let text = fs::read(certificate).ok()?;
     Holder::of(&CertificateDer::from_pem_slice(&text).ok()?)

@@ -36,6 +36,7 @@ pub(super) struct TokenLine {
 }
 
 impl TokenLine {
+    #[cfg(any(test, feature = "authority"))]
     pub(super) fn new(name: &str, role: Role, token: &AccessToken) -> TokenLine {
         TokenLine {
             name: name.to_owned(),
@@ -75,6 +76,7 @@ impl Tokens {
     }
 
     /// The text of the file.
+    #[cfg(any(test, feature = "authority"))]
     pub(super) fn text(&self) -> String {
         let lines = self
             .0

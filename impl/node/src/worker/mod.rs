@@ -1,4 +1,4 @@
-//! A partition worker: one task that runs the replicas of some partitions. [`Worker::run`] is its loop.
+//! A partition worker: one task that runs the replicas of some partitions. `Worker::run` is its loop.
 //!
 //! In each iteration the worker takes all events that have queued up. The requests of a partition become one
 //! batch, its records one submission to the WAL, and the messages to a peer one write. So the busier the

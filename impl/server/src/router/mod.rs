@@ -184,7 +184,7 @@ impl Router {
             );
             tasks.spawn(gateway.run(listener));
         }
-        let admission = Arc::new(Admission::new());
+        let admission = Arc::new(Admission::default());
         for listener in listeners {
             let (cluster, capacity) = (Arc::clone(&cluster), Arc::clone(&capacity));
             let admission = Arc::clone(&admission);

@@ -19,7 +19,7 @@
 //! # What clients and peers cannot do
 //! - End the node. Bytes that cannot be decoded, or that no well-behaved peer sends, close the connection.
 //!   The node logs a warning with its address.
-//! - Fill its memory. `node/bounds.rs` and `net/bounds.rs` have a bound for every queue. When clients have
+//! - Fill its memory. The modules `bounds` of node and net have a bound for every queue. When clients have
 //!   too many requests in flight, further ones get `Busy`. If a client does not read its replies, its
 //!   requests are not read either. A peer that does not keep up loses messages, which the protocol repeats.
 //! - Keep others out. A connection without progress makes room for others that need its place or its memory.
@@ -202,7 +202,7 @@ async fn run(
         snapshots,
         disk_space,
         capacity,
-        admission: Admission::new(),
+        admission: Admission::default(),
         peers: InboundPeers::default(),
         peer_connections,
         upgrade,

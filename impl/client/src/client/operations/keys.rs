@@ -5,6 +5,7 @@ use katakv_core::{Bytes, Partition, Transaction};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A key in `partition`, whichever.
+#[doc(hidden)]
 pub fn any_key_in(partition: Partition) -> Bytes {
     let mut keys = (0_u32..).map(|number| Bytes::from(number.to_string()));
     let key = keys.find(|key| Partition::of_key(key) == partition);

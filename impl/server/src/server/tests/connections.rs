@@ -258,7 +258,7 @@ pub(super) fn node_with(connections: ConnectionBounds, inbox: Inbox) -> Arc<Shar
         snapshots: snapshots::channels().0,
         disk_space: Default::default(),
         capacity: Arc::new(capacity),
-        admission: Admission::new(),
+        admission: Admission::default(),
         peers: InboundPeers::default(),
         peer_connections: vec![Arc::new(PeerConnection::new(NodeId(1)))],
         upgrade: Upgrade::fixed_at(FIRST),
