@@ -184,7 +184,11 @@ fn names_of_the_code_exist() {
     let mut wrong = BTreeSet::new();
     let mut names = 0;
     for (document, text) in documents() {
-        for name in inline_code(&text).filter(is_name) {
+        // The names of metrics are put together from parts. A test of the node looks for them.
+        for name in inline_code(&text)
+            .filter(is_name)
+            .filter(|name| !name.ends_with("_seconds"))
+        {
             names += 1;
             if !name.split("::").all(|part| known.contains(part)) {
                 wrong.insert(format!("{document}: {name}"));

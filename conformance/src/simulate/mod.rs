@@ -1,6 +1,6 @@
 //! Simulation: a whole cluster in one process, with faults, all of it decided by one seed.
 //!
-//! The nodes, the router and the clients are the real ones. `katakv-simulated` builds them for machines whose
+//! The nodes, the router and the clients are the real ones. They run on `machines` whose
 //! network, disks and clocks are simulated. So the same seed gives the same bytes, and every failure can be
 //! seen again.
 //!

@@ -185,6 +185,21 @@ mod tests {
     use super::*;
     use katakv_core::{EntryId, Epoch, Index, Partition};
     use katakv_net::capacity::counters::Bound;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn the_reference_has_the_metrics_that_are_not_deprecated() {
+        let metrics = Metrics::default();
+        metrics.answered(Kind::Write, Duration::ZERO);
+        let text = metrics.text(&[PartitionStatus::example(Partition(0), Epoch(1))]);
+        let current = text.lines().filter(|line| !line.contains("Deprecated"));
+        let served = current.filter_map(|line| line.strip_prefix("# HELP katakv_")?.split(' ').next());
+        let rows = include_str!("../../../specs/reference.md").lines();
+        let listed = rows.filter_map(|row| row.strip_prefix("| `katakv_")?.split('`').next());
+        let listed = BTreeSet::from_iter(listed.map(|name| name.trim_end_matches("_total")));
+        assert!(!listed.is_empty());
+        assert_eq!(listed, served.collect());
+    }
 
     #[test]
     fn the_dashboard_asks_for_metrics_that_exist() {

@@ -24,7 +24,8 @@
 //! and gets from the leader what it lacks: entries, or a snapshot where the leader's log no longer has them.
 //! After the loss of its disk, it restarts as a *learner*, because it may have forgotten a vote or an
 //! acknowledgement. It neither votes nor counts until an entry that promotes it is committed. A disk may also
-//! have gone back to an earlier state, so each restarted replica first asks its peers what it had promised.
+//! have gone back to an earlier state, so a restarted replica first asks its peers what it had promised, if
+//! [`Limits::recall_attempts`] is above 0, as it is in the server.
 //!
 //! **How a session reads.** Each answer names the entry that the client has now seen. The session keeps that
 //! id as its token, and sends it with the next read. Any replica answers that has applied this very entry. If

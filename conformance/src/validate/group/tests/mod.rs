@@ -1,4 +1,4 @@
-//! A partition whose replicas are made by hand. So they can say and do what no sound replica does, and a check must
+//! A partition whose replicas are made by a script. So they can say and do what no sound replica does, and a check must
 //! notice it.
 
 mod recordings;
