@@ -45,6 +45,15 @@ fn tool(sources: &Path) -> anyhow::Result<Command> {
         sources.display()
     );
     let mut cargo = Command::new("cargo");
+    // `cargo run` sets these for this program. Some build scripts watch them, and much would be built again.
+    for (name, _) in std::env::vars_os() {
+        if ["CARGO_PKG_", "CARGO_MANIFEST_"]
+            .iter()
+            .any(|prefix| name.to_string_lossy().starts_with(prefix))
+        {
+            cargo.env_remove(name);
+        }
+    }
     let profile = if cfg!(debug_assertions) { "dev" } else { "release" };
     cargo.args(["run", "--locked", "--bin=katakv-mutate", "--profile", profile]);
     cargo
