@@ -9,15 +9,11 @@ use std::io;
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
-use std::time::Duration;
 
 const CLUSTER: ClusterId = ClusterId(1);
 
 /// Several on any machine, so that their iterations mix in the event log.
 const WORKERS: NonZeroUsize = NonZeroUsize::new(3).unwrap();
-
-/// How long a process may take to stop. Its parent may be gone, and then nobody is left to kill it.
-const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a process is told, as JSON in its one argument.
 #[derive(Debug, Serialize, Deserialize)]
@@ -42,22 +38,15 @@ impl NodeProcess {
         config
     }
 
-    /// Serves until stdin ends. The system closes it, however the parent dies.
+    /// Serves until its parent stops it, or ends.
     pub fn run(&self) -> anyhow::Result<()> {
         tracing_subscriber::fmt()
             .with_writer(io::stderr)
             .with_ansi(false)
             .init();
-        let (ended, stop) = tokio::sync::oneshot::channel::<()>();
-        std::thread::spawn(move || {
-            // An error ends it, too.
-            let _ = io::copy(&mut io::stdin(), &mut io::sink());
-            drop(ended);
-            std::thread::sleep(STOP_TIMEOUT);
-            std::process::exit(1);
-        });
+        let stop = katakv_server::child::parent_gone();
         let mut runtime = tokio::runtime::Builder::new_multi_thread();
         let runtime = runtime.worker_threads(WORKERS.get()).enable_all().build()?;
-        Ok(runtime.block_on(server::serve(self.config(), async { drop(stop.await) }))?)
+        Ok(runtime.block_on(server::serve(self.config(), stop))?)
     }
 }

@@ -7,24 +7,18 @@ use katakv_client::client::{Client, ClientOptions};
 use katakv_core::{NodeId, REPLICAS};
 use katakv_node::driver::Driver;
 use katakv_platform::loopback::unused_addresses;
-use std::fs::{self, File};
+use katakv_server::child::Child;
+use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::process::Command;
 
 /// Three nodes that record what they do. Dropping this kills them.
 pub struct Processes {
     data_dir: PathBuf,
     addresses: [SocketAddr; REPLICAS],
     checkpoint_bytes: u64,
-    children: [Option<Node>; REPLICAS],
-}
-
-struct Node {
-    process: Child,
-    /// A node stops when this is closed.
-    stdin: Option<ChildStdin>,
-    is_paused: bool,
+    children: [Option<Child>; REPLICAS],
 }
 
 impl Processes {
@@ -77,18 +71,14 @@ impl Processes {
     /// Starts a node that does not run, with the directory that it had.
     pub fn restart(&mut self, id: NodeId) -> anyhow::Result<()> {
         let program = std::env::current_exe().context("this program's own file is gone")?;
-        let log = File::options().create(true).append(true).open(self.log(id));
         let mut command = Command::new(program);
         command.args(["node", &serde_json::to_string(&self.node(id))?]);
-        command.stdin(Stdio::piped()).stdout(Stdio::null());
-        command.stderr(log.context("cannot create a log file")?);
-        let mut process = command.spawn().context("cannot start a node")?;
-        self.children[usize::from(id.0)] = Some(Node {
-            stdin: process.stdin.take(),
-            process,
-            is_paused: false,
-        });
+        *self.child(id) = Some(Child::start(command, &self.log(id)).context("cannot start a node")?);
         Ok(())
+    }
+
+    fn child(&mut self, id: NodeId) -> &mut Option<Child> {
+        &mut self.children[usize::from(id.0)]
     }
 
     /// Stops all nodes cleanly.
@@ -99,9 +89,8 @@ impl Processes {
 
     /// Stops a node cleanly.
     pub fn stop_one(&mut self, id: NodeId) -> anyhow::Result<()> {
-        self.ask_to_stop(id)?;
-        if let Some(mut node) = self.children[usize::from(id.0)].take() {
-            let status = node.process.wait().context("cannot wait for a node")?;
+        if let Some(mut child) = self.child(id).take() {
+            let status = child.stop().context("cannot wait for a node")?;
             ensure!(status.success(), "{id} did not stop cleanly: {status}");
         }
         Ok(())
@@ -109,45 +98,27 @@ impl Processes {
 
     /// Asks a node to stop cleanly, and does not wait for it.
     pub fn ask_to_stop(&mut self, id: NodeId) -> anyhow::Result<()> {
-        self.resume(id)?;
-        if let Some(node) = &mut self.children[usize::from(id.0)] {
-            node.stdin = None;
-        }
-        Ok(())
+        self.if_running(id, Child::ask_to_stop)
     }
 
     /// `kill -9`.
     pub fn kill(&mut self, id: NodeId) -> anyhow::Result<()> {
-        if let Some(mut node) = self.children[usize::from(id.0)].take() {
-            node.process.kill().context("cannot kill a node")?;
-            node.process.wait().context("cannot wait for a node")?;
-        }
+        *self.child(id) = None;
         Ok(())
     }
 
     /// `kill -STOP`: the process does nothing until it is resumed, and does not notice.
     pub fn pause(&mut self, id: NodeId) -> anyhow::Result<()> {
-        self.signal(id, "STOP", true)
+        self.if_running(id, Child::pause)
     }
 
     /// `kill -CONT`, if it is paused.
     pub fn resume(&mut self, id: NodeId) -> anyhow::Result<()> {
-        self.signal(id, "CONT", false)
+        self.if_running(id, Child::resume)
     }
 
-    fn signal(&mut self, id: NodeId, signal: &str, pauses: bool) -> anyhow::Result<()> {
-        let Some(node) = &mut self.children[usize::from(id.0)] else {
-            return Ok(());
-        };
-        if node.is_paused == pauses {
-            return Ok(());
-        }
-        // The standard library can send SIGKILL alone.
-        let kill = format!("kill -{signal} {}", node.process.id());
-        let sent = Command::new("sh").args(["-c", &kill]).status();
-        let sent = sent.context("there is no shell")?;
-        ensure!(sent.success(), "{id} cannot be sent SIG{signal}");
-        node.is_paused = pauses;
+    fn if_running(&mut self, id: NodeId, act: fn(&mut Child)) -> anyhow::Result<()> {
+        self.child(id).iter_mut().for_each(act);
         Ok(())
     }
 
@@ -159,14 +130,5 @@ impl Processes {
         let rebuild_id = fs::read_dir(self.record())?.count() as u64;
         Driver::rebuild(&config.data, config.driver(), rebuild_id).context("cannot rebuild a node")?;
         Ok(())
-    }
-}
-
-impl Drop for Processes {
-    fn drop(&mut self) {
-        for id in node_ids() {
-            // If it fails, nothing can be done about it here.
-            let _ = self.kill(id);
-        }
     }
 }

@@ -4,7 +4,9 @@
 //! - [`router`]: one address for many clients
 //! - [`config`]: the configuration file
 //! - [`ops`]: backups, metrics and health checks
+//! - [`child`]: a server in a process of its own
 
+pub mod child;
 pub mod config;
 pub mod ops;
 pub mod router;

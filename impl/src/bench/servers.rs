@@ -1,18 +1,16 @@
 //! Three servers of another store, started on this machine for a run.
 
 use katakv_platform::loopback::unused_addresses;
-use rustix::process::{Pid, Signal, kill_process_group};
-use std::fs::File;
+use katakv_server::child::Child;
 use std::io;
 use std::net::SocketAddr;
-use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 /// Server processes. They are killed when this is dropped.
 #[derive(Debug)]
 pub struct Servers {
-    processes: Vec<Child>,
+    _processes: Vec<Child>,
     /// The address of each server for clients; the primary's first.
     addresses: [SocketAddr; 3],
 }
@@ -104,34 +102,15 @@ impl Servers {
         command: impl Fn(usize) -> Command,
     ) -> Result<Servers, StartError> {
         std::fs::create_dir_all(data_dir)?;
-        let mut servers = Servers {
-            processes: Vec::new(),
+        let start = |member| Child::start(command(member), &data_dir.join(format!("{member}.log")));
+        let processes: io::Result<_> = (0..addresses.len()).map(start).collect();
+        Ok(Servers {
+            _processes: processes.map_err(|source| StartError::Program {
+                program,
+                package,
+                source,
+            })?,
             addresses,
-        };
-        for member in 0..addresses.len() {
-            let log = File::create(data_dir.join(format!("{member}.log")))?;
-            let mut command = command(member);
-            command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-            let process = command
-                .process_group(0)
-                .spawn()
-                .map_err(|source| StartError::Program {
-                    program,
-                    package,
-                    source,
-                })?;
-            servers.processes.push(process);
-        }
-        Ok(servers)
-    }
-}
-
-impl Drop for Servers {
-    fn drop(&mut self) {
-        for process in &mut self.processes {
-            // Redis forks to rewrite its log, and that child would go on writing. An error means that all have ended.
-            let _ = kill_process_group(Pid::from_child(process), Signal::KILL);
-            let _ = process.wait();
-        }
+        })
     }
 }

@@ -9,10 +9,11 @@ use katakv::placement::{self, Placement};
 use katakv::session::Session;
 use katakv::wire::PartitionStatus;
 use katakv_core::{AckLevel, NodeId, Partition};
+use katakv_server::child::Child;
 use std::fs::File;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// A `katakv` process. It is killed when this is dropped.
@@ -24,9 +25,7 @@ impl Process {
     }
 
     pub fn start_logging(command: &str, log: impl Into<Stdio>) -> Process {
-        let mut command = katakv(&words(command));
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        Process(command.spawn().unwrap())
+        Process::spawn(katakv(&words(command)), log.into())
     }
 
     /// A process that may open only so many files.
@@ -36,18 +35,15 @@ impl Process {
         let mut limited = Command::new("sh");
         limited.args(["-c", &script]).arg(command.get_program());
         limited.args(command.get_args()).env_remove("RUST_LOG");
-        limited
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        Process(limited.spawn().unwrap())
+        Process::spawn(limited, Stdio::null())
     }
-}
 
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
+    fn spawn(mut command: Command, log: Stdio) -> Process {
+        command
+            .arg("--exit-with-parent")
+            .stdout(Stdio::null())
+            .stderr(log);
+        Process(Child::spawn(command).unwrap())
     }
 }
 
@@ -196,12 +192,7 @@ impl<const N: usize> Nodes<N> {
     /// The most memory that a node has used since it started, in MiB.
     pub fn memory_peak_mib(&self, node: NodeId) -> u64 {
         let process = self.running[usize::from(node.0)].as_ref().unwrap();
-        let status = std::fs::read_to_string(format!("/proc/{}/status", process.0.id())).unwrap();
-        let peak = status
-            .lines()
-            .find_map(|line| line.strip_prefix("VmHWM:"))
-            .unwrap();
-        peak.split_whitespace().next().unwrap().parse::<u64>().unwrap() / 1024
+        process.0.memory_peak_mib().unwrap()
     }
 
     #[track_caller]
@@ -217,8 +208,8 @@ impl<const N: usize> Nodes<N> {
 
     pub fn pause(&self, node: NodeId) -> Paused {
         let process = self.running[usize::from(node.0)].as_ref().unwrap();
-        signal("-STOP", process.0.id());
-        Paused(process.0.id())
+        signal("-STOP", process.0.pid());
+        Paused(process.0.pid())
     }
 
     pub fn start_router(&self, listen: SocketAddr) -> Process {

@@ -1,20 +1,15 @@
 //! The processes of a local cluster.
-//!
-//! Each child has a pipe from this process as its stdin, and stops when the pipe is closed. This process
-//! closes it to stop the child; the system closes it when this process dies. Each child has a process group
-//! of its own, so the terminal's Ctrl-C does not reach it: this process stops the children.
 
 use super::POLL_INTERVAL;
 use super::layout::Layout;
 use crate::cli::exit::CliError;
 use crate::cli::print;
+use katakv_server::child::Child;
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, OpenOptions};
 use std::io;
 use std::net::SocketAddr;
-use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -23,45 +18,22 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The children that are running. They are killed when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Children(Vec<ChildProcess>);
-
-impl Drop for Children {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
+pub(crate) struct Children(Vec<Member>);
 
 #[derive(Debug)]
-struct ChildProcess {
+struct Member {
     name: String,
     address: SocketAddr,
     log: PathBuf,
-    args: Vec<OsString>,
     process: Child,
 }
 
-impl ChildProcess {
-    fn kill(&mut self) {
-        // An error means that it has just ended.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+fn cannot_start(name: &str, error: io::Error) -> CliError {
+    CliError::failed(format!("cannot start {name}: {error}"))
 }
 
-fn spawn(name: &str, args: &[OsString], log: &Path) -> Result<Child, CliError> {
-    let start = || -> io::Result<Child> {
-        let output = OpenOptions::new().create(true).append(true).open(log)?;
-        Command::new(std::env::current_exe()?)
-            .args(args)
-            .arg("--exit-with-parent")
-            .stdin(Stdio::piped())
-            .stdout(output.try_clone()?)
-            .stderr(output)
-            .process_group(0)
-            .spawn()
-    };
-    start().map_err(|error| CliError::failed(format!("cannot start {name}: {error}")))
-}
+/// The flag with which a child stops when this process does.
+const WITH_PARENT: &str = "--exit-with-parent";
 
 impl Children {
     /// Starts the nodes, with `node_args`, and the router. If one of them cannot be started, the others stop.
@@ -90,12 +62,16 @@ impl Children {
             args.extend(["--credentials".into(), credentials.into()]);
         }
         let log = layout.data.join("logs").join(format!("{name}.log"));
-        let process = spawn(&name, &args, &log)?;
-        self.0.push(ChildProcess {
+        let process = std::env::current_exe().and_then(|program| {
+            let mut command = Command::new(program);
+            command.args(args).arg(WITH_PARENT);
+            Child::start(command, &log)
+        });
+        let process = process.map_err(|error| cannot_start(&name, error))?;
+        self.0.push(Member {
             name,
             address,
             log,
-            args,
             process,
         });
         Ok(())
@@ -108,31 +84,25 @@ impl Children {
         while_down: impl FnOnce() -> Result<(), CliError>,
     ) -> Result<(), CliError> {
         let child = &mut self.0[node];
-        child.kill();
+        child.process.kill();
         while_down()?;
-        child.process = spawn(&child.name, &child.args, &child.log)?;
-        Ok(())
+        child
+            .process
+            .restart()
+            .map_err(|error| cannot_start(&child.name, error))
     }
 
     /// The most memory that one of them has taken since it started.
     pub(crate) fn memory_peak_mib(&self) -> Result<u64, CliError> {
-        let peak_kib = |child: &ChildProcess| -> Option<u64> {
-            let status = fs::read_to_string(format!("/proc/{}/status", child.process.id())).ok()?;
-            let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-            line.split_whitespace().next()?.parse().ok()
-        };
-        let peak = self
-            .0
-            .iter()
-            .try_fold(0, |peak, child| Some(peak_kib(child)?.max(peak)));
-        let peak = peak.ok_or_else(|| CliError::failed("a node has ended during the run"))?;
-        Ok(peak >> 10)
+        let higher = |peak: u64, child: &Member| Some(child.process.memory_peak_mib()?.max(peak));
+        let peak = self.0.iter().try_fold(0, higher);
+        peak.ok_or_else(|| CliError::failed("a node has ended during the run"))
     }
 
     /// A line about each child: its name, address and process id.
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
         self.0.iter().map(|child| {
-            let (address, pid) = (child.address.to_string(), child.process.id());
+            let (address, pid) = (child.address.to_string(), child.process.pid());
             format!("  {:<7} {address:<16} pid {pid}", child.name)
         })
     }
@@ -149,9 +119,8 @@ impl Children {
         let ended = async {
             loop {
                 for child in &mut self.0 {
-                    if let Ok(Some(status)) = child.process.try_wait() {
-                        let log = fs::read_to_string(&child.log).unwrap_or_default();
-                        let why = log.lines().last().unwrap_or("its log is empty");
+                    if let Some(status) = child.process.ended() {
+                        let why = child.process.last_words();
                         return CliError::failed(format!("{} has ended ({status}): {why}", child.name));
                     }
                 }
@@ -166,14 +135,12 @@ impl Children {
 
     /// Kills all children, as `kill -9` does.
     pub(crate) fn kill(&mut self) {
-        self.0.drain(..).for_each(|mut child| child.kill());
+        self.0.clear();
     }
 
     /// Stops all children, and kills those that take too long.
     pub(crate) async fn stop(&mut self) {
-        self.0
-            .iter_mut()
-            .for_each(|child| drop(child.process.stdin.take()));
+        self.0.iter_mut().for_each(|child| child.process.ask_to_stop());
         let deadline = Instant::now() + STOP_TIMEOUT;
         while !self.have_ended(drop) && Instant::now() < deadline {
             sleep(POLL_INTERVAL / 10).await;
@@ -188,15 +155,17 @@ impl Children {
     /// left.
     fn have_ended(&mut self, report: impl Fn(String)) -> bool {
         self.0.retain_mut(|child| {
-            let Ok(Some(status)) = child.process.try_wait() else {
+            let Some(status) = child.process.ended() else {
                 return true;
             };
+            let args = child.process.command().get_args();
+            let args: Vec<&OsStr> = args.filter(|arg| *arg != WITH_PARENT).collect();
             report(format!(
                 "{} (pid {}) ended: {status}. Its log is {}\n  start it again in another shell: katakv {}",
                 child.name,
-                child.process.id(),
+                child.process.pid(),
                 child.log.display(),
-                child.args.join(OsStr::new(" ")).display()
+                args.join(OsStr::new(" ")).display()
             ));
             false
         });
