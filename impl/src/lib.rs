@@ -9,7 +9,7 @@
 //!
 //! # The client alone
 //! With `default-features = false`, this crate has [`client`], [`session`], [`security`] and what
-//! they need, with a quarter of the dependencies. The feature `server` has everything else.
+//! they need, with a third of the dependencies. The feature `server` has everything else.
 
 #[cfg(feature = "server")]
 mod bench;

@@ -26,7 +26,7 @@ pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 
 const EXAMPLES: &str = "\
 Without a command, the main job: check, mutants, replay, simulate, failover and lifecycle, then a verdict. It takes
-under a minute on two cores, and says what it has left out. With --all it takes no sample: ten minutes or more.
+under a minute on two cores, and says what it has left out. With --all it takes no sample: about four minutes.
 
 Examples:
   katakv-conformance                      the main job

@@ -1,17 +1,14 @@
 //! Compares KataKV with other stores. A machine's speed drifts, so only runs of the same round are compared.
 
 use super::report::{LatencyStats, Report};
-use std::fmt::Write;
+use tabular::{Row, Table};
 
 /// A table with a row for each store and load: KataKV's figure divided by the store's. Each cell has the median of the
 /// rounds, and their range. All rounds have the same runs in the same order, those of KataKV first.
 pub fn table(rounds: &[Vec<Report>]) -> String {
-    let mut text = String::new();
-    let mut row = |[store, clients, bytes, keys, what, throughput, latency]: [&str; 7]| {
-        let _ = writeln!(
-            text,
-            "{store:<24} {clients:>7} {bytes:>7} {keys:>8}  {what:<4}  {throughput:<22} {latency}"
-        );
+    let mut table = Table::new("{:<}  {:>}  {:>}  {:>}  {:<}  {:<}  {:<}");
+    let mut row = |cells: [&str; 7]| {
+        table.add_row(Row::from_cells(cells));
     };
     row([
         "katakv divided by",
@@ -49,7 +46,7 @@ pub fn table(rounds: &[Vec<Report>]) -> String {
             }
         }
     }
-    text
+    table.to_string()
 }
 
 fn median_and_range(mut ratios: Vec<f64>) -> String {

@@ -3,7 +3,7 @@
 use super::workload::{Measurements, Workload};
 use hdrhistogram::Histogram;
 use serde::Serialize;
-use std::fmt::Write;
+use tabular::{Row, Table, row};
 
 /// The results of one store under one load.
 #[derive(Clone, Debug, Serialize)]
@@ -86,55 +86,38 @@ impl Report {
 
     /// A table of several reports. Latencies are in milliseconds.
     pub fn table(reports: &[Report]) -> String {
-        let width = reports.iter().map(|report| report.system.len()).max();
-        let width = width.unwrap_or_default().max("system".len());
-        let mut text = format!(
-            "{:<width$} {:>5} {:>7} {:>7} {:>8}  {:<4} {:>9} {:>8} {:>8} {:>8} {:>8} {:>8} {:>7}\n",
-            "system",
-            "nodes",
-            "clients",
-            "bytes",
-            "keys",
-            "what",
-            "ops/s",
-            "p50 ms",
-            "p90",
-            "p99",
-            "p99.9",
-            "max",
-            "failed"
-        );
+        let heads = "system,nodes,clients,bytes,keys,what,ops/s,p50 ms,p90,p99,p99.9,max,failed";
+        let mut table =
+            Table::new("{:<}  {:>}  {:>}  {:>}  {:>}  {:<}  {:>}  {:>}  {:>}  {:>}  {:>}  {:>}  {:>}");
+        table.add_row(Row::from_cells(heads.split(',')));
         for report in reports {
             for (what, stats) in report.operations() {
                 if stats.count == 0 && (what == "get" || report.gets.count > 0) {
                     continue;
                 }
-                let LatencyStats {
-                    p50_us,
-                    p90_us,
-                    p99_us,
-                    p999_us,
-                    max_us,
-                    ..
-                } = stats;
-                let latencies = [p50_us, p90_us, p99_us, p999_us, max_us];
-                let latencies = latencies
-                    .map(|us| format!("{:>8.2}", us as f64 / 1000.0))
-                    .join(" ");
-                let _ = writeln!(
-                    text,
-                    "{:<width$} {:>5} {:>7} {:>7} {:>8}  {what:<4} {:>9.0} {latencies} {:>7}",
-                    report.system,
-                    report.nodes.map_or_else(String::new, |nodes| nodes.to_string()),
+                let nodes = report.nodes.map_or_else(String::new, |nodes| nodes.to_string());
+                let mut row = row!(
+                    &report.system,
+                    nodes,
                     report.clients,
                     report.value_bytes,
                     report.keys,
-                    stats.per_second,
-                    report.failed,
+                    what
                 );
+                row.add_cell(format!("{:.0}", stats.per_second));
+                for us in [
+                    stats.p50_us,
+                    stats.p90_us,
+                    stats.p99_us,
+                    stats.p999_us,
+                    stats.max_us,
+                ] {
+                    row.add_cell(format!("{:.2}", us as f64 / 1000.0));
+                }
+                table.add_row(row.with_cell(report.failed));
             }
         }
-        text
+        table.to_string()
     }
 }
 

@@ -128,33 +128,22 @@ pub fn compare(
 }
 
 pub fn render(rows: &[Row]) -> String {
-    let mut text = format!("{:<28}", "edges");
-    for column in [
-        "in model",
-        "replayed",
-        "in production",
-        "kinds",
-        "seen",
-        "steps",
-        "of other kinds",
-    ] {
-        text += &format!(" {column:>14}");
-    }
+    let heads = "edges,in model,replayed,in production,kinds,seen,steps,of other kinds";
+    let mut table = tabular::Table::new("{:<}  {:>}  {:>}  {:>}  {:>}  {:>}  {:>}  {:>}");
+    table.add_row(tabular::Row::from_cells(heads.split(',')));
     for row in rows {
-        text += &format!("\n{:<28}", row.class);
-        for count in [
+        table.add_row(tabular::row!(
+            &row.class,
             row.in_model,
             row.replayed,
             row.in_production,
             row.kinds,
             row.kinds_in_production,
             row.steps,
-            row.steps_not_in_model,
-        ] {
-            text += &format!(" {count:>14}");
-        }
+            row.steps_not_in_model
+        ));
     }
-    text += "\nAn edge is in production if a step of its kind was taken there.\n";
+    let mut text = format!("{table}An edge is in production if a step of its kind was taken there.\n");
     for what in NOT_COMPARED {
         text += &format!("not compared: {what}\n");
     }

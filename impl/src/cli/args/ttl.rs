@@ -1,18 +1,8 @@
 //! A time to live as people write it: `30s`.
 
 use katakv_core::limits::TTL_MS_MAX;
-use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
-
-/// The units in milliseconds, the longest first.
-const UNITS: [(&str, u64); 5] = [
-    ("d", 24 * 60 * 60 * 1000),
-    ("h", 60 * 60 * 1000),
-    ("m", 60 * 1000),
-    ("s", 1000),
-    ("ms", 1),
-];
 
 /// A time to live.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,25 +18,18 @@ impl FromStr for Ttl {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Ttl, String> {
-        let unit_at = text.find(|digit: char| !digit.is_ascii_digit());
-        let (number, unit) = text.split_at(unit_at.unwrap_or(text.len()));
-        let unit = UNITS.iter().find(|(name, _)| *name == unit);
-        let ms = unit.and_then(|(_, ms)| number.parse::<u64>().ok()?.checked_mul(*ms));
-        let ms = ms.ok_or("a time to live looks like 500ms, 30s, 15m, 12h or 7d")?;
-        if (1..=TTL_MS_MAX).contains(&ms) {
-            Ok(Ttl(ms))
-        } else {
-            Err(format!("a time to live is between 1ms and {}", Ttl(TTL_MS_MAX)))
+        let time = humantime::parse_duration(text).ok();
+        let time = time.filter(|time| time.subsec_nanos().is_multiple_of(1_000_000));
+        let time = time.ok_or("a time to live looks like 500ms, 30s, 15m, 12h or 7d")?;
+        // `M` is a month there, and a slip of the hand for minutes.
+        match u64::try_from(time.as_millis()) {
+            _ if text.contains('M') => Err("write `m` for minutes, or `30d` for a month".to_owned()),
+            Ok(ms @ 1..=TTL_MS_MAX) => Ok(Ttl(ms)),
+            _ => Err(format!(
+                "a time to live is between 1ms and {}d",
+                TTL_MS_MAX / 86_400_000
+            )),
         }
-    }
-}
-
-/// Uses the longest unit that gives a whole number.
-impl fmt::Display for Ttl {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let whole = UNITS.iter().find(|(_, ms)| self.0.is_multiple_of(*ms));
-        let (unit, ms) = whole.expect("it is a whole number of milliseconds");
-        write!(f, "{}{unit}", self.0 / ms)
     }
 }
 
@@ -55,14 +38,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_what_it_prints_and_rejects_everything_else() {
-        for text in ["1ms", "1500ms", "30s", "15m", "12h", "7d", "3660d"] {
-            let ttl = text.parse::<Ttl>();
-            assert_eq!(ttl.map(|ttl| ttl.to_string()), Ok(text.to_owned()));
-        }
-        assert_eq!("60s".parse(), Ok(Ttl(60_000)));
-        assert_eq!("60s".parse::<Ttl>(), "1m".parse());
-        let wrong = "|30|s|-1s|1.5h|30 s|1h30m|0s|3661d|99999999999999999999s";
+    fn parses_whole_milliseconds_within_the_limit() {
+        let (minute, day) = (60_000, 86_400_000);
+        let right = ["1ms", "30s", "15m", "1h30m", "1.5h", "3660d"].map(|text| text.parse::<Ttl>());
+        let ms = [1, 30_000, 15 * minute, 90 * minute, 90 * minute, 3660 * day];
+        assert_eq!(right, ms.map(|ms| Ok(Ttl(ms))));
+        let wrong = "|30|s|-1s|1500us|15M|0s|3661d|99999999999999999999s";
         for wrong in wrong.split('|') {
             assert!(wrong.parse::<Ttl>().is_err(), "{wrong}");
         }

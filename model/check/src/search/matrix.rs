@@ -7,10 +7,11 @@ use crate::mutants::{self, Killer};
 use crate::properties;
 use crate::search::mutant_search::MutantResult;
 use crate::search::recoverability;
-use crate::show::table::{Table, grouped};
+use crate::show::table::grouped;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 use std::fmt::Write;
+use tabular::{Table, row};
 
 /// The properties that are never the only one to catch a mutant, and why they are kept.
 const NEVER_ALONE: &[(&str, &str)] = &[
@@ -124,19 +125,20 @@ impl Matrix<'_> {
     /// The matrix as text. Each property has a letter.
     pub fn render(&self) -> String {
         let letters: String = (0..self.columns.len()).map(letter).collect();
-        let mut table = Table::new(&["mutant", "scope", "length", "unique", "seconds", &letters]);
+        let mut table = Table::new("{:<}  {:<}  {:>}  {:>}  {:>}  {:<}");
+        table.add_row(row!("mutant", "scope", "length", "unique", "seconds", letters));
         for result in self.results {
             let length = result.trace.as_ref().map(|trace| trace.steps.len());
-            table.row([
-                result.mutant.name.to_owned(),
-                result.mutant.scope.to_owned(),
+            table.add_row(row!(
+                result.mutant.name,
+                result.mutant.scope,
                 length.map_or("-".into(), |length| length.to_string()),
                 grouped(result.unique),
                 format!("{:.2}", result.seconds),
-                self.marks(result),
-            ]);
+                self.marks(result)
+            ));
         }
-        let mut text = table.render();
+        let mut text = table.to_string();
         text.push_str(
             "K: violated at the end of the shortest counterexample. o: violated farther away, within the \
              states that were visited.\n\n",

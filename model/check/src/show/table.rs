@@ -3,42 +3,7 @@
 use crate::properties;
 use crate::search::check::ScopeReport;
 use crate::search::random_walks::Walks;
-
-/// A table with columns as wide as their widest cells. Numbers stand on the right.
-pub(crate) struct Table {
-    rows: Vec<Vec<String>>,
-}
-
-impl Table {
-    pub(crate) fn new(head: &[&str]) -> Table {
-        Table {
-            rows: vec![head.iter().map(|cell| (*cell).to_owned()).collect()],
-        }
-    }
-
-    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
-        self.rows.push(cells.into_iter().collect());
-    }
-
-    pub(crate) fn render(&self) -> String {
-        let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
-        let width = |column: usize| {
-            let cells = self.rows.iter().filter_map(|row| row.get(column));
-            cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
-        };
-        let widths: Vec<usize> = (0..columns).map(width).collect();
-        let line = |row: &Vec<String>| {
-            let cells = row.iter().zip(&widths).map(|(cell, width)| {
-                match cell.starts_with(|first: char| first.is_ascii_digit()) {
-                    true => format!("{cell:>width$}"),
-                    false => format!("{cell:<width$}"),
-                }
-            });
-            format!("{}\n", cells.collect::<Vec<_>>().join("  ").trim_end())
-        };
-        self.rows.iter().map(line).collect()
-    }
-}
+use tabular::{Table, row};
 
 /// The titles of the columns of [`scope`].
 pub fn scope_titles() -> String {
@@ -148,7 +113,7 @@ fn verdict(report: &ScopeReport) -> String {
 }
 
 fn properties_table(reports: &[ScopeReport]) -> String {
-    let mut table = Table::new(&["property", "verdict"]);
+    let mut table = Table::new("{:<}  {:<}").with_row(row!("property", "verdict"));
     let open = reports.iter().find(|report| !report.exhausted);
     for property in properties::ALL {
         let violated = reports
@@ -159,9 +124,9 @@ fn properties_table(reports: &[ScopeReport]) -> String {
             (None, Some(report)) => format!("not exhausted: {}", report.scope.name),
             (None, None) => "holds".into(),
         };
-        table.row([property.name.to_owned(), verdict]);
+        table.add_row(row!(property.name, verdict));
     }
-    table.render()
+    table.to_string()
 }
 
 /// `1234567` as `1 234 567`.

@@ -1,11 +1,15 @@
-//! A headless browser, controlled through WebDriver (W3C, 2018): JSON over HTTP on loopback. The few commands
-//! that the tests need do not justify the dependencies of a client library.
+//! A headless browser on loopback, for tests that are not asynchronous.
 
+use fantoccini::actions::{InputSource, KeyAction, KeyActions};
+use fantoccini::error::CmdError;
+use fantoccini::wd::WebDriverCompatibleCommand;
+use fantoccini::{Client, ClientBuilder};
+use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{Ipv4Addr, TcpStream};
+use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
+use tokio::runtime::Runtime;
 
 /// After how long a command counts as hung.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -18,10 +22,19 @@ pub const HOME: char = '\u{e011}';
 
 /// A browser session. Dropping it ends the browser.
 pub struct Browser {
-    driver: Child,
-    port: u16,
-    session: String,
+    runtime: Option<Runtime>,
+    client: Client,
+    _driver: Driver,
     _profile: tempfile::TempDir,
+}
+
+struct Driver(Child);
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
 }
 
 impl Browser {
@@ -33,7 +46,7 @@ impl Browser {
             .stderr(Stdio::null())
             .spawn();
         let mut driver = match command {
-            Ok(driver) => driver,
+            Ok(driver) => Driver(driver),
             Err(error) => {
                 let missing = format!("no chromedriver ({error}): apt-get install chromium chromium-driver");
                 assert!(std::env::var_os("KATAKV_BROWSER").is_none(), "{missing}");
@@ -42,20 +55,14 @@ impl Browser {
                 return None;
             }
         };
-        let mut lines = BufReader::new(driver.stdout.take().expect("it is piped")).lines();
+        let mut lines = BufReader::new(driver.0.stdout.take().expect("it is piped")).lines();
         let port = lines.find_map(|line| {
             let line = line.expect("the driver speaks");
             let port = line.split("successfully on port ").nth(1)?;
-            port.trim_end_matches('.').parse().ok()
+            port.trim_end_matches('.').parse::<u16>().ok()
         });
         let profile = tempfile::tempdir().expect("there is room for a profile");
-        let mut browser = Browser {
-            driver,
-            port: port.expect("the driver says its port"),
-            session: String::new(),
-            _profile: profile,
-        };
-        let directory = format!("--user-data-dir={}", browser._profile.path().display());
+        let directory = format!("--user-data-dir={}", profile.path().display());
         let arguments = [
             "--headless",
             "--no-sandbox",
@@ -67,25 +74,28 @@ impl Browser {
             "--hide-scrollbars",
             &directory,
         ];
-        let wanted = json!({"capabilities": {"alwaysMatch": {"goog:chromeOptions": {"args": arguments}}}});
-        let session = browser.call("POST", "/session", &wanted);
-        browser.session = session["sessionId"]
-            .as_str()
-            .expect("it has a session")
-            .to_owned();
-        Some(browser)
+        let options = ("goog:chromeOptions".to_owned(), json!({ "args": arguments }));
+        let address = format!("http://127.0.0.1:{}", port.expect("the driver says its port"));
+        let mut builder = ClientBuilder::new(HttpConnector::new());
+        builder.capabilities([options].into_iter().collect());
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.expect("a runtime starts");
+        let client = runtime.block_on(builder.connect(&address));
+        Some(Browser {
+            client: client.expect("the browser starts"),
+            runtime: Some(runtime),
+            _driver: driver,
+            _profile: profile,
+        })
     }
 
     pub fn open(&self, address: &str) {
-        self.post("/url", &json!({ "url": address }));
+        self.call(self.client.goto(address));
     }
 
     /// The value of a JavaScript expression.
     pub fn value(&self, expression: &str) -> Value {
-        self.post(
-            "/execute/sync",
-            &json!({"script": format!("return {expression};"), "args": []}),
-        )
+        self.call(self.client.execute(&format!("return {expression};"), Vec::new()))
     }
 
     /// Waits until an expression is true.
@@ -98,12 +108,10 @@ impl Browser {
     }
 
     pub fn press(&self, key: char) {
-        let key = key.to_string();
-        let strokes = json!([{"type": "keyDown", "value": key}, {"type": "keyUp", "value": key}]);
-        self.post(
-            "/actions",
-            &json!({"actions": [{"type": "key", "id": "keys", "actions": strokes}]}),
-        );
+        let strokes = KeyActions::new("keys".to_owned())
+            .then(KeyAction::Down { value: key })
+            .then(KeyAction::Up { value: key });
+        self.call(self.client.perform_actions(strokes));
     }
 
     /// Sets the size of the window, and the colour scheme.
@@ -121,92 +129,47 @@ impl Browser {
 
     /// Saves a screenshot in the tests' temporary folder.
     pub fn keep(&self, name: &str) {
-        let picture = self.call(
-            "GET",
-            &format!("/session/{}/screenshot", self.session),
-            &Value::Null,
-        );
-        let bytes = from_base64(picture.as_str().expect("it is text"));
+        let bytes = self.call(self.client.screenshot());
         let path = format!("{}/{name}.png", env!("CARGO_TARGET_TMPDIR"));
         std::fs::write(path, bytes).expect("tests may write there");
     }
 
     fn cdp(&self, command: &str, params: Value) {
-        self.post("/goog/cdp/execute", &json!({"cmd": command, "params": params}));
+        self.call(
+            self.client
+                .issue_cmd(DevTools(json!({"cmd": command, "params": params}))),
+        );
     }
 
-    fn post(&self, path: &str, body: &Value) -> Value {
-        self.call("POST", &format!("/session/{}{path}", self.session), body)
-    }
-
-    fn call(&self, method: &str, path: &str, body: &Value) -> Value {
-        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).expect("the driver listens");
-        stream.set_read_timeout(Some(TIMEOUT)).expect("it is not zero");
-        let body = if body.is_null() {
-            String::new()
-        } else {
-            body.to_string()
-        };
-        write!(
-            stream,
-            "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Type: application/json\r\n\
-             Content-Length: {}\r\n\r\n{body}",
-            body.len()
-        )
-        .expect("the driver reads");
-        let answer = answer(BufReader::new(stream));
-        let answer: Value = serde_json::from_str(&answer).unwrap_or_else(|error| panic!("{error}: {answer}"));
-        let value = &answer["value"];
-        assert!(value.get("error").is_none(), "{method} {path}: {value}");
-        value.clone()
+    fn call<T>(&self, command: impl Future<Output = Result<T, CmdError>>) -> T {
+        let runtime = self.runtime.as_ref().expect("only `drop` takes it");
+        let answer = runtime.block_on(async { tokio::time::timeout(TIMEOUT, command).await });
+        answer.expect("the driver answers").expect("the command works")
     }
 }
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        if !std::thread::panicking() && !self.session.is_empty() {
-            self.call("DELETE", &format!("/session/{}", self.session), &Value::Null);
-        }
-        let _ = self.driver.kill();
-        let _ = self.driver.wait();
+        let (client, runtime) = (self.client.clone(), self.runtime.take());
+        let close = async move { tokio::time::timeout(TIMEOUT, client.close()).await };
+        // This thread may belong to a runtime, and then must not wait for another.
+        let _ = std::thread::spawn(move || runtime.map(|runtime| runtime.block_on(close))).join();
     }
 }
 
-/// The body of a response. Its length is in the head.
-fn answer(mut stream: BufReader<TcpStream>) -> String {
-    let mut length = 0;
-    loop {
-        let mut line = String::new();
-        stream.read_line(&mut line).expect("the driver answers");
-        match line.trim_end().split_once(':') {
-            Some((name, value)) if name.eq_ignore_ascii_case("content-length") => {
-                length = value.trim().parse().expect("a length is a number");
-            }
-            Some(_) => {}
-            None if line.trim_end().is_empty() => break,
-            None => {}
-        }
-    }
-    let mut body = vec![0; length];
-    stream.read_exact(&mut body).expect("the driver answers in full");
-    String::from_utf8(body).expect("JSON is text")
-}
+/// A command of Chromium's own protocol.
+#[derive(Debug)]
+struct DevTools(Value);
 
-fn from_base64(text: &str) -> Vec<u8> {
-    let digit = |letter: u8| match letter {
-        b'A'..=b'Z' => letter - b'A',
-        b'a'..=b'z' => letter - b'a' + 26,
-        b'0'..=b'9' => letter - b'0' + 52,
-        b'+' => 62,
-        _ => 63,
-    };
-    let mut bytes = Vec::new();
-    for four in text.trim_end_matches('=').as_bytes().chunks(4) {
-        let bits = four
-            .iter()
-            .fold(0u32, |bits, letter| bits << 6 | u32::from(digit(*letter)));
-        let bits = bits << (6 * (4 - four.len()));
-        bytes.extend_from_slice(&bits.to_be_bytes()[1..four.len()]);
+impl WebDriverCompatibleCommand for DevTools {
+    fn endpoint(&self, base: &url::Url, session: Option<&str>) -> Result<url::Url, url::ParseError> {
+        base.join(&format!(
+            "session/{}/goog/cdp/execute",
+            session.unwrap_or_default()
+        ))
     }
-    bytes
+
+    fn method_and_body(&self, _: &url::Url) -> (http::Method, Option<String>) {
+        (http::Method::POST, Some(self.0.to_string()))
+    }
 }

@@ -4,6 +4,7 @@ use katakv_client::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus
 use katakv_core::NodeId;
 use katakv_server::ops::status::partitions;
 use std::fmt::Write;
+use tabular::{Row, Table, row};
 
 pub(super) fn of(status: &ClusterStatus) -> String {
     let mut text = String::new();
@@ -11,21 +12,17 @@ pub(super) fn of(status: &ClusterStatus) -> String {
         let columns = "last in the log, durable, committed, applied";
         let _ = writeln!(text, "cluster {}; of each node: {columns}\n", node.cluster);
     }
-    let mut header = format!("{:<10} {:<7} {:<6}", "partition", "leader", "epoch");
+    let mut heads = row!("partition", "leader", "epoch");
     for (node, state) in status.nodes.iter().enumerate() {
-        let up = if state.is_some() { "up" } else { "DOWN" };
-        let _ = write!(header, " {:<26}", format!("n{node} {up}"));
+        heads.add_cell(format!("n{node} {}", if state.is_some() { "up" } else { "DOWN" }));
     }
-    let _ = writeln!(text, "{}", header.trim_end());
+    let mut table = Table::new(&vec!["{:<}"; heads.len()].join("   ")).with_row(heads);
     for of in partitions(status) {
         let leader = of.leader.map_or("none".to_owned(), |leader| leader.to_string());
-        let (partition, epoch) = (of.partition.to_string(), of.epoch.to_string());
         let replicas = of.replicas.into_iter().map(positions);
-        let replicas: String = replicas.map(|positions| format!(" {positions:<26}")).collect();
-        let row = format!("{partition:<10} {leader:<7} {epoch:<6}{replicas}");
-        let _ = writeln!(text, "{}", row.trim_end());
+        table.add_row(replicas.fold(row!(of.partition, leader, of.epoch), Row::with_cell));
     }
-    disk_use(status, &mut text);
+    let _ = write!(text, "{table}\n{}", disk_use(status));
     for (number, warning) in warnings(status).iter().enumerate() {
         let before = if number == 0 { "\n" } else { "" };
         let _ = writeln!(text, "{before}{warning}");
@@ -40,17 +37,14 @@ fn positions(replica: Option<&PartitionStatus>) -> String {
     }
 }
 
-fn disk_use(status: &ClusterStatus, text: &mut String) {
-    text.push('\n');
-    let mut row = |node: &str, [wal, store, free]: [&str; 3]| {
-        let _ = writeln!(text, "{node:<10} {wal:>10} {store:>10} {free:>10}");
-    };
-    row("disk use", ["wal", "store", "free"]);
+fn disk_use(status: &ClusterStatus) -> Table {
+    let mut table = Table::new("{:<}  {:>}  {:>}  {:>}").with_row(row!("disk use", "wal", "store", "free"));
     for node in status.nodes.iter().flatten() {
         let DiskUsage { wal, store, free } = node.disk_usage;
         let free = free.map_or("unknown".to_owned(), size);
-        row(&node.node.to_string(), [&size(wal), &size(store), &free]);
+        table.add_row(row!(node.node, size(wal), size(store), free));
     }
+    table
 }
 
 /// What keeps the cluster from having every entry three times, or the table from being right.
@@ -152,11 +146,11 @@ mod tests {
         });
         for expected in [
             "cluster 00000000000000a7; ",
-            "n0 up                      n1 DOWN                    n2 up\n",
-            "p0         n0      e2     e2:12 12 11 e2:10          -                          -\n",
-            "p9         n2      e3     e2:12 12 11 e2:10          -",
+            "n0 up               n1 DOWN   n2 up\n",
+            "p0          n0       e2      e2:12 12 11 e2:10   -         -\n",
+            "p9          n2       e3      e2:12 12 11 e2:10   -",
             " e3:12 12 11 e3:10\n",
-            "\nn2            1.0 MiB    3.0 KiB    unknown\n",
+            "\nn2        1.0 MiB  3.0 KiB  unknown\n",
             "\n\nrebuilding: n2 is a learner in 1 of 9 partitions\n\
              restarted: n2 asks its peers what it had promised in 1 of 9 partitions\ndown: n1: cannot connect: refused\n",
         ] {

@@ -4,22 +4,20 @@ use katakv_client::wire::greeting::Greeting;
 use katakv_client::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use serde_json::{Value, json};
 use std::fmt::Write;
+use tabular::{Table, row};
 
 pub(crate) fn table(versions: &ClusterVersions) -> String {
-    let mut text = String::new();
-    let mut row = |process: &str, [program, speaks, uses]: [&str; 3]| {
-        let row = format!("{process:<10} {program:>10} {speaks:>10} {uses:>10}");
-        let _ = writeln!(text, "{}", row.trim_end());
-    };
-    row("versions", ["program", "speaks", "uses"]);
+    let mut table =
+        Table::new("{:<}  {:>}  {:>}  {:<}").with_row(row!("versions", "program", "speaks", "uses"));
     let nodes = versions.nodes.iter().flatten();
     let nodes = nodes.map(|of| (of.node.to_string(), of.program, of.state.active.to_string()));
     let router = versions
         .router
         .map(|program| ("router".to_owned(), program, String::new()));
     for (process, Greeting { speaks, release }, uses) in nodes.chain(router) {
-        row(&process, [&release.to_string(), &speaks.to_string(), &uses]);
+        table.add_row(row!(process, release, speaks, uses));
     }
+    let mut text = table.to_string();
     if let Some(waits_for) = waits_for(versions) {
         let _ = writeln!(text, "\nupgrade: {waits_for}");
     }
