@@ -103,6 +103,9 @@ pub struct SeedSelection {
     /// Only share K of N, to divide the seeds among machines.
     #[arg(long, value_name = "K/N")]
     pub shard: Option<Shard>,
+    /// In every seed one node falls sick for good, and the others must serve. Otherwise that is so in one of three.
+    #[arg(long, conflicts_with = "seed")]
+    pub lasting: bool,
     /// Only this one, and tell what happens.
     #[arg(long, conflicts_with_all = ["seeds", "first", "shard"])]
     pub seed: Option<Seed>,

@@ -6,21 +6,24 @@ use super::visited_edges::VisitedEdges;
 use crate::simulate::picture::picture;
 use crate::simulate::plan::LeftOut;
 use crate::simulate::run::{Run, run_twice};
-use crate::simulate::search::{Findings, search};
+use crate::simulate::search::{Findings, search, search_lasting};
 use crate::simulate::shrink::{promise, shrink};
 use crate::simulate::story::{command, story};
 use anyhow::Context;
 use katakv_model::Scope;
 use katakv_model::show::table::grouped;
+use katakv_platform::Mechanism;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::fs;
 use std::time::Instant;
+use tabular::{Table, row};
 
 pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
     let left_out: LeftOut = selection.without.iter().copied().collect();
     let Some(seed) = &selection.seed else {
+        let search = if selection.lasting { search_lasting } else { search };
         let findings = search(selection.first, selection.seeds, selection.shard, &left_out)?;
         return report(findings, &left_out, Some(&selection.scopes));
     };
@@ -67,17 +70,31 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         );
     }
     let mut text = format!(
-        "{summary}\n{} operations of clients; {} seeds continue one that reached something new\n\n",
+        "{summary}\n{} operations of clients; {} seeds continue one that reached something new; in {} the faults stay\n\n",
         grouped(findings.operations),
-        findings.continued
+        findings.continued,
+        findings.lasting
     );
-    let _ = writeln!(
-        text,
-        "{:<22} {:>8} {:>30}",
-        "faults", "times", "in runs with something new"
-    );
+    let mut faults =
+        Table::new("{:<}  {:>}  {:>}").with_row(row!("faults", "times", "in runs with something new"));
     for (kind, [times, new]) in &findings.faults {
-        let _ = writeln!(text, "{:<22} {times:>8} {new:>30}", kind.name());
+        faults.add_row(row!(kind, times, new));
+    }
+    let mut mechanisms = Table::new("{:<}  {:>}").with_row(row!("what the servers did", "in runs"));
+    for mechanism in Mechanism::ALL {
+        let runs = findings.reached.get(mechanism);
+        mechanisms.add_row(row!(
+            mechanism.name(),
+            runs.map_or("NEVER".to_owned(), usize::to_string)
+        ));
+    }
+    let _ = write!(text, "{faults}\n{mechanisms}");
+    let never = Mechanism::ALL
+        .iter()
+        .filter(|one| !findings.reached.contains_key(one));
+    let never: Vec<&str> = never.map(|mechanism| mechanism.name()).collect();
+    if !never.is_empty() {
+        summary += &format!("; {} mechanisms not reached", never.len());
     }
     let mut json = json!({});
     if let Some(scopes) = compared {
@@ -113,6 +130,8 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         .map(|(kind, [times, _])| (kind.name(), times));
     for (key, value) in [
         ("runs", json!(findings.runs)),
+        ("lasting", json!(findings.lasting)),
+        ("never_reached", json!(never)),
         ("continued", json!(findings.continued)),
         ("simulated_seconds", json!(simulated)),
         ("seconds", json!(took)),

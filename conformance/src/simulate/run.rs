@@ -2,13 +2,15 @@
 
 use super::cluster::{Cluster, Ended};
 use super::history::Operation;
-use super::plan::{Fault, FaultKind, LeftOut, Plan, Seed};
-use super::promises::{Clocks, broken_promises};
+use super::plan::{Fault, LeftOut, Plan, Seed};
+use super::promises::{Excuses, broken_promises};
 use crate::data_dir::DataDir;
 use crate::validate::coverage::TransitionCounts;
 use crate::validate::{KnownFaults, validate_with};
 use anyhow::Context;
 use katakv_core::NodeId;
+use katakv_platform::Mechanism;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -29,6 +31,8 @@ pub struct Run {
     pub transitions: TransitionCounts,
     /// How many recorded events could not be checked.
     pub skipped: usize,
+    /// What the servers have done.
+    pub reached: BTreeSet<Mechanism>,
 }
 
 /// How exact the times of a history are.
@@ -51,17 +55,21 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
         history,
         problems,
         time,
+        reached,
     } = ended;
     let history = history.operations();
     let problems = problems.into_iter();
     let mut violations: Vec<String> = problems
         .map(|problem| format!("broken: the cluster runs on\n{problem}"))
         .collect();
-    let clocks = Clocks {
-        drift: plan.clock_error() + TIME_ERROR,
-        late: plan.outage() + TIME_ERROR,
+    let (faults, lasting) = plan.ending_and_lasting();
+    let excuses = Excuses {
+        drift: TIME_ERROR,
+        late: TIME_ERROR,
+        faults,
+        lasting: plan.lasting_from.map(|from| (from, lasting)),
     };
-    violations.extend(broken_promises(&history, clocks));
+    violations.extend(broken_promises(&history, excuses));
     let (mut transitions, mut skipped) = (TransitionCounts::default(), 0);
     let known_faults = KnownFaults {
         restored: &restored(&plan.faults),
@@ -80,12 +88,13 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
         time,
         transitions,
         skipped,
+        reached,
     })
 }
 
 /// The nodes whose disks go back to an earlier state.
 fn restored(faults: &[Fault]) -> Vec<NodeId> {
-    let old_disks = faults.iter().filter(|fault| fault.kind == FaultKind::OldDisk);
+    let old_disks = faults.iter().filter(|fault| fault.kind.goes_back());
     old_disks.map(|fault| NodeId(fault.machine as u8)).collect()
 }
 
@@ -139,6 +148,7 @@ impl Run {
             checksum: 0,
             transitions: TransitionCounts::default(),
             skipped: 0,
+            reached: BTreeSet::new(),
         }
     }
 }
@@ -154,6 +164,7 @@ mod tests {
             history: History::default(),
             problems: vec!["n0 has ended by itself".into()],
             time: Duration::ZERO,
+            reached: BTreeSet::new(),
         };
         // Nobody has recorded anything there, so there is nothing that could be valid.
         let record = tempfile::tempdir().unwrap();

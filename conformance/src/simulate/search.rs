@@ -5,6 +5,7 @@ use super::run::{Run, run, run_twice};
 use crate::replay::traces::Shard;
 use crate::validate::coverage::TransitionCounts;
 use katakv_model::process::terminal::ParallelProgress;
+use katakv_platform::Mechanism;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,6 +17,8 @@ use std::time::{Duration, Instant};
 const BATCH: usize = 64;
 /// A run is continued up to so many times.
 const CONTINUED_MAX: usize = 3;
+/// Of so many seeds, one has faults that stay.
+const LASTING_ONE_IN: u64 = 3;
 
 /// What many runs have shown.
 #[derive(Default)]
@@ -34,6 +37,10 @@ pub struct Findings {
     pub transitions: TransitionCounts,
     /// How many recorded events could not be checked.
     pub skipped: usize,
+    /// In how many runs the servers have done this.
+    pub reached: BTreeMap<Mechanism, usize>,
+    /// How many runs had faults that stay.
+    pub lasting: usize,
 }
 
 /// Runs `count` seeds from `first` on, or one share of them.
@@ -41,6 +48,37 @@ pub struct Findings {
 /// # Errors
 /// If the share is empty, or the machine has no room for the event logs.
 pub fn search(first: u64, count: u64, shard: Option<Shard>, left_out: &LeftOut) -> anyhow::Result<Findings> {
+    search_with(first, count, shard, left_out, mixed)
+}
+
+/// As [`search`], and all seeds have faults that stay.
+///
+/// # Errors
+/// As [`search`].
+pub fn search_lasting(
+    first: u64,
+    count: u64,
+    shard: Option<Shard>,
+    left_out: &LeftOut,
+) -> anyhow::Result<Findings> {
+    search_with(first, count, shard, left_out, Seed::lasting)
+}
+
+/// Lets the faults of some seeds stay.
+fn mixed(seed: Seed) -> Seed {
+    match seed.numbers().last() {
+        Some(last) if last.is_multiple_of(LASTING_ONE_IN) => seed.lasting(),
+        _ => seed,
+    }
+}
+
+fn search_with(
+    first: u64,
+    count: u64,
+    shard: Option<Shard>,
+    left_out: &LeftOut,
+    mode: fn(Seed) -> Seed,
+) -> anyhow::Result<Findings> {
     let started = Instant::now();
     let mut numbers: Vec<u64> = (first..first + count).collect();
     if let Some(shard) = shard {
@@ -55,7 +93,7 @@ pub fn search(first: u64, count: u64, shard: Option<Shard>, left_out: &LeftOut) 
             _ if place % 2 == 0 => Seed::new(*number),
             reached => interesting[*number as usize % reached].continued(*number),
         };
-        let seeds: Vec<Seed> = batch.iter().enumerate().map(choose).collect();
+        let seeds: Vec<Seed> = batch.iter().enumerate().map(choose).map(mode).collect();
         for run in run_all(&seeds, left_out, findings.runs, false, &progress)? {
             let is_new = findings.add(run.0);
             if is_new && run.1.numbers().len() <= CONTINUED_MAX {
@@ -74,7 +112,7 @@ pub fn search(first: u64, count: u64, shard: Option<Shard>, left_out: &LeftOut) 
 /// Only if the machine has no room for the event logs.
 pub fn first_failure(count: u64) -> anyhow::Result<Option<(u64, Run)>> {
     let progress = ParallelProgress::new(count as usize, "seeds");
-    let seeds: Vec<Seed> = (1..=count).map(Seed::new).collect();
+    let seeds: Vec<Seed> = (1..=count).map(Seed::new).map(mixed).collect();
     let runs = run_all(&seeds, &LeftOut::new(), 0, true, &progress)?;
     let mut runs = runs.into_iter().zip(1..);
     let failed = runs.find(|((run, _), _)| !run.violations.is_empty());
@@ -136,6 +174,10 @@ impl Findings {
             counts[0] += 1;
             counts[1] += usize::from(is_new);
         }
+        for mechanism in &run.reached {
+            *self.reached.entry(*mechanism).or_default() += 1;
+        }
+        self.lasting += usize::from(run.plan.seed.is_lasting());
         self.runs += 1;
         self.continued += usize::from(run.plan.seed.numbers().len() > 1);
         self.simulated += run.time;

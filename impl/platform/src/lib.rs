@@ -6,18 +6,21 @@
 //! - `os`: the operating system; `keepalive` is one of its settings
 //! - `tcp`: connections and listeners
 //! - `threads`: where work is done that blocks
+//! - `mechanism`: what a simulation counts
 //! - `wait`: cheaper ways to wait; `loopback`: addresses for servers on this machine
 
 #![allow(missing_docs, reason = "for the other crates of the store alone")]
 
 mod keepalive;
 pub mod loopback;
+mod mechanism;
 mod os;
 pub mod tcp;
 mod threads;
 pub mod wait;
 
-pub use threads::{BackgroundTask, Begun, begin, blocking, disk_latency};
+pub use mechanism::Mechanism;
+pub use threads::{BackgroundTask, Begun, DiskWork, begin, blocking, disk_latency};
 
 use rand::RngCore;
 use std::cell::Cell;
@@ -44,7 +47,10 @@ pub trait Platform: Sync {
     fn has_threads(&self) -> bool;
 
     /// How long the next operation of the disk takes, if it takes no real time.
-    fn disk_latency(&self) -> Option<Duration>;
+    fn disk_latency(&self, work: DiskWork) -> Option<Duration>;
+
+    /// See [`Mechanism`].
+    fn reached(&self, _: Mechanism) {}
 
     fn sizes(&self) -> &'static Sizes;
 }
@@ -64,6 +70,8 @@ pub struct Sizes {
     pub removed_rows_max: usize,
     /// How many bytes of a received snapshot gather before they go to the disk, as a table of the engine.
     pub staged_table_bytes: usize,
+    /// How many bytes of applied changes may wait for the engine.
+    pub memtable_bytes_max: usize,
 }
 
 impl Sizes {
@@ -75,6 +83,7 @@ impl Sizes {
         transfer_page_timeout: Duration::from_secs(10),
         removed_rows_max: 1 << 20,
         staged_table_bytes: 8 << 20,
+        memtable_bytes_max: 64 << 20,
     };
 }
 

@@ -1,7 +1,7 @@
 //! The operating system, real time and real randomness.
 
 use super::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
-use super::{Platform, Sizes, keepalive};
+use super::{DiskWork, Platform, Sizes, keepalive};
 use rand::RngCore;
 use std::io;
 use std::net::SocketAddr;
@@ -31,7 +31,7 @@ impl Platform for Os {
         true
     }
 
-    fn disk_latency(&self) -> Option<Duration> {
+    fn disk_latency(&self, _: DiskWork) -> Option<Duration> {
         None
     }
 

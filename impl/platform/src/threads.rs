@@ -7,9 +7,17 @@ use std::thread::{self, JoinHandle};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
+/// What a disk is used for. In a simulation, each use can have its own faults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiskWork {
+    Log,
+    Tables,
+    Other,
+}
+
 /// How long the disk takes: a simulation waits here, and may lose its power then.
-pub async fn disk_latency() {
-    if let Some(latency) = current().disk_latency() {
+pub async fn disk_latency(work: DiskWork) {
+    if let Some(latency) = current().disk_latency(work) {
         tokio::time::sleep(latency).await;
     }
 }
@@ -17,7 +25,7 @@ pub async fn disk_latency() {
 /// Does work that may block, on a thread that is free.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     if !current().has_threads() {
-        disk_latency().await;
+        disk_latency(DiskWork::Other).await;
         return work();
     }
     match tokio::task::spawn_blocking(work).await {

@@ -1,20 +1,22 @@
 //! A machine of the cluster: its process, and what has happened to it.
 
 use super::process::{DATA, Main};
-use crate::simulate::machines::{Disk, Machine, Process};
+use crate::simulate::machines::{Disk, DiskConditions, Machine, Power, Process};
 use crate::simulate::plan::{Fault, FaultKind};
 use katakv_node::driver::{Driver, Inspection, OpenError, inspect};
-use katakv_server::server::{ServeError, ServerConfig};
+use katakv_server::server::{DISK_RESERVE_BYTES, ServeError, ServerConfig};
 use std::path::Path;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// Every clock began here: 2026-01-01.
 const EPOCH: Duration = Duration::from_secs(1_767_225_600);
-/// How long a disk takes at most for one sync.
-const DISK_LATENCY: Duration = Duration::from_millis(1);
+/// How long a slow disk takes at most for one sync.
 const SLOW_DISK_MAX: Duration = Duration::from_millis(500);
-const STOPPED_DISK: Duration = Duration::from_secs(3600);
+/// How wrong a wrong clock is.
+const DAY: Duration = Duration::from_secs(86_400);
+/// For how long a node may run on after it has met damage.
+const DAMAGE_ENDS_IT: Duration = Duration::from_secs(1);
 /// How often a failing disk refuses.
 const DISK_FAILURES_MAX: f64 = 0.1;
 /// How long systemd waits until it starts a process again that has ended.
@@ -58,11 +60,15 @@ pub struct Host {
     starts_at: Duration,
     /// A copy of its disk.
     copy: Option<Disk>,
-    has_failing_disk: bool,
+    disk: DiskConditions,
+    /// For how long its process has run on after it has met damage.
+    since_damage: Duration,
     /// Its disk has refused writes since the process started, which may notice it later.
     may_have_failed: bool,
     /// A bit of its log has changed, and its node has not noticed it yet.
     is_damaged: bool,
+    /// The same, where it need not notice.
+    may_be_damaged: bool,
 }
 
 /// Ends a process in good order when it is dropped.
@@ -89,9 +95,11 @@ impl Host {
             paused: Duration::ZERO,
             starts_at: Duration::ZERO,
             copy: None,
-            has_failing_disk: false,
+            disk: DiskConditions::SOUND,
+            since_damage: Duration::ZERO,
             may_have_failed: false,
             is_damaged: false,
+            may_be_damaged: false,
         }
     }
 
@@ -105,13 +113,13 @@ impl Host {
         // Another one for each rebuild.
         let id = u64::from(self.starts);
         self.command(move || Driver::rebuild(&config.data, config.driver(), id));
-        self.is_damaged = false;
+        (self.is_damaged, self.may_be_damaged) = (false, false);
     }
 
     /// What an operator does on this machine while its node does not run. It may be repeated until the disk accepts it.
     fn command<T: Send + 'static>(&mut self, work: impl FnOnce() -> Result<T, OpenError> + Send + 'static) {
-        self.machine.set_disk_failures(0.0);
-        self.has_failing_disk = false;
+        self.machine.set_disk(DiskConditions::SOUND);
+        self.machine.set_power(Power::Stays);
         let process = Process::start(&self.machine, async { work() }).expect(HAS_ROOM);
         let result = process.result().expect("the command does not panic");
         if let Err(error) = result {
@@ -157,7 +165,8 @@ impl Host {
         self.process = Some(Process::start(&self.machine, main).expect(HAS_ROOM));
         self.stop = stop;
         self.starts += 1;
-        self.may_have_failed = self.has_failing_disk;
+        self.may_have_failed = self.disk.failures > 0.0;
+        self.since_damage = Duration::ZERO;
     }
 
     pub fn is_running(&self) -> bool {
@@ -207,38 +216,61 @@ impl Host {
             .map(|()| "it would start from a copy of its files".into())
     }
 
-    /// Changes a bit of the log: the place is a share of its length. If it was the last group of records,
-    /// that would look as if the power had failed, so it is an earlier one.
-    pub fn flip_bit(&mut self, place: f64) {
+    /// Changes a bit of the log: the place is a share of its length. In the last write that looks as if the power had
+    /// failed.
+    pub fn flip_bit(&mut self, in_last_write: bool, place: f64) {
         let log = Path::new(DATA).join("wal");
-        self.is_damaged |= self.machine.flip_bit(&log, place);
+        let is_flipped = self.machine.flip_bit(&log, in_last_write, place);
+        self.is_damaged |= is_flipped && !in_last_write;
+        self.may_be_damaged |= is_flipped;
     }
 
-    /// Makes disk and clock as the active faults of this machine say.
-    pub fn set_conditions<'a>(&mut self, active: impl Iterator<Item = &'a Fault>, now: Duration) {
-        let (mut latency, mut failures, mut free_bytes, mut time) =
-            (DISK_LATENCY, 0.0_f64, u64::MAX, EPOCH + now);
+    /// Makes disk and clock as the active faults of this machine say. `stops`: the disk finishes no write any more.
+    pub fn set_conditions<'a>(
+        &mut self,
+        active: impl Iterator<Item = &'a Fault>,
+        stops: bool,
+        now: Duration,
+    ) {
+        let (mut disk, mut time) = (DiskConditions::SOUND, EPOCH + now);
         for fault in active {
+            let mut slow_down = |to: Option<Duration>| {
+                for work in fault.disk_work() {
+                    let latency = &mut disk.latency_max[*work as usize];
+                    *latency = latency.zip(to).map(|(latency, to)| latency.max(to));
+                }
+            };
             match fault.kind {
-                FaultKind::SlowDisk => latency = latency.max(SLOW_DISK_MAX.mul_f64(fault.severity)),
-                FaultKind::FailingDisk => failures = failures.max(DISK_FAILURES_MAX * fault.severity),
-                FaultKind::FullDisk => free_bytes = 0,
+                FaultKind::SlowDisk => slow_down(Some(SLOW_DISK_MAX.mul_f64(fault.severity))),
+                FaultKind::HungDisk => slow_down(None),
+                FaultKind::FailingDisk => disk.failures = DISK_FAILURES_MAX * fault.severity,
+                FaultKind::DamagedTable => disk.damage = DISK_FAILURES_MAX * fault.severity,
+                FaultKind::FullDisk => {
+                    disk.free_bytes = (DISK_RESERVE_BYTES as f64 * (1.0 - fault.severity)) as u64
+                }
+                FaultKind::WrongClock if fault.severity < 0.5 => time -= DAY,
+                FaultKind::WrongClock => time += DAY,
                 _ => time += fault.clock_ahead(now),
             }
         }
-        self.machine.set_clock(time);
-        self.machine.set_disk_latency(latency);
-        self.machine.set_free_bytes(free_bytes);
-        if (failures > 0.0) != self.has_failing_disk {
-            self.machine.set_disk_failures(failures);
-            self.has_failing_disk = failures > 0.0;
+        if stops {
+            disk.latency_max = [None; 3];
         }
-        self.may_have_failed |= self.has_failing_disk;
+        self.machine.set_clock(time);
+        self.machine.set_disk(disk);
+        self.may_have_failed |= disk.failures > 0.0;
+        self.disk = disk;
     }
 
-    /// Its disk finishes no write any more.
-    pub fn stop_disk(&mut self) {
-        self.machine.set_disk_latency(STOPPED_DISK);
+    /// After its process has run for `time`: whether that has just gone on for too long with damage that it has met. A
+    /// slow disk holds up its end.
+    pub fn ignores_damage(&mut self, time: Duration) -> bool {
+        let is_fast = self.disk.latency_max == DiskConditions::SOUND.latency_max;
+        if !(is_fast && self.is_running() && self.machine.has_met_damage()) {
+            return false;
+        }
+        self.since_damage += time;
+        self.since_damage == DAMAGE_ENDS_IT
     }
 
     /// Runs its process for so long. Returns its result if it ends: `None` in it means that it has panicked.
@@ -264,12 +296,15 @@ impl Host {
             Some(Ok(())) if self.stop.is_none() || !matches!(self.role, Role::Node | Role::Router) => Ok(()),
             Some(Ok(())) => Err("nobody has stopped it".into()),
             None => Err("it has panicked".into()),
-            Some(Err(ServeError::Open(error))) if self.is_damaged && error.needs_rebuild() => {
+            Some(Err(ServeError::Open(error)))
+                if self.may_be_damaged && error.needs_rebuild() && !self.machine.has_met_damage() =>
+            {
                 self.machine.replace_disk();
                 self.rebuild(config);
                 Ok(())
             }
-            Some(Err(_)) if self.may_have_failed => Ok(()),
+            Some(Err(error)) if error.needs_rebuild() && self.machine.has_met_damage() => Ok(()),
+            Some(Err(_)) if self.may_have_failed || self.machine.power() == Power::HasFailed => Ok(()),
             Some(Err(error)) => Err(error.to_string()),
         }
     }

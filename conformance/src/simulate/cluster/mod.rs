@@ -13,14 +13,16 @@ mod tests;
 
 use super::history::History;
 use super::plan::{Fault, FaultKind, Plan};
-use crate::simulate::machines::{Fate, Network};
+use crate::simulate::machines::{Fate, Network, Power};
 use host::{Host, Role};
-use katakv_client::client::Partition;
+use katakv_client::client::{AckLevel, Partition};
 use katakv_client::placement::Nodes;
+use katakv_platform::Mechanism;
 use katakv_server::server::ServerConfig;
 use process::Target;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -63,6 +65,8 @@ pub struct Ended {
     pub problems: Vec<String>,
     /// How long it was on the simulated clocks.
     pub time: Duration,
+    /// What the servers have done.
+    pub reached: BTreeSet<Mechanism>,
 }
 
 /// The name of a machine of a cluster with `nodes` nodes.
@@ -117,6 +121,11 @@ impl<'a> Cluster<'a> {
             cluster.note(node, problem);
         }
         Ended {
+            reached: cluster
+                .hosts
+                .iter()
+                .flat_map(|host| host.machine.reached())
+                .collect(),
             history: cluster.history,
             problems: cluster.problems,
             time: cluster.now,
@@ -124,7 +133,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn node_config(&self, node: usize) -> ServerConfig {
-        process::node_config(node, &self.nodes, self.plan.timer_factor, self.record)
+        process::node_config(node, &self.nodes, self.plan, self.record)
     }
 
     fn note(&mut self, node: usize, problem: Option<String>) {
@@ -142,8 +151,7 @@ impl<'a> Cluster<'a> {
             }
         }
         let operator = self.hosts.last_mut().expect("there is an operator");
-        let keeps_disks = !self.plan.faults.iter().any(|fault| fault.kind.loses_data());
-        let reader = process::final_reader(self.nodes.clone(), keeps_disks, self.history.clone());
+        let reader = process::final_reader(self.nodes.clone(), self.history.clone());
         operator.start(reader, None);
         while self.hosts.last().is_some_and(Host::is_running) {
             self.step();
@@ -177,8 +185,8 @@ impl<'a> Cluster<'a> {
         self.history.set_time(self.now);
         let (plan, now, rng) = (self.plan, self.now, &mut self.rng);
         let active: Vec<&Fault> = plan.faults.iter().filter(|fault| fault.is_active(now)).collect();
-        self.network
-            .step(now, |from, to| fate(&active, machine(from), machine(to), rng));
+        let fate = |from, to| fate(&active, plan.nodes, machine(from), machine(to), rng);
+        self.network.step(now, fate);
     }
 
     fn begin_and_end_faults(&mut self) {
@@ -199,13 +207,18 @@ impl<'a> Cluster<'a> {
         let nodes = self.plan.nodes;
         let host = &mut self.hosts[fault.machine];
         match fault.kind {
-            FaultKind::Kill | FaultKind::FlippedBit => {
+            FaultKind::Kill | FaultKind::FlippedBit | FaultKind::FlippedTail => {
                 host.kill();
                 let problem = host.check_log();
                 self.note(fault.machine, problem);
             }
             FaultKind::PowerFailure => host.lose_power(),
             FaultKind::Blackout => self.hosts[..nodes].iter_mut().for_each(Host::lose_power),
+            FaultKind::AimedPowerFailure => {
+                host.kill();
+                let (aim, calls) = fault.aim();
+                host.machine.set_power(Power::FailsAt(aim, calls));
+            }
             FaultKind::Stop => host.stop(),
             FaultKind::LostDisk => {
                 host.kill();
@@ -240,8 +253,10 @@ impl<'a> Cluster<'a> {
                 let problem = host.restore_disk();
                 self.note(fault.machine, problem);
             }
-            FaultKind::FlippedBit => host.flip_bit(fault.severity),
-            FaultKind::FailingDisk => host.lose_power(),
+            FaultKind::FlippedBit => host.flip_bit(false, fault.severity),
+            FaultKind::FlippedTail => host.flip_bit(true, fault.severity),
+            FaultKind::AimedPowerFailure => host.machine.set_power(Power::Stays),
+            FaultKind::FailingDisk | FaultKind::HungDisk => host.lose_power(),
             _ => {}
         }
     }
@@ -251,10 +266,8 @@ impl<'a> Cluster<'a> {
         let (faults, now) = (&self.plan.faults, self.now);
         for (number, host) in self.hosts.iter_mut().enumerate() {
             let of_machine = faults.iter().filter(|fault| fault.machine == number);
-            host.set_conditions(of_machine.filter(|fault| fault.is_active(now)), now);
-            if faults.iter().any(|fault| fault.stops_disk(number, now)) {
-                host.stop_disk();
-            }
+            let stops = faults.iter().any(|fault| fault.stops_disk(number, now));
+            host.set_conditions(of_machine.filter(|fault| fault.is_active(now)), stops, now);
         }
     }
 
@@ -268,18 +281,25 @@ impl<'a> Cluster<'a> {
         let mut active = faults.iter().filter(|fault| fault.is_active(now));
         if !host.is_running()
             && host.may_start(self.now)
-            && !active.any(|fault| fault.keeps_down(number, is_node))
+            && !active.any(|fault| fault.keeps_down(number, is_node, now))
         {
             self.start(number);
         }
         let host = &mut self.hosts[number];
-        let Some(ended) = host.run(STEP) else { return };
-        let config = self.node_config(number);
-        let host = &mut self.hosts[number];
-        if let Err(problem) = host.ended(ended, config, self.now) {
-            let name = name(number, self.plan.nodes);
-            self.problems
-                .push(format!("{name} has ended by itself: {problem}"));
+        let ended = host.run(STEP);
+        if host.ignores_damage(STEP) {
+            self.note(number, Some("it has met a damaged block, and goes on".into()));
+        }
+        if let Some(ended) = ended {
+            let config = self.node_config(number);
+            if let Err(problem) = self.hosts[number].ended(ended, config, self.now) {
+                let name = name(number, self.plan.nodes);
+                self.problems
+                    .push(format!("{name} has ended by itself: {problem}"));
+            }
+        }
+        if self.hosts[number].machine.power() == Power::HasFailed {
+            self.hosts[number].lose_power();
         }
     }
 
@@ -310,7 +330,12 @@ impl<'a> Cluster<'a> {
                     false => Target::Router(process::address(&self.hosts[self.plan.nodes].machine)),
                 };
                 let seed = self.plan.seed.first();
-                process::clients(clients, target, seed, self.history.clone(), time)
+                let levels: &[AckLevel] = match self.plan.lasting_from {
+                    // The third level needs the sick node.
+                    Some(_) => &[AckLevel::Leader, AckLevel::Quorum],
+                    None => &[AckLevel::Leader, AckLevel::Quorum, AckLevel::All],
+                };
+                process::clients(clients, target, (seed, levels), self.history.clone(), time)
             }
             Role::Operator => return,
         };
@@ -326,11 +351,12 @@ fn machine(address: IpAddr) -> usize {
 }
 
 /// What becomes of a packet.
-fn fate(active: &[&Fault], from: usize, to: usize, rng: &mut StdRng) -> Fate {
+fn fate(active: &[&Fault], nodes: usize, from: usize, to: usize, rng: &mut StdRng) -> Fate {
     let mut takes = Duration::ZERO;
     for fault in active {
         let is_lost = match fault.kind {
             FaultKind::CutLink => (fault.machine, fault.other) == (from, to),
+            FaultKind::CutFromPeers => from.max(to) < nodes && [from, to].contains(&fault.machine),
             FaultKind::PacketLoss => rng.random_bool(fault.severity * LOSS_MAX),
             FaultKind::SlowNetwork => {
                 takes += SLOW_PACKET_MAX.mul_f64(fault.severity * rng.random::<f64>());

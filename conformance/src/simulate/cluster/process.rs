@@ -3,8 +3,9 @@
 use super::STEP;
 use crate::simulate::history::History;
 use crate::simulate::machines::{Machine, TcpStream};
+use crate::simulate::plan::Plan;
 use crate::simulate::workload::{read_final_state, run_client};
-use katakv_client::client::{Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
+use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
 use katakv_client::placement::{Nodes, Placement};
 use katakv_client::security::SecuritySettings;
 use katakv_client::wire::{Hello, NodeFrame, PartitionStatus, PeerFrame, frame};
@@ -57,11 +58,12 @@ pub fn nodes(machines: &[Machine]) -> Nodes {
 }
 
 /// The configuration of a node that records to `record`.
-pub fn node_config(number: usize, nodes: &Nodes, timer_factor: u32, record: &Path) -> ServerConfig {
+pub fn node_config(number: usize, nodes: &Nodes, plan: &Plan, record: &Path) -> ServerConfig {
     let mut config = ServerConfig::new(CLUSTER, NodeId(number as u8), nodes.clone(), DATA.into());
-    config.timing.heartbeat *= timer_factor;
-    config.timing.election_min *= timer_factor;
-    config.timing.election_max *= timer_factor;
+    config.timing.heartbeat *= plan.timer_factor;
+    config.timing.election_min *= plan.timer_factor;
+    config.timing.election_max *= plan.timer_factor;
+    config.balance_after = plan.balance_after;
     config.workers = WORKERS[number % WORKERS.len()];
     config.wal.segment_bytes = SEGMENT_BYTES;
     config.limits.append_bytes_max = APPEND_BYTES_MAX;
@@ -127,8 +129,14 @@ impl Target {
     }
 }
 
-/// An application with several clients, which end after `time`.
-pub fn clients(numbers: Vec<u32>, target: Target, seed: u64, history: History, time: Duration) -> Main {
+/// An application with several clients, which write at `levels` and end after `time`.
+pub fn clients(
+    numbers: Vec<u32>,
+    target: Target,
+    (seed, levels): (u64, &'static [AckLevel]),
+    history: History,
+    time: Duration,
+) -> Main {
     Box::pin(async move {
         let until = Instant::now() + time;
         let mut clients = JoinSet::new();
@@ -137,7 +145,7 @@ pub fn clients(numbers: Vec<u32>, target: Target, seed: u64, history: History, t
             let rng = StdRng::seed_from_u64(seed ^ u64::from(number) << 32);
             clients.spawn(async move {
                 let connect = || target.client();
-                run_client(number, connect, target.read_takes(), rng, &history, until).await;
+                run_client(number, connect, target.read_takes(), levels, rng, &history, until).await;
             });
         }
         clients.join_all().await;
@@ -194,15 +202,11 @@ pub fn status(target: Target, problems: Arc<Mutex<Vec<String>>>) -> Main {
     })
 }
 
-/// Asks for everything that can be known. If a disk has lost data, that includes no quarantine.
-pub fn final_reader(nodes: Nodes, keeps_disks: bool, history: History) -> Main {
+/// Asks for everything that can be known.
+pub fn final_reader(nodes: Nodes, history: History) -> Main {
     Box::pin(async move {
-        let holders = |partition| match keeps_disks {
-            true => nodes.placement.replicas(partition).to_vec(),
-            false => Vec::new(),
-        };
         let client = Target::Nodes(nodes.clone()).client();
-        read_final_state(&client, holders, &history).await;
+        read_final_state(&client, &nodes.placement, &history).await;
         Ok(())
     })
 }

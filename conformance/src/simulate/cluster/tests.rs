@@ -64,7 +64,7 @@ fn the_network_loses_and_delays_packets() {
     let fates = |kind, from, to| {
         let (fault, mut rng) = (fault(kind, 0, Duration::ZERO), StdRng::seed_from_u64(1));
         // Some faults take only some packets.
-        let fates = (0..1000).map(|_| fate(&[&fault], from, to, &mut rng));
+        let fates = (0..1000).map(|_| fate(&[&fault], NODES, from, to, &mut rng));
         fates.collect::<Vec<Fate>>()
     };
     for (kind, from, to, loses) in [
@@ -73,6 +73,8 @@ fn the_network_loses_and_delays_packets() {
         (FaultKind::Isolation, 0, 1, true),
         (FaultKind::Isolation, 1, 0, true),
         (FaultKind::Isolation, 1, 2, false),
+        (FaultKind::CutFromPeers, 1, 0, true),
+        (FaultKind::CutFromPeers, NODES, 0, false),
         (FaultKind::OldDisk, 2, 1, true),
         (FaultKind::OldDisk, 0, 1, false),
         (FaultKind::PacketLoss, 1, 2, true),

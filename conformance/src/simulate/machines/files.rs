@@ -1,11 +1,12 @@
 //! Files, and what of them is not on the disk.
 //!
 //! The simulated file system loses what was not synced, but its syncs never fail, and a torn write is cut at its end.
-//! [`File`] adds what real disks do. When the power fails, each sector that was not synced is there or not. And when a
+//! [`File`] adds what real disks do. When the power fails, each sector that was not synced is there, or not, or
+//! ruined with all that it had before (Alagappan et al., *Protocol-Aware Recovery*, FAST 2018). And when a
 //! sync fails, the system forgets that these sectors are not on the disk: a later sync succeeds without them,
 //! unless they were written again.
 
-use super::machine::{check_disk, current};
+use super::machine::{check_disk, check_power, current};
 use katakv_storage::disk::{self, Metadata, Mode};
 use rand::Rng;
 use std::collections::BTreeMap;
@@ -15,7 +16,7 @@ use std::path::{Path, PathBuf};
 use turmoil_fs::FsContext;
 use turmoil_fs::shim::std::fs;
 
-/// A disk writes this many bytes at once, or none of them. Sectors are small as all else here is, so that a
+/// A disk writes this many bytes at once. Sectors are small as all else here is, so that a
 /// group of records takes several.
 pub(super) const SECTOR_BYTES: u64 = 64;
 
@@ -62,7 +63,7 @@ impl PageCache {
         });
     }
 
-    fn forget(&mut self, path: &Path) {
+    pub(super) fn forget(&mut self, path: &Path) {
         self.sectors.retain(|(of, _), _| of != path);
     }
 
@@ -70,20 +71,25 @@ impl PageCache {
     pub(super) fn lose_power(&mut self, rng: &mut impl Rng) {
         self.synced = None;
         self.is_torn = true;
-        for ((path, number), sector) in std::mem::take(&mut self.sectors) {
-            let is_written = sector.is_dirty && rng.random();
+        let ruins = rng.random_bool(0.5);
+        for ((path, number), mut sector) in std::mem::take(&mut self.sectors) {
+            let is_ruined = sector.is_dirty && ruins && rng.random();
+            if is_ruined {
+                rng.fill(&mut sector.durable[..]);
+            }
+            let is_written = sector.is_dirty && !is_ruined && rng.random();
             if !is_written && fs::exists(&path) {
                 write(&path, number * SECTOR_BYTES, &sector.durable);
             }
         }
     }
 
-    /// Where the synced part of a file ends. Whatever was written last came after it.
-    pub(super) fn synced_bytes(&self, file: &Path) -> u64 {
+    /// Whether a byte is of the last write, or was synced before it. `None` if nobody knows.
+    pub(super) fn is_in_last_write(&self, file: &Path, byte: u64) -> Option<bool> {
         match &self.synced {
-            Some((last, _)) if file < last => u64::MAX,
-            Some((last, at)) if file == last => *at,
-            _ => 0,
+            Some((last, _)) if file < last => Some(false),
+            Some((last, at)) if file == last => Some(byte >= *at),
+            _ => None,
         }
     }
 }
@@ -134,6 +140,7 @@ impl File {
 impl disk::File for File {
     fn write_all_at(&self, bytes: &[u8], at: u64) -> io::Result<()> {
         if !bytes.is_empty() {
+            check_power()?;
             check_disk()?;
             current(|machine| machine.page_cache.write(&self.path, at, bytes));
         }
@@ -141,6 +148,7 @@ impl disk::File for File {
     }
 
     fn sync_all(&self) -> io::Result<()> {
+        check_power()?;
         let checked = check_disk();
         current(|machine| machine.page_cache.sync(&self.path, checked.is_ok()));
         checked?;
@@ -155,9 +163,9 @@ impl disk::File for File {
         self.file.metadata().map(metadata)
     }
 
-    /// The simulated disk has no blocks.
-    fn bypass_page_cache(&self, _: u64) -> bool {
-        false
+    /// The disk's own cache loses such writes as the page cache does.
+    fn bypass_page_cache(&self, block_bytes: u64) -> bool {
+        block_bytes.is_multiple_of(SECTOR_BYTES) && current(|machine| machine.has_direct_writes)
     }
 }
 

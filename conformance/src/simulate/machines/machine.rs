@@ -1,10 +1,11 @@
 //! A machine: a disk, a clock and randomness, and one process at a time.
 
+use super::disk_faults::{DiskConditions, DiskFaults, Power};
 use super::files::{PageCache, SECTOR_BYTES, read, write};
 use super::platform::Simulated;
 use super::port;
 use super::tree::{self, MemoryVersion};
-use katakv_platform as platform;
+use katakv_platform::{self as platform, Mechanism};
 use katakv_storage::disk;
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
@@ -35,16 +36,16 @@ struct Shared {
 pub(super) struct State {
     pub(super) rng: SmallRng,
     pub(super) unix_time: Duration,
-    pub(super) free_bytes: u64,
     pub(super) locks: BTreeSet<PathBuf>,
     /// How many processes it has started.
     pub(super) processes: u16,
     files: Fs,
     pub(super) page_cache: PageCache,
     tables: BTreeMap<PathBuf, tree::Shared>,
-    disk_latency_max: Duration,
-    /// How likely it is that the disk refuses a write.
-    failures: f64,
+    pub(super) disk: DiskFaults,
+    /// Whether its file system can be written past the page cache.
+    pub(super) has_direct_writes: bool,
+    pub(super) reached: BTreeSet<Mechanism>,
 }
 
 thread_local! {
@@ -79,10 +80,12 @@ pub(super) fn rename_tables(from: &Path, to: &Path) {
 
 /// Fails if the disk refuses this write.
 pub(super) fn check_disk() -> io::Result<()> {
-    match current(|machine| machine.failures > 0.0 && machine.rng.random_bool(machine.failures)) {
-        true => Err(io::Error::other("the disk has failed")),
-        false => Ok(()),
-    }
+    current(|machine| machine.disk.check_write(&mut machine.rng))
+}
+
+/// Fails if the power has failed before this change of the disk.
+pub(super) fn check_power() -> io::Result<()> {
+    current(|machine| machine.disk.check_power())
 }
 
 /// What a disk held at some time.
@@ -101,14 +104,14 @@ impl Machine {
             state: Mutex::new(State {
                 rng: SmallRng::seed_from_u64(seed),
                 unix_time: Duration::ZERO,
-                free_bytes: u64::MAX,
                 locks: BTreeSet::new(),
                 processes: 0,
                 files: empty_disk(seed),
                 page_cache: PageCache::default(),
                 tables: BTreeMap::new(),
-                disk_latency_max: Duration::from_millis(1),
-                failures: 0.0,
+                disk: DiskFaults::NONE,
+                has_direct_writes: seed.is_multiple_of(2),
+                reached: BTreeSet::new(),
             }),
         }))
     }
@@ -130,20 +133,30 @@ impl Machine {
         state.files.set_now(unix_time);
     }
 
-    /// How long its disk takes at most.
-    pub fn set_disk_latency(&self, max: Duration) {
-        self.0.state.lock().disk_latency_max = max;
+    /// How its disk behaves from now on.
+    pub fn set_disk(&self, conditions: DiskConditions) {
+        let before = std::mem::replace(&mut self.0.state.lock().disk.conditions, conditions);
+        if before.failures != conditions.failures {
+            self.run(|| FsContext::current(|context| context.fs.io_error_probability = conditions.failures));
+        }
     }
 
-    /// How likely it is that its disk refuses a write.
-    pub fn set_disk_failures(&self, probability: f64) {
-        self.0.state.lock().failures = probability;
-        self.run(|| FsContext::current(|context| context.fs.io_error_probability = probability));
+    pub fn power(&self) -> Power {
+        self.0.state.lock().disk.power
     }
 
-    /// How much of its disk is free.
-    pub fn set_free_bytes(&self, free_bytes: u64) {
-        self.0.state.lock().free_bytes = free_bytes;
+    pub fn set_power(&self, power: Power) {
+        self.0.state.lock().disk.power = power;
+    }
+
+    /// Whether its last process was told of a damaged block.
+    pub fn has_met_damage(&self) -> bool {
+        self.0.state.lock().disk.has_met_damage
+    }
+
+    /// What its processes have done.
+    pub fn reached(&self) -> BTreeSet<Mechanism> {
+        self.0.state.lock().reached.clone()
     }
 
     /// Gives it an empty disk.
@@ -158,6 +171,7 @@ impl Machine {
     /// What was written and not synced is lost, or a part of it.
     pub fn lose_power(&self) {
         let state = &mut *self.0.state.lock();
+        state.disk.power = Power::Stays;
         state.files.crash();
         let _files = state.files.enter();
         state.page_cache.lose_power(&mut state.rng);
@@ -168,15 +182,17 @@ impl Machine {
         self.0.state.lock().page_cache.is_torn
     }
 
-    /// Changes a bit in a file below `dir`, in something that was synced before the last write. `place` is from 0 to 1.
+    /// Changes a bit in a file below `dir`, in the last write or in what was synced before it. `place` is from 0 to 1.
     /// Returns whether there was anything.
-    pub fn flip_bit(&self, dir: &Path, place: f64) -> bool {
+    pub fn flip_bit(&self, dir: &Path, in_last_write: bool, place: f64) -> bool {
         let files = self.disk().expect("the disk can be read").files;
-        let state = &*self.0.state.lock();
+        let state = &mut *self.0.state.lock();
+        state.page_cache.is_torn |= in_last_write;
         let mut written = Vec::new();
         for (path, content) in files.iter().filter(|(path, _)| path.starts_with(dir)) {
             let bytes = (0..).zip(content.iter().flatten());
-            let synced = bytes.take_while(|(at, _)| *at < state.page_cache.synced_bytes(path));
+            let synced =
+                bytes.filter(|(at, _)| state.page_cache.is_in_last_write(path, *at) == Some(in_last_write));
             written.extend(
                 synced
                     .filter(|(_, byte)| **byte != 0)
@@ -233,15 +249,6 @@ impl Machine {
         let done = platform::enter(&Simulated, || disk::enter(&Simulated, work));
         CURRENT.set(before);
         done
-    }
-
-    /// Draws how long an operation of the disk takes.
-    pub(super) fn sample_disk_latency() -> Duration {
-        current(|machine| {
-            machine
-                .disk_latency_max
-                .mul_f64(machine.rng.random::<f64>().powi(3))
-        })
     }
 }
 
@@ -301,6 +308,7 @@ impl<T: Send + 'static> Process<T> {
     ) -> io::Result<Process<T>> {
         let state = &mut *machine.0.state.lock();
         state.processes = state.processes.wrapping_add(1);
+        state.disk.has_met_damage = false;
         let runtime = Builder::new_current_thread()
             .enable_time()
             .start_paused(true)

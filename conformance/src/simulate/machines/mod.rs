@@ -2,6 +2,7 @@
 //!
 //! - `machine.rs`: a machine has a disk, a clock and randomness, and runs one process at a time
 //! - `files.rs`: files, and what of them is not on the disk
+//! - `disk_faults.rs`: how a disk hangs, crawls, fails, returns damage or loses its power
 //! - `network.rs`: carries packets between machines, or not
 //! - `port.rs`: lets a process listen where a killed one did
 //! - `tree.rs`: the LSM tree of the store, in memory
@@ -10,6 +11,7 @@
 //! Everything runs on one thread. Each process has its own runtime, whose time stands still while it works. So
 //! the same seed always leads to the same bytes.
 
+mod disk_faults;
 mod files;
 mod machine;
 mod network;
@@ -17,6 +19,7 @@ mod platform;
 mod port;
 mod tree;
 
+pub use disk_faults::{DiskConditions, Power};
 pub use machine::{Disk, Machine, Process};
 pub use network::{Fate, Network};
 pub use turmoil_net::shim::tokio::net::TcpStream;

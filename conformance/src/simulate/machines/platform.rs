@@ -1,11 +1,11 @@
 //! What a simulated process finds instead of the operating system. Each function asks the machine whose process runs.
 
 use super::files::{File, metadata};
-use super::machine::{self, Machine, current};
+use super::machine::{self, check_power, current};
 use super::port::{Listener, Stream};
 use super::tree::MemoryTree;
 use katakv_platform::tcp::{BoxFuture, TcpListener, TcpStream};
-use katakv_platform::{Platform, Sizes};
+use katakv_platform::{DiskWork, Mechanism, Platform, Sizes};
 use katakv_storage::disk::tree::Tree;
 use katakv_storage::disk::{self, Disk, Lock, Metadata, Mode};
 use rand::RngCore;
@@ -28,6 +28,8 @@ const SIZES: Sizes = Sizes {
     removed_rows_max: 2,
     // Some snapshots take several tables.
     staged_table_bytes: 512,
+    // It fills within a second or two if the tables take nothing.
+    memtable_bytes_max: 8 << 10,
 };
 
 const PREALLOCATED_BYTES_MAX: u64 = 16 << 10;
@@ -55,8 +57,15 @@ impl Platform for Simulated {
         false
     }
 
-    fn disk_latency(&self) -> Option<Duration> {
-        Some(Machine::sample_disk_latency())
+    fn disk_latency(&self, work: DiskWork) -> Option<Duration> {
+        Some(current(|machine| machine.disk.latency(work, &mut machine.rng)))
+    }
+
+    fn reached(&self, mechanism: Mechanism) {
+        current(|machine| {
+            machine.reached.insert(mechanism);
+            machine.disk.reached(mechanism);
+        });
     }
 
     fn sizes(&self) -> &'static Sizes {
@@ -75,6 +84,7 @@ impl Disk for Simulated {
     }
 
     fn write(&self, path: &Path, content: &[u8]) -> io::Result<()> {
+        check_power()?;
         fs::write(path, content)
     }
 
@@ -87,9 +97,12 @@ impl Disk for Simulated {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        check_power()?;
         machine::rename_tables(from, to);
         if !fs::metadata(from)?.is_dir() {
-            return fs::rename(from, to);
+            fs::rename(from, to)?;
+            current(|machine| machine.page_cache.forget(to));
+            return Ok(());
         }
         // The simulated file system leaves behind what is in a directory.
         fs::create_dir(to)?;
@@ -102,6 +115,7 @@ impl Disk for Simulated {
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
+        check_power()?;
         fs::remove_file(path)
     }
 
@@ -126,7 +140,7 @@ impl Disk for Simulated {
 
     fn sync(&self, path: &Path) -> io::Result<()> {
         match fs::metadata(path)?.is_dir() {
-            true => fs::sync_dir(path),
+            true => check_power().and_then(|()| fs::sync_dir(path)),
             false => self.open(path, Mode::Read)?.sync_all(),
         }
     }
@@ -137,7 +151,7 @@ impl Disk for Simulated {
     }
 
     fn free_bytes(&self, _: &Path) -> io::Result<u64> {
-        Ok(current(|machine| machine.free_bytes))
+        Ok(current(|machine| machine.disk.conditions.free_bytes))
     }
 
     /// A file grows by itself, so most of it need not take memory.

@@ -22,6 +22,7 @@ impl Tree for MemoryTree {
     fn write(&self, rows: &mut dyn Iterator<Item = Write>) -> io::Result<()> {
         let rows: Vec<_> = rows.collect::<io::Result<_>>()?;
         assert!(rows.is_sorted_by(|one, next| one.0 < next.0), "rows are in order");
+        machine::check_power()?;
         machine::check_disk()?;
         let MemoryVersion(all) = &mut *self.0.lock();
         let all = Arc::make_mut(all);
@@ -57,6 +58,9 @@ impl Version for MemoryVersion {
 
     /// It finds one row after the other, so a reader that needs few of them is quick.
     fn range(&self, from: Bound<Vec<u8>>, end: Vec<u8>) -> Rows {
+        if let Err(damage) = machine::current(|machine| machine.disk.check_read(&mut machine.rng)) {
+            return Box::new(iter::once(Err(damage)));
+        }
         let (rows, mut from) = (Arc::clone(&self.0), from.map(Slice::from));
         Box::new(iter::from_fn(move || {
             let (key, row) = rows.range((from.clone(), Bound::Unbounded)).next()?;

@@ -1,6 +1,7 @@
 //! What can go wrong.
 
 use clap::ValueEnum;
+use katakv_platform::{DiskWork, Mechanism};
 use std::fmt;
 use std::time::Duration;
 
@@ -43,6 +44,18 @@ pub enum FaultKind {
     LeadershipTransfer,
     /// A node gets a message in the name of a peer that no peer sends.
     InvalidMessage,
+    /// A bit changes in the last write of a node's log, where it looks like a torn tail.
+    FlippedTail,
+    /// The log, the tables or the whole disk take nothing any more. In the end the machine loses power.
+    HungDisk,
+    /// Some reads of the tables meet a wrong checksum.
+    DamagedTable,
+    /// A node is away, and then loses power between two disk calls of catching up.
+    AimedPowerFailure,
+    /// A node and its peers do not reach each other. Clients do.
+    CutFromPeers,
+    /// A clock is a day ahead or behind. Only as a fault that stays.
+    WrongClock,
 }
 
 /// A fault of one run.
@@ -68,6 +81,16 @@ const RECALL: Duration = Duration::from_secs(5);
 const LATE_ANSWER: Duration = Duration::from_millis(400);
 /// A disk stops so long before the power fails: so there are writes that it has not finished.
 const POWER_FAILS: Duration = Duration::from_millis(40);
+/// For how long a node runs at the end of an aimed power failure, and has been away before at least.
+pub(super) const AIMING: Duration = Duration::from_millis(1500);
+/// After which moments the power may fail, and within how many disk calls.
+const AIMS: [Mechanism; 4] = [
+    Mechanism::LogRepair,
+    Mechanism::SnapshotStaged,
+    Mechanism::SnapshotInstalled,
+    Mechanism::Checkpoint,
+];
+const AIMED_CALLS: usize = 16;
 
 impl FaultKind {
     pub fn name(self) -> String {
@@ -93,15 +116,20 @@ impl FaultKind {
     pub fn loses_data(self) -> bool {
         matches!(
             self,
-            FaultKind::LostDisk | FaultKind::OldDisk | FaultKind::FlippedBit
+            FaultKind::LostDisk | FaultKind::OldDisk | FaultKind::FlippedBit | FaultKind::FlippedTail
         )
+    }
+
+    /// Whether a node may lose what it had synced, and cannot see that by itself.
+    pub fn goes_back(self) -> bool {
+        matches!(self, FaultKind::OldDisk | FaultKind::FlippedTail)
     }
 }
 
 impl Fault {
     /// When no other fault may happen, because the peers alone know what the node has forgotten.
     pub(super) fn needs_peers(&self) -> Option<(Duration, Duration)> {
-        (self.kind == FaultKind::OldDisk).then(|| (self.begins, self.ends + RECALL))
+        self.kind.goes_back().then(|| (self.begins, self.ends + RECALL))
     }
 
     /// Whether the store promises to survive both in one run.
@@ -114,16 +142,37 @@ impl Fault {
     }
 
     /// Whether the process of `machine` does not run because of it.
-    pub fn keeps_down(&self, machine: usize, is_node: bool) -> bool {
+    pub fn keeps_down(&self, machine: usize, is_node: bool, now: Duration) -> bool {
         match self.kind {
+            FaultKind::AimedPowerFailure => self.machine == machine && now + AIMING < self.ends,
             FaultKind::Blackout => is_node,
             FaultKind::Kill
             | FaultKind::PowerFailure
             | FaultKind::Stop
             | FaultKind::LostDisk
+            | FaultKind::FlippedTail
             | FaultKind::FlippedBit => self.machine == machine,
             _ => false,
         }
+    }
+
+    /// After which moment an aimed power failure comes, and after how many disk calls.
+    pub fn aim(&self) -> (Mechanism, u32) {
+        let drawn = self.draw(AIMS.len() * AIMED_CALLS);
+        (AIMS[drawn % AIMS.len()], (drawn / AIMS.len()) as u32)
+    }
+
+    /// What hangs or crawls on a disk.
+    pub fn disk_work(&self) -> &'static [DiskWork] {
+        match self.draw(300) % 3 {
+            0 => &[DiskWork::Log],
+            1 => &[DiskWork::Tables],
+            _ => &[DiskWork::Log, DiskWork::Tables, DiskWork::Other],
+        }
+    }
+
+    fn draw(&self, count: usize) -> usize {
+        ((self.severity * count as f64) as usize).min(count - 1)
     }
 
     pub fn is_active(&self, now: Duration) -> bool {
@@ -187,11 +236,26 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
             "{machine} goes back to the disk of this moment at the end; {third} is cut off, and then {other} is paused"
         ),
         FaultKind::FlippedBit => format!("{machine} is down, and a bit of its log changes"),
-        FaultKind::SlowDisk => format!("the disk of {machine} is slow"),
+        FaultKind::FlippedTail => {
+            format!("{machine} is down, and a bit of the last write of its log changes")
+        }
+        FaultKind::SlowDisk => format!("the disk of {machine} is slow for {:?}", fault.disk_work()),
+        FaultKind::HungDisk => format!("the disk of {machine} hangs for {:?}", fault.disk_work()),
+        FaultKind::DamagedTable => format!("the tables of {machine} have damaged blocks"),
+        FaultKind::AimedPowerFailure => {
+            let (aim, calls) = fault.aim();
+            format!(
+                "{machine} is away, and then loses power {calls} disk calls after this: {}",
+                aim.name()
+            )
+        }
+        FaultKind::CutFromPeers => format!("{machine} is cut off from its peers"),
+        FaultKind::WrongClock if fault.severity < 0.5 => format!("the clock of {machine} is a day behind"),
+        FaultKind::WrongClock => format!("the clock of {machine} is a day ahead"),
         FaultKind::FailingDisk => {
             format!("the disk of {machine} refuses some writes, and then its power fails")
         }
-        FaultKind::FullDisk => format!("the disk of {machine} is full"),
+        FaultKind::FullDisk => format!("the disk of {machine} is full, or nearly so"),
         FaultKind::Pause => format!("{machine} is paused"),
         FaultKind::ClockDrift => format!("the clock of {machine} is {:.0} % fast", percent / 10.0),
         FaultKind::ClockJump => format!("the clock of {machine} jumps ahead"),

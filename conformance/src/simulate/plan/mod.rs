@@ -3,6 +3,7 @@
 //! No cluster is damaged beyond what the specification promises to survive: see [`Fault::goes_with`].
 
 mod fault;
+mod lasting;
 mod left_out;
 mod seed;
 
@@ -28,6 +29,10 @@ const FAULT_MIN: Duration = Duration::from_millis(30);
 const FAULT_MAX: Duration = Duration::from_secs(4);
 /// For how long a restarted node is busy with repairs and snapshots.
 const RECOVERING: Duration = Duration::from_millis(500);
+/// How long after the last fault the cluster is whole again, so that one node may fall sick for good.
+const RECOVERED: Duration = Duration::from_secs(6);
+/// After how long a leader transfers a partition that another node should lead.
+const BALANCE_AFTER: Duration = Duration::from_secs(2);
 const CLIENTS: u32 = 12;
 const TIMER_FACTOR_MAX: u32 = 3;
 
@@ -43,6 +48,10 @@ pub struct Plan {
     pub faults: Vec<Fault>,
     /// When all faults are over, and the clients end.
     pub ends: Duration,
+    /// If the last faults stay: from when on nothing is left of the others.
+    pub lasting_from: Option<Duration>,
+    /// As in the configuration of a node.
+    pub balance_after: Option<Duration>,
 }
 
 impl Plan {
@@ -51,9 +60,15 @@ impl Plan {
         let mut rng = StdRng::seed_from_u64(seed.first());
         let nodes = rng.random_range(2..=5).max(3);
         let timer_factor = rng.random_range(1..=TIMER_FACTOR_MAX);
+        // The bound on an operation is that of the usual timers.
+        let timer_factor = if seed.is_lasting() { 1 } else { timer_factor };
+        let balance_after = rng.random::<bool>().then_some(BALANCE_AFTER);
         let mut faults: Vec<Fault> = Vec::new();
         let mut begins = CALM;
-        for number in seed.numbers() {
+        let (ending, staying) = seed
+            .numbers()
+            .split_at(seed.numbers().len() - usize::from(seed.is_lasting()));
+        for number in ending {
             let mut rng = StdRng::seed_from_u64(*number);
             let mut drawn = draw(&mut rng, nodes, begins);
             // Otherwise there would hardly ever be such faults.
@@ -66,6 +81,22 @@ impl Plan {
             }
             begins += PHASE;
         }
+        let lasting_from = staying.first().map(|number| {
+            let from = begins
+                + if ending.is_empty() {
+                    Duration::ZERO
+                } else {
+                    RECOVERED
+                };
+            let drawn = lasting::draw(&mut StdRng::seed_from_u64(!number), nodes, from);
+            faults.extend(
+                (faults.len()..)
+                    .zip(drawn)
+                    .map(|(number, fault)| Fault { number, ..fault }),
+            );
+            begins = from + lasting::PHASE;
+            from
+        });
         faults.retain(|fault| !left_out::has_fault(left_out, fault));
         let clients = (1..=CLIENTS).filter(|client| !left_out.contains(&Part::Client(*client)));
         Plan {
@@ -75,20 +106,15 @@ impl Plan {
             clients: clients.collect(),
             faults,
             ends: begins,
+            lasting_from,
+            balance_after,
         }
     }
 
-    /// How wrong the clocks can be together.
-    pub fn clock_error(&self) -> Duration {
-        self.faults
-            .iter()
-            .map(|fault| fault.clock_ahead(fault.ends))
-            .sum()
-    }
-
-    /// How long the faults can hold up a leader.
-    pub fn outage(&self) -> Duration {
-        self.faults.iter().map(|fault| fault.ends - fault.begins).sum()
+    /// The faults that end, and those that stay.
+    pub fn ending_and_lasting(&self) -> (&[Fault], &[Fault]) {
+        let ends = |fault: &Fault| self.lasting_from.is_none_or(|from| fault.begins < from);
+        self.faults.split_at(self.faults.partition_point(ends))
     }
 }
 
@@ -96,6 +122,7 @@ impl Plan {
 /// not always hide another.
 fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
     let kinds = FaultKind::value_variants().iter().copied();
+    let kinds = kinds.filter(|kind| *kind != FaultKind::WrongClock);
     let count = rng.random_range(1..=6);
     let kinds = kinds.choose_multiple(rng, count);
     let mut faults = Vec::new();
@@ -111,11 +138,15 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         others.shuffle(rng);
         let from = begins + PHASE.mul_f64(rng.random::<f64>());
         let ratio = FAULT_MAX.as_secs_f64() / FAULT_MIN.as_secs_f64();
+        let aiming = match kind {
+            FaultKind::AimedPowerFailure => 2 * fault::AIMING,
+            _ => Duration::ZERO,
+        };
         let fault = Fault {
             number: 0,
             kind,
             begins: from,
-            ends: (from + FAULT_MIN.mul_f64(ratio.powf(rng.random()))).min(begins + PHASE),
+            ends: (from + aiming + FAULT_MIN.mul_f64(ratio.powf(rng.random()))).min(begins + PHASE),
             machine: others[0],
             other: others[1],
             third: others[2],
@@ -162,10 +193,30 @@ mod tests {
 
     #[test]
     fn every_kind_of_fault_is_drawn() {
-        let drawn = (1..=500).flat_map(|number| faults(&Seed::new(number)));
+        let drawn = (1..=500).flat_map(|number| [Seed::new(number), Seed::new(number).lasting()]);
+        let drawn = drawn.flat_map(|seed| faults(&seed));
         let drawn: BTreeSet<FaultKind> = drawn.map(|fault| fault.kind).collect();
         let all: BTreeSet<FaultKind> = FaultKind::value_variants().iter().copied().collect();
         assert_eq!(drawn, all);
+    }
+
+    #[test]
+    fn faults_that_stay_leave_all_nodes_but_one_healthy() {
+        for number in 1..=200 {
+            let seed: Seed = format!("L{number}.7{number}").parse().unwrap();
+            let plan = Plan::new(&seed, &LeftOut::new());
+            let (ending, lasting) = plan.ending_and_lasting();
+            assert!(
+                ending
+                    .iter()
+                    .all(|fault| fault.ends + RECOVERED <= lasting[0].begins)
+            );
+            let is_of = |node, fault: &Fault| {
+                fault.machine == node || (fault.kind, fault.other) == (FaultKind::CutLink, node)
+            };
+            assert!((0..plan.nodes).any(|node| lasting.iter().all(|fault| is_of(node, fault))));
+            assert!(lasting.iter().all(|fault| fault.ends == plan.ends), "{seed}");
+        }
     }
 
     #[test]

@@ -3,23 +3,36 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// `17` is a run. `17.5` is the same run, continued with the faults of 5.
+/// `17` is a run. `17.5` is the same run, continued with the faults of 5. In `L17` the faults stay.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Seed(Vec<u64>);
+pub struct Seed(Vec<u64>, bool);
+
+const LASTING: &str = "L";
 
 /// The text is no seed.
 #[derive(Debug, thiserror::Error)]
-#[error("a seed is a number, such as 17, or several, such as 17.5")]
+#[error(
+    "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay"
+)]
 pub struct InvalidSeed;
 
 impl Seed {
     pub fn new(number: u64) -> Seed {
-        Seed(vec![number])
+        Seed(vec![number], false)
     }
 
-    /// The same run, and then the faults of `number`.
+    /// The same, but the faults of its last number stay.
+    pub fn lasting(self) -> Seed {
+        Seed(self.0, true)
+    }
+
+    pub fn is_lasting(&self) -> bool {
+        self.1
+    }
+
+    /// The same numbers, and then the faults of `number`. All of its faults end.
     pub fn continued(&self, number: u64) -> Seed {
-        Seed([&self.0[..], &[number]].concat())
+        Seed([&self.0[..], &[number]].concat(), false)
     }
 
     /// It decides everything but the later faults.
@@ -36,7 +49,7 @@ impl Seed {
 impl fmt::Display for Seed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let numbers: Vec<String> = self.0.iter().map(u64::to_string).collect();
-        f.write_str(&numbers.join("."))
+        write!(f, "{}{}", if self.1 { LASTING } else { "" }, numbers.join("."))
     }
 }
 
@@ -44,7 +57,10 @@ impl FromStr for Seed {
     type Err = InvalidSeed;
 
     fn from_str(text: &str) -> Result<Seed, InvalidSeed> {
-        let numbers: Result<Vec<u64>, _> = text.split('.').map(str::parse).collect();
-        numbers.map(Seed).map_err(|_| InvalidSeed)
+        let lasting = text.strip_prefix(LASTING);
+        let numbers: Result<Vec<u64>, _> = lasting.unwrap_or(text).split('.').map(str::parse).collect();
+        numbers
+            .map(|numbers| Seed(numbers, lasting.is_some()))
+            .map_err(|_| InvalidSeed)
     }
 }

@@ -1,6 +1,6 @@
 //! What the answers say about the log of each partition.
 
-use super::Clocks;
+use super::Excuses;
 use crate::simulate::history::{Answer, Operation, Request};
 use katakv_client::client::{
     AckLevel, Bytes, EntryId, Epoch, Error, Fate, Index, LostRange, Op, Partition, Transaction,
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 pub struct Evidence<'a> {
     pub operations: &'a [Operation],
-    pub clocks: Clocks,
+    pub excuses: Excuses<'a>,
     /// Entries that an answer showed to be committed, and the operations with these answers.
     pub committed: Vec<(Partition, EntryId, &'a Operation)>,
     /// Entries that an answer called lost.
@@ -42,10 +42,10 @@ pub struct View<'a> {
 }
 
 impl<'a> Evidence<'a> {
-    pub fn new(operations: &'a [Operation], clocks: Clocks) -> Evidence<'a> {
+    pub fn new(operations: &'a [Operation], excuses: Excuses<'a>) -> Evidence<'a> {
         let mut evidence = Evidence {
             operations,
-            clocks,
+            excuses,
             committed: Vec::new(),
             lost: Vec::new(),
             views: Vec::new(),

@@ -23,13 +23,14 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
         operation,
         ..
     } = *view;
-    let clocks = evidence.clocks;
     let (changed, Op::PutWithTtl { ttl_ms, .. }, write) = evidence.last_change(key, index)? else {
         return None;
     };
     let ttl = Duration::from_millis(*ttl_ms);
+    let (from, to) = (write.began.time, operation.ended?.time);
+    let (drift, late) = (evidence.excuses.drift(from, to), evidence.excuses.late(from, to));
     let Some(version) = version else {
-        let is_early = operation.ended?.time + clocks.drift < write.began.time + ttl;
+        let is_early = operation.ended?.time + drift < write.began.time + ttl;
         return (is_early && !evidence.may_be_removed(view))
             .then(|| format!("{key} has expired too early:\n  {write}\n  {operation}"));
     };
@@ -42,7 +43,7 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
     );
     // A new leader finds keys that are due already. It removes them as soon as it leads.
     let removable = (write.ended?.time + ttl).max(evidence.first_answer_in_epoch(view)?);
-    let is_late = operation.began.time > removable + clocks.drift + clocks.late;
+    let is_late = operation.began.time > removable + drift + late;
     (is_linearizable && is_late && version.index == changed)
         .then(|| format!("{key} should have expired long ago:\n  {write}\n  {operation}"))
 }

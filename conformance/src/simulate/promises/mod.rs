@@ -7,11 +7,13 @@
 mod committed_stays;
 mod evidence;
 mod exactly_once;
+mod excuses;
 mod expiry;
 mod linearizable;
 mod quarantine;
 mod recovery;
 mod scans;
+mod service;
 mod sessions;
 mod states;
 #[cfg(test)]
@@ -19,20 +21,11 @@ mod tests;
 
 use super::history::Operation;
 use evidence::Evidence;
-use std::time::Duration;
-
-/// How exact the time of an expiry can be.
-#[derive(Clone, Copy, Debug)]
-pub struct Clocks {
-    /// The largest difference between two clocks, of nodes or of the history.
-    pub drift: Duration,
-    /// How long a leader needs at most until it has removed a key that is due.
-    pub late: Duration,
-}
+pub use excuses::Excuses;
 
 type Promise = fn(&Evidence<'_>) -> Vec<String>;
 
-const PROMISES: [(&str, Promise); 9] = [
+const PROMISES: [(&str, Promise); 10] = [
     ("what is committed stays", committed_stays::check),
     ("a read shows one committed state", states::check),
     ("linearizable", linearizable::check),
@@ -41,13 +34,14 @@ const PROMISES: [(&str, Promise); 9] = [
     ("a lost write is in quarantine", quarantine::check),
     ("a key exists for its TTL", expiry::check),
     ("a scan is complete and in order", scans::check),
+    ("a healthy majority serves", service::check),
     ("the cluster recovers", recovery::check),
 ];
 
 /// What the answers contradict: for each violation the promise, and the operations that cannot both be right. The
 /// history must be complete: with what the last reader was answered.
-pub fn broken_promises(operations: &[Operation], clocks: Clocks) -> Vec<String> {
-    let evidence = Evidence::new(operations, clocks);
+pub fn broken_promises(operations: &[Operation], excuses: Excuses<'_>) -> Vec<String> {
+    let evidence = Evidence::new(operations, excuses);
     let broken = |(name, check): (&str, Promise)| {
         let violations = check(&evidence).into_iter();
         violations

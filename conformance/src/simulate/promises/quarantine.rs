@@ -20,8 +20,10 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
             (&operation.request, &operation.answer)
             && let partition = partition(transaction)
             && evidence.fate(partition, written.at) == Fate::Truncated
-            // If a disk has lost data, nobody was asked.
-            && kept.get(&partition).is_some_and(|kept| !kept.contains(&written.at))
+            && !evidence.excuses.has_lost(written.node, operation.began.time)
+            && kept
+                .get(&partition)
+                .is_some_and(|kept| !kept.contains(&written.at))
         {
             violations.push(format!("no node has kept this write:\n  {operation}"));
         }

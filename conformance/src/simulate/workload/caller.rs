@@ -3,7 +3,7 @@
 use super::call::call;
 use super::requests::partitions;
 use crate::simulate::history::{Answer, History, Request};
-use katakv_client::client::{Bytes, Client, Cursor, EntryId, Error, Partition, Session};
+use katakv_client::client::{AckLevel, Bytes, Client, Cursor, EntryId, Error, Partition, Session};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
@@ -29,6 +29,7 @@ pub async fn run_client(
     number: u32,
     connect: impl Fn() -> Client,
     read_takes: Duration,
+    levels: &[AckLevel],
     mut rng: StdRng,
     history: &History,
     until: Instant,
@@ -40,6 +41,7 @@ pub async fn run_client(
         connect: &connect,
         client: client.clone(),
         rng: StdRng::seed_from_u64(rng.random()),
+        levels,
         history,
         session: (history.new_session(), Session::default()),
         versions: BTreeMap::new(),
@@ -71,6 +73,7 @@ pub struct Caller<'a, C> {
     connect: &'a C,
     client: Client,
     pub(super) rng: StdRng,
+    pub(super) levels: &'a [AckLevel],
     history: &'a History,
     session: (u32, Session),
     /// What this caller has read last.

@@ -8,7 +8,8 @@ use super::call::call;
 use super::caller::NO_TIMEOUT;
 use super::requests::{keys, partitions};
 use crate::simulate::history::{Answer, History, Operation, Read, Request};
-use katakv_client::client::{AckLevel, Client, EntryId, Error, Fate, NodeId, Op, Partition, Session};
+use katakv_client::client::{AckLevel, Client, EntryId, Error, Fate, Op, Partition, Session};
+use katakv_client::placement::Placement;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -20,12 +21,7 @@ const ATTEMPTS: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Asks what became of everything. Call it when all clients have ended, and all nodes have run for a while.
-/// `quarantines` says which nodes must have kept the lost writes of a partition.
-pub async fn read_final_state(
-    client: &Client,
-    quarantines: impl Fn(Partition) -> Vec<NodeId>,
-    history: &History,
-) {
+pub async fn read_final_state(client: &Client, placement: &Placement, history: &History) {
     while let Some((number, mut session)) = history.take_session(|_| 0) {
         ask(client, history, (number, &mut session), Request::Confirm).await;
     }
@@ -40,7 +36,7 @@ pub async fn read_final_state(
         .await;
     }
     for partition in partitions() {
-        for node in quarantines(partition) {
+        for node in placement.replicas(partition) {
             let request = Request::Quarantine { node, partition };
             ask(client, history, (session.0, &mut session.1), request).await;
         }

@@ -18,7 +18,6 @@ const PREFIX: &str = "k";
 const PARTITIONS: u8 = 2;
 const COUNTER: &str = "kn";
 const LIST: &str = "kl";
-const LEVELS: [AckLevel; 3] = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All];
 /// Short enough to expire during a run, long enough to be read before.
 const TTL_MS: [u64; 3] = [20, 300, 2_000];
 
@@ -147,6 +146,6 @@ impl<C: Fn() -> Client> Caller<'_, C> {
     }
 
     fn level(&mut self) -> AckLevel {
-        *LEVELS.choose(&mut self.rng).unwrap_or(&AckLevel::Quorum)
+        *self.levels.choose(&mut self.rng).unwrap_or(&AckLevel::Quorum)
     }
 }

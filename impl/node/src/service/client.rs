@@ -15,6 +15,7 @@ use katakv_net::capacity::budget::Share;
 use katakv_net::capacity::counters::Bound;
 use katakv_net::exchange::Service;
 use katakv_net::replies::ReplyPermit;
+use katakv_platform::Mechanism;
 use tokio::task::JoinSet;
 
 /// A client of this node.
@@ -118,6 +119,7 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
     if let ClientRequest::Partition { partition, body, .. } = request
         && !(shared.disk_space.has_room_for(body) && followers_have_room(shared, *partition, body))
     {
+        Mechanism::DiskFull.reached();
         shared.capacity.counters.reached(Bound::DiskSpace);
         return Some(shared.responder().response(Refusal::DiskFull));
     }

@@ -17,12 +17,14 @@ use crate::bounds::{REPLY_BYTES_PER_ITERATION, REPLY_BYTES_PER_STEP};
 use crate::driver::{Driver, Output, Replica};
 use katakv_core::{EntryId, Message, Partition, RequestBody};
 use katakv_net::capacity::counters::{Bound, BoundCounters};
-use katakv_storage::store::{MEMTABLE_BYTES_MAX, Stores};
+use katakv_platform::{Mechanism, sizes};
+use katakv_storage::store::Stores;
 use std::mem;
 use tokio::sync::OwnedSemaphorePermit;
 
-const WRITES_REFUSED_FROM: usize = MEMTABLE_BYTES_MAX / 2;
-const ENTRIES_DROPPED_FROM: usize = MEMTABLE_BYTES_MAX / 4 * 3;
+/// In quarters of the memtable.
+const WRITES_REFUSED_FROM: usize = 2;
+const ENTRIES_DROPPED_FROM: usize = 3;
 
 /// What one worker has taken on.
 pub(super) struct Backpressure {
@@ -51,18 +53,20 @@ impl Backpressure {
 
     /// Whether a client's request has to wait for the store.
     pub(super) fn refuses(&self, stores: &Stores, request: &RequestBody) -> bool {
-        request.write_level().is_some() && self.memtable_has_reached(stores, WRITES_REFUSED_FROM)
+        request.write_level().is_some()
+            && self.memtable_has_reached(stores, WRITES_REFUSED_FROM, Mechanism::WriteRefused)
     }
 
     /// Whether a peer's message has to wait for the store. The network could have lost it, too.
     pub(super) fn drops(&self, stores: &Stores, message: &Message) -> bool {
         matches!(message, Message::Append { entries, .. } if !entries.is_empty())
-            && self.memtable_has_reached(stores, ENTRIES_DROPPED_FROM)
+            && self.memtable_has_reached(stores, ENTRIES_DROPPED_FROM, Mechanism::EntriesDropped)
     }
 
-    fn memtable_has_reached(&self, stores: &Stores, bytes: usize) -> bool {
-        let has_reached = stores.memtable_bytes() >= bytes;
+    fn memtable_has_reached(&self, stores: &Stores, quarters: usize, mechanism: Mechanism) -> bool {
+        let has_reached = stores.memtable_bytes() >= sizes().memtable_bytes_max / 4 * quarters;
         if has_reached {
+            mechanism.reached();
             self.counters.reached(Bound::Memtable);
         }
         has_reached

@@ -10,6 +10,7 @@ use super::transfer_leadership::cannot_lead;
 use crate::driver::{Driver, Replica};
 use katakv_client::placement::Placement;
 use katakv_core::{Log, NodeId, PARTITIONS, Partition, Role};
+use katakv_platform::Mechanism;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -54,6 +55,7 @@ impl Balance {
         })?;
         // If it does not succeed, the next attempt comes as late as this one.
         leaders.renew(partition, now);
+        Mechanism::Balanced.reached();
         tracing::info!(%partition, %to, "transferring leadership, to balance the nodes");
         Some((partition, to))
     }

@@ -20,6 +20,7 @@ use crate::driver::{Compaction, Driver};
 use crate::error::ServeError;
 use crate::snapshots::ActiveTransfers;
 use katakv_core::{Index, Input, PARTITIONS, Partition};
+use katakv_platform::Mechanism;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -183,6 +184,7 @@ impl Worker {
         let Some((compaction, compactable)) = ready else {
             return Ok(());
         };
+        Mechanism::Checkpoint.reached();
         for (partition, to) in compactable {
             self.handle(partition, Input::Compact { to })?;
         }

@@ -14,7 +14,7 @@ use crate::disk::tree::{Slice, Tree};
 use crate::wal::Identity;
 use katakv_codec as codec;
 use katakv_core::{Entry, EntryId, Partition};
-use katakv_platform::sizes;
+use katakv_platform::{Mechanism, sizes};
 use serde::{Deserialize, Serialize};
 use std::ops::Bound::{Included, Unbounded};
 use std::path::{Path, PathBuf};
@@ -141,6 +141,7 @@ impl Engine {
         generation: u64,
         items: impl Iterator<Item = (&'a [u8], &'a [u8])>,
     ) -> Result<(), StoreError> {
+        Mechanism::SnapshotStaged.reached();
         let mut whole_key = generation_key(partition, generation);
         self.write(items.map(|(key, row)| {
             whole_key.truncate(GENERATION_PREFIX_BYTES);
@@ -220,6 +221,7 @@ impl Engine {
                 return Ok(());
             }
         }
+        Mechanism::SpaceReclaimed.reached();
         self.tree.compact_all().map_err(self.failed("compact the store"))
     }
 

@@ -5,6 +5,7 @@ use super::Shared;
 use super::error::StoreError;
 use super::flusher::ReportPanic;
 use katakv_core::Partition;
+use katakv_platform::{DiskWork, disk_latency};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -56,6 +57,7 @@ async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), StoreError> {
         shared.deleted_keys_wait.swap(false, Ordering::AcqRel);
     }
     // First the disk gets the position that names the next generation, and all changes of this one.
+    disk_latency(DiskWork::Tables).await;
     if shared.flush().is_err() {
         // The failure is reported already.
         return Ok(());

@@ -68,7 +68,7 @@ use crate::wal::Identity;
 use engine::{Engine, Position};
 use garbage_collector::Garbage;
 use katakv_core::{Partition, StoreData};
-use katakv_platform::BackgroundTask;
+use katakv_platform::{BackgroundTask, Sizes, sizes};
 use memtable::Memtable;
 use parking_lot::Mutex;
 use snapshot::Pending;
@@ -80,7 +80,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 /// How many bytes of keys and values may wait for the engine. Each change counts a fixed number of bytes
 /// more.
-pub const MEMTABLE_BYTES_MAX: usize = 64 << 20;
+pub const MEMTABLE_BYTES_MAX: usize = Sizes::REAL.memtable_bytes_max;
 
 /// The stores of all partitions of a node.
 ///
@@ -114,7 +114,7 @@ impl Stores {
     /// # Errors
     /// Any [`StoreError`].
     pub fn open(dir: &Path, identity: Identity) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
-        Stores::open_bounded(dir, identity, MEMTABLE_BYTES_MAX)
+        Stores::open_bounded(dir, identity, sizes().memtable_bytes_max)
     }
 
     fn open_bounded(

@@ -9,6 +9,7 @@ use katakv_core::{
     Bytes, Change, ClientTable, ClientUpdate, Deadlines, Entry, EntryId, Partition, Scan, ScanPage,
     SnapshotData, Store, Versioned, bounded,
 };
+use katakv_platform::Mechanism;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -98,6 +99,7 @@ impl Store for PartitionStore {
             "entries are applied in order, each once"
         );
         if self.shared.memtable.is_full() {
+            Mechanism::ApplyWaits.reached();
             tracing::warn!("applying waits for the storage engine");
             // If it has failed, the node is about to end, and must not hang.
             let _ = self.shared.flush();
@@ -172,6 +174,7 @@ impl Store for PartitionStore {
         self.shared
             .last_generation
             .fetch_max(generation, Ordering::Relaxed);
+        Mechanism::SnapshotInstalled.reached();
         let former = self.position.generation;
         self.position = Position { applied, generation };
         self.recent = RecentReads::default();

@@ -14,6 +14,7 @@
 use std::io;
 
 use crate::disk::File;
+use katakv_platform::Mechanism;
 
 /// The size of a block of most file systems.
 const BLOCK_BYTES: usize = 4 << 10;
@@ -41,6 +42,9 @@ impl BlockWriter {
     pub(super) fn new(file: Box<dyn File>, written: &[u8], bytes: u64) -> BlockWriter {
         let block = BLOCK_BYTES as u64;
         let is_direct = bytes.is_multiple_of(block) && file.bypass_page_cache(block);
+        if is_direct {
+            Mechanism::DirectWrites.reached();
+        }
         let block_bytes = if is_direct { BLOCK_BYTES } else { 1 };
         let (full, partial) = written.split_at(written.len() - written.len() % block_bytes);
         BlockWriter {

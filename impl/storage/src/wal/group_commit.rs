@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::error::WalError;
 use super::log::Wal;
-use katakv_platform::{self as platform, BackgroundTask};
+use katakv_platform::{self as platform, BackgroundTask, DiskWork};
 
 /// How many submissions form one group at most: callers may submit as fast as they are taken, and a group
 /// must end.
@@ -119,7 +119,7 @@ impl<N: FnMut(GroupResult)> GroupCommit<N> {
             }
         }
         self.wal.flush()?;
-        platform::disk_latency().await;
+        platform::disk_latency(DiskWork::Log).await;
         self.wal.sync()?;
         // `None` is the minimum: no segment is purged before every producer has made a checkpoint.
         let first_needed = self.checkpoints.iter().copied().min().flatten();

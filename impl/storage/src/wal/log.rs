@@ -8,7 +8,7 @@ use super::error::WalError;
 use super::format::{HEADER_BYTES, Header, Identity, Lsn, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES, Record};
 use super::segment::Segment;
 use crate::disk::disk;
-use katakv_platform::{self as platform, Begun};
+use katakv_platform::{self as platform, Begun, Mechanism};
 
 /// How a log lays out its files. It may change between two starts: no segment shrinks, and only the last one
 /// grows.
@@ -172,6 +172,7 @@ impl Wal {
         disk().remove_file(&file).map_err(WalError::io("remove", &file))?;
         self.directory.sync()?;
         self.first_segment += 1;
+        Mechanism::Purge.reached();
         Ok(())
     }
 
@@ -233,6 +234,7 @@ impl Wal {
             first_lsn: self.appended_through.next(),
         })?;
         self.segment = segment;
+        Mechanism::Rotation.reached();
         Ok(())
     }
 

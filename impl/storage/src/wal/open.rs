@@ -10,6 +10,7 @@ use super::headers;
 use super::log::{Wal, WalConfig};
 use super::recovery::{self, RecoveryReport, Scan, TornTail};
 use super::repair::repair;
+use katakv_platform::Mechanism;
 
 impl Wal {
     /// Opens the log in `dir`, or creates one, and calls `replay` with lsn, partition and payload of each
@@ -102,6 +103,7 @@ impl ScannedLog {
             scan,
         } = self;
         let report = scan.report;
+        Mechanism::LogRepair.reached();
         let segment = repair(
             &directory,
             scan.tail,
@@ -116,6 +118,7 @@ impl ScannedLog {
             intact_records,
         }) = &report.torn_tail
         {
+            Mechanism::TornTail.reached();
             tracing::warn!(file = %file.display(), offset, bytes, intact_records, "cut a torn tail");
         }
         let wal = Wal {

@@ -6,7 +6,7 @@
 
 mod operation;
 
-use super::{Clocks, broken_promises};
+use super::{Excuses, broken_promises};
 use crate::simulate::history::Operation;
 use operation::operation;
 use std::time::Duration;
@@ -99,7 +99,9 @@ scan | 1 put a quorum e1:3 | 2 page k=a@e1:3 k=a@e1:3 at e1:4 | 2 page k=a@e1:3 
 session | 1 get - at e1:5, 1 elsewhere e1:9 | 1 get - at e1:4 | 1 get - at e1:5
 state | 3 add 3 unknown, 1 put b quorum e1:4 | 2 stale 3 e1:3 at e1:4 | 2 stale 3 e1:3 at e1:3
 ";
-const CLOCKS: Clocks = Clocks {
+const CLOCKS: Excuses<'static> = Excuses {
+    faults: &[],
+    lasting: None,
     drift: Duration::from_millis(5),
     late: Duration::from_secs(1),
 };

@@ -1,0 +1,99 @@
+//! What is wrong with the disk of a machine.
+
+use katakv_platform::{DiskWork, Mechanism};
+use rand::Rng;
+use std::io;
+use std::time::Duration;
+
+/// For ever, as far as a run goes.
+const HANGS: Duration = Duration::from_secs(3600);
+
+/// How a disk behaves at the moment.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct DiskConditions {
+    /// How long it takes at most, by [`DiskWork`]. `None` if that hangs.
+    pub latency_max: [Option<Duration>; 3],
+    /// How likely it is that it refuses a write.
+    pub failures: f64,
+    /// How likely it is that a range of the tables has a damaged block.
+    pub damage: f64,
+    pub free_bytes: u64,
+}
+
+impl DiskConditions {
+    pub const SOUND: DiskConditions = DiskConditions {
+        latency_max: [Some(Duration::from_millis(1)); 3],
+        failures: 0.0,
+        damage: 0.0,
+        free_bytes: u64::MAX,
+    };
+}
+
+/// When the power fails, counted in calls that change the disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Power {
+    Stays,
+    /// After so many calls, from the moment at which the server gets there.
+    FailsAt(Mechanism, u32),
+    /// After so many more.
+    FailsIn(u32),
+    /// No call has an effect any more.
+    HasFailed,
+}
+
+pub(super) struct DiskFaults {
+    pub(super) conditions: DiskConditions,
+    pub(super) power: Power,
+    /// Whether the process that runs was told of a damaged block.
+    pub(super) has_met_damage: bool,
+}
+
+impl DiskFaults {
+    pub(super) const NONE: DiskFaults = DiskFaults {
+        conditions: DiskConditions::SOUND,
+        power: Power::Stays,
+        has_met_damage: false,
+    };
+
+    /// Draws how long an operation takes.
+    pub(super) fn latency(&self, work: DiskWork, rng: &mut impl Rng) -> Duration {
+        let max = self.conditions.latency_max[work as usize];
+        max.map_or(HANGS, |max| max.mul_f64(rng.random::<f64>().powi(3)))
+    }
+
+    pub(super) fn reached(&mut self, mechanism: Mechanism) {
+        if let Power::FailsAt(aim, calls) = self.power
+            && aim == mechanism
+        {
+            self.power = Power::FailsIn(calls);
+        }
+    }
+
+    /// Counts a call that changes the disk. Fails if it has no power.
+    pub(super) fn check_power(&mut self) -> io::Result<()> {
+        if let Power::FailsIn(calls) = self.power {
+            self.power = calls.checked_sub(1).map_or(Power::HasFailed, Power::FailsIn);
+        }
+        match self.power {
+            Power::HasFailed => Err(io::Error::other("the power has failed")),
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if the disk refuses this write.
+    pub(super) fn check_write(&self, rng: &mut impl Rng) -> io::Result<()> {
+        match self.conditions.failures > 0.0 && rng.random_bool(self.conditions.failures) {
+            true => Err(io::Error::other("the disk has failed")),
+            false => Ok(()),
+        }
+    }
+
+    /// Fails if this read of the tables meets damage.
+    pub(super) fn check_read(&mut self, rng: &mut impl Rng) -> io::Result<()> {
+        if self.conditions.damage > 0.0 && rng.random_bool(self.conditions.damage) {
+            self.has_met_damage = true;
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "a checksum is wrong"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,53 @@
+//! Faults that stay, as in the liveness mode of TigerBeetle's simulator: one node is sick until the run ends, and all
+//! other machines are healthy. They are a majority of every partition, so the cluster has to serve.
+
+use super::{Fault, FaultKind};
+use rand::Rng;
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom, SliceRandom};
+use std::time::Duration;
+
+/// How long the faults stay.
+pub(super) const PHASE: Duration = Duration::from_secs(10);
+/// They begin within this time.
+const ONSET: Duration = Duration::from_secs(3);
+
+/// What a node can have for good.
+pub(super) const KINDS: [FaultKind; 11] = [
+    FaultKind::HungDisk,
+    FaultKind::SlowDisk,
+    FaultKind::FailingDisk,
+    FaultKind::DamagedTable,
+    FaultKind::FullDisk,
+    FaultKind::WrongClock,
+    FaultKind::CutLink,
+    FaultKind::CutFromPeers,
+    FaultKind::Isolation,
+    FaultKind::Pause,
+    FaultKind::Kill,
+];
+
+/// Draws one to three faults of one node, in a phase that begins at `begins`.
+pub(super) fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
+    let mut machines: Vec<usize> = (0..nodes).collect();
+    machines.shuffle(rng);
+    let count = *[1, 1, 1, 2, 2, 3].choose(rng).expect("there are some");
+    let kinds: Vec<FaultKind> = KINDS.choose_multiple(rng, count).copied().collect();
+    let fault = |kind| {
+        let [mut machine, mut other] = [machines[0], machines[1]];
+        if kind == FaultKind::CutLink && rng.random() {
+            (machine, other) = (other, machine);
+        }
+        Fault {
+            number: 0,
+            kind,
+            begins: begins + ONSET.mul_f64(rng.random()),
+            ends: begins + PHASE,
+            machine,
+            other,
+            third: machines[2],
+            severity: rng.random(),
+        }
+    };
+    kinds.into_iter().map(fault).collect()
+}

@@ -1,0 +1,43 @@
+//! What a server does only now and then. A simulation counts these, reports those that it never reaches, and aims
+//! faults at some of them.
+
+macro_rules! mechanisms {
+    ($($mechanism:ident: $name:literal,)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Mechanism { $($mechanism,)* }
+
+        impl Mechanism {
+            pub const ALL: &[Mechanism] = &[$(Mechanism::$mechanism),*];
+
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Mechanism::$mechanism => $name,)*
+                }
+            }
+        }
+    };
+}
+
+mechanisms! {
+    DirectWrites: "the log is written past the page cache",
+    Rotation: "the log begins a segment",
+    Purge: "the log removes a segment",
+    LogRepair: "a start repairs the end of the log",
+    TornTail: "a torn tail is cut",
+    Checkpoint: "a checkpoint",
+    SnapshotStaged: "a part of a snapshot is written",
+    SnapshotInstalled: "a snapshot is installed",
+    WriteRefused: "a write waits for the store",
+    EntriesDropped: "a follower drops entries for its store",
+    ApplyWaits: "applying waits for the store",
+    DiskFull: "a write is refused for lack of space",
+    SpaceReclaimed: "deleted keys give their space back",
+    Balanced: "the balancer transfers a leadership",
+}
+
+impl Mechanism {
+    /// It happens now.
+    pub fn reached(self) {
+        super::current().reached(self);
+    }
+}
