@@ -26,6 +26,11 @@ def run(*words: object, code: int | None = 0, text: str = "") -> "subprocess.Com
     return ended
 
 
+def check(holds: object, what: str) -> None:
+    if not holds:
+        raise RuntimeError(f"it is not true that {what}")
+
+
 def until(what: str, holds: Callable[[], object]) -> None:
     """Waits until something holds."""
     end = time.monotonic() + TIMEOUT_SECONDS
@@ -69,14 +74,21 @@ class Cluster:
     def log(self, process: int) -> Path:
         return self.folder / f"{process}.log"
 
-    def start(self, process: int, *more: object, katakv: Path | None = None) -> None:
-        """Starts a node or the router, and waits until it listens."""
+    def start(
+        self,
+        process: int,
+        *more: object,
+        katakv: Path | None = None,
+        environment: dict[str, str] | None = None,
+        output: int | None = None,
+    ) -> None:
+        """Starts a node or the router, and waits until it listens. Without `output`, it writes to its log."""
         words: list[object] = ["router", "--config", self.config, "--listen", self.address(7100 + ROUTER)]
         if process != ROUTER:
             words = ["serve", *self.options(process), "--http", self.address(7200 + process)]
         command = [str(word) for word in [katakv or self.katakv, *words, *more]]
         with self.log(process).open("a") as log:
-            self.processes[process] = subprocess.Popen(command, stdout=log, stderr=log)
+            self.processes[process] = subprocess.Popen(command, stdout=log, stderr=output or log, env=environment)
         until(f"{' '.join(command)} listens", lambda: self.listens(process))
 
     def listens(self, process: int) -> bool:

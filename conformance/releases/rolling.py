@@ -12,18 +12,13 @@ from pathlib import Path
 from typing import Any
 
 import redis
-from cluster import NODES, ROUTER, Cluster, run, until
+from cluster import NODES, ROUTER, Cluster, check, run, until
 from redis.backoff import ConstantBackoff
 from redis.retry import Retry
 
 #: How many more writes each client makes after each step.
 WRITES_IN_A_STEP = 10
 REDIS_PORT = 7300
-
-
-def check(holds: object, what: str) -> None:
-    if not holds:
-        raise RuntimeError(f"it is not true that {what}")
 
 
 def is_level(partition: Any) -> bool:

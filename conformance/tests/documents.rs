@@ -251,7 +251,7 @@ fn figures_are_those_of_the_code() {
         format!("1 to {} keys and", number(limits::SCAN_KEYS_MAX as usize)),
         format!("keys and {} KiB", limits::SCAN_BYTES_MAX >> 10),
         format!("`nodes` may name up to {NODES_MAX}"),
-        format!("After each {} MiB of records", CHECKPOINT_BYTES >> 20),
+        format!("After each {} MiB of log", CHECKPOINT_BYTES >> 20),
         format!("`reserve_bytes` ({} GiB)", DISK_RESERVE_BYTES >> 30),
     ];
     let texts = documents().into_iter().map(|(_, text)| text.replace('\n', " "));

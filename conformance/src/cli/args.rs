@@ -11,13 +11,14 @@ use std::path::PathBuf;
 
 /// The scopes whose every edge is replayed by default: crashes, a failover, compaction with snapshots, and
 /// TTLs.
-pub const REPLAYED: [&str; 6] = [
+pub const REPLAYED: [&str; 7] = [
     "tiny",
     "takeover",
     "compaction",
     "expiry-crash",
     "increments-crash",
     "restored",
+    "sick-leader",
 ];
 
 /// The scopes that recorded steps are compared with, besides the replayed ones: what only they have are

@@ -43,7 +43,7 @@ impl EdgeClass {
             Action::Crash { keep, of, .. } if keep < of => EdgeClass::CrashLosesRecords,
             Action::Crash { .. } => EdgeClass::CrashKeepsAll,
             Action::Compact { .. } => EdgeClass::Compaction,
-            Action::Transfer { .. } => EdgeClass::Transfer,
+            Action::Transfer { .. } | Action::StepDown { .. } => EdgeClass::Transfer,
             Action::Tick { .. } | Action::Expire { .. } => EdgeClass::Time,
             Action::NoOp { .. } => EdgeClass::NoOp,
             Action::Lose { .. } => EdgeClass::Loss,

@@ -47,7 +47,7 @@ fn a_log_of_a_later_format() {
         fs::write(segment, bytes).unwrap();
     }
     let commands = [SERVE, &format!("{SERVE} --moved"), "check-data node0"];
-    assert_refused(&samples, "katakv", &commands, ["version 200", "reads version 2."]);
+    assert_refused(&samples, "katakv", &commands, ["version 200", "reads up to 3."]);
 }
 
 #[test]
@@ -96,6 +96,6 @@ fn an_event_log_of_a_later_format() {
         &samples,
         "katakv-conformance",
         &["validate events"],
-        ["version 200", "reads 7"],
+        ["version 200", "reads up to 8"],
     );
 }

@@ -190,7 +190,10 @@ fn an_event_log_from_before_0_1_0_is_refused_with_both_versions() {
     let error = validate(&Samples::of(RELEASES[0]).path("events"))
         .unwrap_err()
         .to_string();
-    assert!(error.contains("version 3, where this build reads 7"), "{error}");
+    assert!(
+        error.contains("version 3, where this build reads up to 8"),
+        "{error}"
+    );
 }
 
 #[test]

@@ -6,10 +6,13 @@
 //! - `stream`: what carries frames, plain or encrypted
 //! - [`security`]: who may connect, and what they may do
 //! - [`wire`]: the frames on the network
+//! - `clock`: the time of the cluster, for nodes and routers
 //! - `span`: how long a request takes where, for OpenTelemetry
 
 mod address;
 pub mod client;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod clock;
 pub mod placement;
 pub mod security;
 pub mod session;

@@ -71,9 +71,15 @@ pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// For how long a connection to a peer is new. An older one is replaced when the peer connects to this node. Without
 /// this, two nodes would replace their connections in turn, for ever.
 pub(crate) const PEER_CONNECTION_NEW_FOR: Duration = Duration::from_secs(5);
+/// For how long a peer's answer about its health counts. After that the peer is silent.
+pub(crate) const HEALTH_KNOWN_FOR: Duration = Duration::from_secs(1);
 
 // The node itself.
 
+/// How often it examines itself, and asks its peers how they are.
+pub(crate) const EXAMINED_EVERY: Duration = Duration::from_millis(200);
+/// After how long without a leader a replica may be far behind. An election is over sooner.
+pub(crate) const CURRENT_WITHOUT_LEADER_FOR: Duration = Duration::from_secs(1);
 /// How many events a worker handles in one iteration.
 pub(crate) const EVENTS_PER_ITERATION_MAX: usize = 4096;
 /// How often a node measures the free space on its disk while it writes. Between two measurements it writes

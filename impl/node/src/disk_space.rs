@@ -11,7 +11,7 @@
 //!
 //! At the first step a node tells its peers. A leader whose followers have all reached it refuses such
 //! writes, too. Until then they take them. What is in flight, and what the store needs while it compacts its
-//! files, fits into the rest. The node still answers reads, and keeps its leadership.
+//! files, fits into the rest. The node still answers reads. It leads only if no other replica is fit: see `health.rs`.
 
 use super::bounds;
 use katakv_client::wire::DiskUsage;

@@ -5,6 +5,7 @@
 //! - `inbox` brings events to the workers; `peer_connection` and `reply_slot` take messages and replies away.
 //! - `snapshots` sends and receives snapshots page by page.
 //! - `event_log` records what the node does; `metrics`, `worker_progress` and `gather` are for operators.
+//! - `health` knows whether this node and its peers can do their duty.
 //! - `upgrade` has the version that the node uses.
 //! - `config`, `bounds` and `disk_space` are its limits, `error` says why it ends.
 
@@ -19,6 +20,7 @@ pub mod error;
 #[warn(missing_docs)]
 pub mod event_log;
 pub(crate) mod gather;
+pub mod health;
 pub mod inbox;
 pub mod metrics;
 pub mod peer_connection;

@@ -5,12 +5,14 @@
 
 use super::worker_progress::WorkerProgress;
 use katakv_client::wire::PartitionStatus;
+use katakv_core::Ailment;
 use katakv_net::capacity::counters::{BoundCounters, metrics_text};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 /// The kinds of requests that have metrics of their own.
@@ -30,6 +32,11 @@ struct KindLabel {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct PartitionLabel {
     partition: u8,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct AilmentLabel {
+    ailment: &'static str,
 }
 
 /// Name, help and value of a gauge.
@@ -81,6 +88,8 @@ pub struct Metrics {
     requests: Family<KindLabel, Histogram, fn() -> Histogram>,
     read_wait: Histogram,
     no_leader: Histogram,
+    sick: Family<AilmentLabel, Gauge>,
+    clock_error: Gauge<f64, AtomicU64>,
     /// As in [`GAUGES`].
     gauges: [Family<PartitionLabel, Gauge>; GAUGES.len()],
 }
@@ -119,9 +128,17 @@ impl Default for Metrics {
             }
             gauge
         });
+        let (sick, clock_error) = (Family::default(), Gauge::default());
+        registry.register(
+            "sick",
+            "1 while this keeps the node from leading",
+            Family::clone(&sick),
+        );
+        let help = "How far this machine's clock is ahead of those of the other nodes";
+        registry.register_with_unit("clock_error", help, Unit::Seconds, Gauge::clone(&clock_error));
         let bounds = BoundCounters::default();
         bounds.register(&mut registry);
-        Metrics {
+        let metrics = Metrics {
             bounds,
             progress: WorkerProgress::default(),
             registry,
@@ -129,8 +146,12 @@ impl Default for Metrics {
             requests,
             read_wait,
             no_leader,
+            sick,
+            clock_error,
             gauges,
-        }
+        };
+        metrics.examined(None, 0);
+        metrics
     }
 }
 
@@ -138,6 +159,19 @@ impl Metrics {
     /// A group commit has ended.
     pub(crate) fn synced(&self, took: Duration) {
         self.sync.observe(took.as_secs_f64());
+    }
+
+    /// The node has examined itself.
+    pub(crate) fn examined(&self, found: Option<Ailment>, clock_error_ms: i64) {
+        for ailment in Ailment::ALL {
+            let label = AilmentLabel {
+                ailment: ailment.name(),
+            };
+            self.sick
+                .get_or_create(&label)
+                .set((found == Some(*ailment)).into());
+        }
+        self.clock_error.set(clock_error_ms as f64 / 1000.0);
     }
 
     /// A request got its reply.
@@ -199,6 +233,17 @@ mod tests {
         let listed = BTreeSet::from_iter(listed.map(|name| name.trim_end_matches("_total")));
         assert!(!listed.is_empty());
         assert_eq!(listed, served.collect());
+    }
+
+    #[test]
+    fn a_node_is_sick_only_until_it_is_found_well() {
+        let metrics = Metrics::default();
+        for (found, sick) in [(Some(Ailment::ALL[0]), 1), (None, 0)] {
+            metrics.examined(found, 0);
+            let text = metrics.text(&[]);
+            let is_sick = |line: &&str| line.starts_with("katakv_sick") && line.ends_with(" 1");
+            assert_eq!(text.lines().filter(is_sick).count(), sick, "{text}");
+        }
     }
 
     #[test]

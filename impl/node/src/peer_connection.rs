@@ -4,15 +4,17 @@
 //! or if the queue is full, they are dropped: the protocol repeats what matters.
 
 use super::bounds;
+use super::health::{Health, PeerHealth};
 use super::inbox::Inbox;
 use super::upgrade::Upgrade;
 use crate::service::peer::message_bytes;
 use katakv_client::Address;
 use katakv_client::security::{Credentials, Holder};
 use katakv_client::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
-use katakv_client::wire::greeting::{FIRST, Greeting};
+use katakv_client::wire::greeting::{FIRST, Greeting, UPGRADES};
+use katakv_client::wire::health::{self, HealthAnswer, HealthQuestion};
 use katakv_client::wire::{ClusterId, Hello, NodeFrame, PeerFrame, SnapshotFrame, frame};
-use katakv_core::{NodeId, WireVersion};
+use katakv_core::{Ailment, NodeId, WireVersion};
 use katakv_net as net;
 use katakv_net::error::ConnectionError;
 use katakv_platform as platform;
@@ -25,7 +27,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -52,6 +54,10 @@ struct Queue {
     frames: Vec<u8>,
     /// Whether the last message was dropped.
     is_full: bool,
+    /// That of this connection, once it is agreed.
+    version: Option<WireVersion>,
+    /// What the peer has last said about its health, and when.
+    answer: Option<(Instant, HealthAnswer)>,
 }
 
 /// A part of a snapshot as it is sent. A page has many rows, so the thread that has read them encodes it.
@@ -113,13 +119,41 @@ impl PeerConnection {
         queue.connected
     }
 
+    /// Asks the peer how it is, unless it would not understand, or does not keep up.
+    pub(crate) fn ask(&self, question: HealthQuestion) {
+        let mut queue = self.queue.lock();
+        if queue.version >= Some(UPGRADES) && queue.frames.len() < bounds::PEER_QUEUE_BYTES_MAX {
+            frame::encode_as(UPGRADES, &mut queue.frames, &question);
+            self.wake.notify_one();
+        }
+    }
+
+    /// The peer's answer to that, if it has answered lately.
+    pub(crate) fn last_answer(&self) -> Option<HealthAnswer> {
+        let (at, answer) = self.queue.lock().answer?;
+        (at.elapsed() < bounds::HEALTH_KNOWN_FOR).then_some(answer)
+    }
+
+    pub(crate) fn health(&self) -> PeerHealth {
+        let (ailment, is_low) = match self.last_answer() {
+            Some(answer) => (answer.ailment, answer.vitals.disk_is_low),
+            // 0.1.0 says no more than this.
+            None if self.queue.lock().version == Some(FIRST) => {
+                (None, self.has_low_disk.load(Ordering::Relaxed))
+            }
+            None => return PeerHealth::Silent,
+        };
+        let ailment = ailment.or(is_low.then_some(Ailment::DiskIsFull));
+        ailment.map_or(PeerHealth::Fit, PeerHealth::Sick)
+    }
+
     /// Connects and sends for ever. After a failure it connects again, after longer and longer pauses.
     pub async fn run(
         self: Arc<Self>,
         addr: Address,
         (cluster, own): (ClusterId, NodeId),
         credentials: Option<Credentials>,
-        upgrade: Arc<Upgrade>,
+        (upgrade, health): (Arc<Upgrade>, Arc<Health>),
         inbox: Inbox,
     ) {
         let security = credentials.map(|credentials| (credentials, Holder::Node(self.peer)));
@@ -141,7 +175,7 @@ impl PeerConnection {
                     let ended = self
                         .serve(
                             open(socket, connect, security.as_ref(), &upgrade),
-                            &upgrade,
+                            (&upgrade, &health),
                             &hello,
                         )
                         .await;
@@ -175,15 +209,17 @@ impl PeerConnection {
     async fn serve(
         &self,
         open: impl Future<Output = Result<Opened, ConnectionError>>,
-        upgrade: &Upgrade,
+        (upgrade, health): (&Upgrade, &Health),
         hello: &Hello,
     ) -> Result<(), ConnectionError> {
         let (reader, writer, version) = open.await?;
         tracing::debug!(peer = %self.peer, %version, "agreed on a version");
+        self.queue.lock().version = Some(version);
+        self.ask(health.question());
         tokio::select! {
             biased;
             written = self.write(writer, hello) => written,
-            read = seldom(self.read(reader)) => read,
+            read = seldom(self.read(reader, health)) => read,
             () = seldom(self.peer_restarted()) => Err(ConnectionError::Replaced),
             () = seldom(upgrade.outgrows(version)) => Ok(()),
         }
@@ -199,11 +235,19 @@ impl PeerConnection {
         self.reachable.notified().await;
     }
 
-    /// All that the peer says on this connection is whether its disk is nearly full. Resolves when the peer closes.
-    async fn read(&self, mut reader: ReadHalf) -> Result<(), ConnectionError> {
-        let mut is_low = [0];
-        while reader.read(&mut is_low).await? > 0 {
-            self.has_low_disk.store(is_low != [0], Ordering::Relaxed);
+    /// All that the peer says on this connection is how it is. Resolves when the peer closes.
+    async fn read(&self, reader: ReadHalf, health: &Health) -> Result<(), ConnectionError> {
+        let (mut reader, mut byte) = (BufReader::with_capacity(health::BYTES_MAX, reader), [0]);
+        while reader.read(&mut byte).await? > 0 {
+            if byte != [health::ANSWER_FOLLOWS] {
+                self.has_low_disk.store(byte != [0], Ordering::Relaxed);
+            } else if let Some(frame) = frame::read_any(&mut reader, health::BYTES_MAX).await? {
+                let answer: HealthAnswer = frame.decode_as(UPGRADES)?;
+                health
+                    .clock
+                    .hear(self.peer, answer.question.asked_ms, answer.unix_ms);
+                self.queue.lock().answer = Some((Instant::now(), answer));
+            }
         }
         Ok(())
     }
@@ -304,6 +348,7 @@ impl PeerConnection {
     pub fn connected(peer: NodeId, has_low_disk: bool) -> PeerConnection {
         let connection = PeerConnection::new(peer);
         connection.set_connected(true);
+        connection.queue.lock().version = Some(FIRST);
         connection.has_low_disk.store(has_low_disk, Ordering::Relaxed);
         connection
     }

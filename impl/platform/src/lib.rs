@@ -5,7 +5,7 @@
 //!
 //! - `os`: the operating system; `keepalive` is one of its settings
 //! - `tcp`: connections and listeners
-//! - `threads`: where work is done that blocks
+//! - `threads`: where work is done that blocks; `outlet`: output that must not block
 //! - `mechanism`: what a simulation counts
 //! - `wait`: cheaper ways to wait; `loopback`: addresses for servers on this machine
 
@@ -15,11 +15,13 @@ mod keepalive;
 pub mod loopback;
 mod mechanism;
 mod os;
+mod outlet;
 pub mod tcp;
 mod threads;
 pub mod wait;
 
 pub use mechanism::Mechanism;
+pub use outlet::Outlet;
 pub use threads::{BackgroundTask, Begun, DiskWork, begin, blocking, disk_latency};
 
 use rand::RngCore;
@@ -72,6 +74,8 @@ pub struct Sizes {
     pub staged_table_bytes: usize,
     /// How many bytes of applied changes may wait for the engine.
     pub memtable_bytes_max: usize,
+    /// How long after a key was removed the store looks whether it can give space back.
+    pub reclaim_after: Duration,
 }
 
 impl Sizes {
@@ -84,6 +88,7 @@ impl Sizes {
         removed_rows_max: 1 << 20,
         staged_table_bytes: 8 << 20,
         memtable_bytes_max: 64 << 20,
+        reclaim_after: Duration::from_secs(10),
     };
 }
 

@@ -20,6 +20,7 @@ macro_rules! mechanisms {
 
 mechanisms! {
     DirectWrites: "the log is written past the page cache",
+    Seal: "the log seals its last group",
     Rotation: "the log begins a segment",
     Purge: "the log removes a segment",
     LogRepair: "a start repairs the end of the log",
@@ -33,6 +34,10 @@ mechanisms! {
     DiskFull: "a write is refused for lack of space",
     SpaceReclaimed: "deleted keys give their space back",
     Balanced: "the balancer transfers a leadership",
+    HandedOver: "a sick leader transfers a leadership",
+    SteppedDown: "a leader steps down because its log hangs",
+    ReadSentAway: "a replica that may be behind refuses a read",
+    ClockOutvoted: "a wrong clock is outvoted",
 }
 
 impl Mechanism {

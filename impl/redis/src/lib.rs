@@ -29,6 +29,7 @@ pub use topology::RedisNodes;
 
 use cursors::Cursors;
 use katakv_client::client::{Client, Cluster};
+use katakv_client::clock::Clock;
 use katakv_client::security::Credentials;
 use katakv_net::accept;
 use katakv_net::capacity::Capacity;
@@ -49,6 +50,7 @@ pub struct Gateway {
     capacity: Arc<Capacity>,
     closing: Closing,
     cursors: Cursors,
+    clock: Arc<Clock>,
     started: Instant,
     /// Names this process to clients of Redis Cluster.
     id: String,
@@ -62,6 +64,7 @@ impl Gateway {
         credentials: Option<Credentials>,
         capacity: Arc<Capacity>,
         closing: Closing,
+        clock: Arc<Clock>,
     ) -> Gateway {
         let mut rng = platform::rng();
         Gateway {
@@ -72,9 +75,15 @@ impl Gateway {
             capacity,
             closing,
             cursors: Cursors::default(),
+            clock,
             started: Instant::now(),
             id: (0..5).map(|_| format!("{:08x}", rng.random::<u32>())).collect(),
         }
+    }
+
+    /// The time of the cluster, in milliseconds since the Unix epoch.
+    fn now_ms(&self) -> u64 {
+        self.clock.now().earliest_ms
     }
 
     /// Serves until connections have to end, and returns when they have.

@@ -22,6 +22,7 @@ mod former;
 mod man;
 mod print;
 mod process;
+mod stderr;
 mod telemetry;
 
 pub use exit::Code;
@@ -146,6 +147,7 @@ pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
     }
     if is_server {
         release_memory::start();
+        stderr::never_wait();
     }
     init_logs(if is_server { "info" } else { "warn" });
     let code = run(args.command).unwrap_or_else(|error| {
@@ -154,6 +156,7 @@ pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
         }
         error.code
     });
+    stderr::drain();
     ExitCode::from(code as u8)
 }
 
@@ -162,7 +165,7 @@ fn init_logs(level: &str) {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(level));
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(std::io::stderr)
+        .with_writer(|| stderr::Stderr)
         .with_ansi(std::io::stderr().is_terminal())
         // Otherwise it panics when stderr takes no line: the disk with the log is full, or its reader has ended.
         .log_internal_errors(false);

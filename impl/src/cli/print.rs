@@ -4,6 +4,7 @@
 //! the command without a message, and a note that nobody reads is dropped.
 
 use super::exit::{CliError, Code};
+use super::stderr::Stderr;
 use std::fmt::Display;
 use std::io::{ErrorKind, Write};
 
@@ -29,7 +30,7 @@ pub(crate) fn bytes(bytes: &[u8]) -> Result<Code, CliError> {
 
 /// Prints a line for people; scripts can ignore it.
 pub(crate) fn note(line: impl Display) {
-    let _ = writeln!(std::io::stderr(), "{}", printable(&line.to_string()));
+    let _ = Stderr.write_all((printable(&line.to_string()) + "\n").as_bytes());
 }
 
 /// A part of a text may come from a server. It must not control the terminal.

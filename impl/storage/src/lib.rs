@@ -11,5 +11,7 @@ pub mod blocks;
 pub mod disk;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod merge;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod stopwatch;
 pub mod store;
 pub mod wal;

@@ -46,6 +46,7 @@
 //! | `durability/` | what is held until synced, recovery, forgotten promises, checkpoints, the quarantine |
 //! | `state_machine/` | applying entries, idempotent writes, TTLs, the store |
 //! | `reads/` | session reads, linearizable reads, stale reads, the fate of a write |
+//! | `health.rs`, `clocks.rs` | when a node is too sick to lead, and which time counts if clocks disagree |
 //! | `rules.rs` | the decisions that a mutant of the checker can break |
 //! | `coverage.rs` | the branches that the checker counts |
 //!
@@ -79,9 +80,11 @@
 //! assert_eq!(effects.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count(), 2);
 //! ```
 
+mod clocks;
 mod coverage;
 mod durability;
 mod election;
+mod health;
 mod node;
 mod reads;
 mod replication;
@@ -94,11 +97,16 @@ mod upgrade;
 mod validate;
 mod vocabulary;
 
+#[doc(hidden)]
+pub use crate::clocks::{AgreedTime, ClockReading};
 pub use crate::coverage::{Branch, Coverage};
 pub use crate::durability::recover::{Recovery, recover};
 pub use crate::durability::recover_error::RecoverError;
 pub use crate::election::directory::{Directory, Elected};
 pub use crate::election::transfer::Transfer;
+pub use crate::health::Ailment;
+#[doc(hidden)]
+pub use crate::health::{Diagnosis, Vitals, WriteTimes};
 pub use crate::node::Node;
 pub use crate::reads::fate::{Fate, fate};
 pub use crate::reads::level_status::level_status;
@@ -117,7 +125,7 @@ pub use crate::state_machine::client_table::{
 };
 pub use crate::state_machine::deadlines::Deadlines;
 pub use crate::state_machine::deduplication::Unapplied;
-pub use crate::state_machine::expiry::Expiry;
+pub use crate::state_machine::expiry::{Expiry, LOG_TIME_AHEAD_MAX_MS};
 pub use crate::state_machine::mem_log::{MemLog, bounded};
 pub use crate::state_machine::mem_store::MemStore;
 pub use crate::state_machine::store::Store;

@@ -38,6 +38,7 @@ where
         Input::Synced(count) => step.on_synced(count),
         Input::Compact { to } => step.compact(to),
         Input::Transfer { to } => step.transfer(to),
+        Input::StepDown => step.step_down(),
         Input::Clock { now_ms } => step.expire(now_ms),
         Input::Connected { peer } => step.on_connected(peer),
     }

@@ -63,6 +63,7 @@ scripts! {
     election_one_vote
     election_own_vote_is_lost
     expiry
+    expiry_after_a_wrong_time
     expiry_in_a_snapshot
     expiry_in_a_transaction
     expiry_of_a_changed_key
@@ -144,6 +145,7 @@ scripts! {
     session_lost
     session_reads
     session_reads_of_a_learner
+    sick_leader
     snapshot
     snapshot_lost_in_a_crash
     snapshot_names_the_leader

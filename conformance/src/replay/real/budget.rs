@@ -35,7 +35,7 @@ impl Budget {
                 Timer::Heartbeat => (&mut left.heartbeats, 1),
                 Timer::Election => (&mut left.pre_votes, 1),
             },
-            Action::Transfer { .. } => (&mut left.transfers, 1),
+            Action::Transfer { .. } | Action::StepDown { .. } => (&mut left.transfers, 1),
             Action::Compact { .. } => (&mut left.compactions, 1),
             Action::Lose { .. } => (&mut left.losses.0, 1),
             Action::Tick { node } => {

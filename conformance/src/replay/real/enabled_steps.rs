@@ -145,7 +145,10 @@ impl EnabledSteps {
                 }
             }
             if leads && left.transfers > 0 && budget.may_campaign(epoch) {
-                steps.extend(replica.config().peers.map(|to| Action::Transfer { node, to }));
+                match left.sick {
+                    true => steps.push(Action::StepDown { node }),
+                    false => steps.extend(replica.config().peers.map(|to| Action::Transfer { node, to })),
+                }
             }
             if left.compactions > 0 && replica.applied().index > replica.log().compacted().index {
                 steps.push(Action::Compact { node });

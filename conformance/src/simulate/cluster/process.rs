@@ -31,7 +31,7 @@ use tokio::time::Instant;
 pub const DATA: &str = "/data";
 const CLUSTER: ClusterId = ClusterId(1);
 /// Where servers listen.
-const PORT: u16 = 700;
+const PORT: u16 = 7;
 /// So small that logs are compacted all the time, and a node that is away for a moment needs a snapshot.
 const CHECKPOINT_BYTES: u64 = 4 << 10;
 /// How many workers the nodes have, in turn. With `WORKERS_MAX` and more than three nodes, some workers have

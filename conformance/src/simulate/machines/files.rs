@@ -191,6 +191,7 @@ pub(super) fn metadata(found: fs::Metadata) -> Metadata {
         bytes: found.len(),
         inode: found.ino(),
         device: found.dev(),
+        file_system: None,
         created: found.created().ok(),
     }
 }

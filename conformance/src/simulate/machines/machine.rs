@@ -41,6 +41,8 @@ pub(super) struct State {
     pub(super) processes: u16,
     files: Fs,
     pub(super) page_cache: PageCache,
+    /// Names of files that were removed or renamed.
+    pub(super) vacated: BTreeSet<PathBuf>,
     tables: BTreeMap<PathBuf, tree::Shared>,
     pub(super) disk: DiskFaults,
     /// Whether its file system can be written past the page cache.
@@ -108,6 +110,7 @@ impl Machine {
                 processes: 0,
                 files: empty_disk(seed),
                 page_cache: PageCache::default(),
+                vacated: BTreeSet::new(),
                 tables: BTreeMap::new(),
                 disk: DiskFaults::NONE,
                 has_direct_writes: seed.is_multiple_of(2),

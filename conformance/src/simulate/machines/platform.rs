@@ -30,6 +30,7 @@ const SIZES: Sizes = Sizes {
     staged_table_bytes: 512,
     // It fills within a second or two if the tables take nothing.
     memtable_bytes_max: 8 << 10,
+    reclaim_after: Duration::from_secs(2),
 };
 
 const PREALLOCATED_BYTES_MAX: u64 = 16 << 10;
@@ -76,6 +77,12 @@ impl Platform for Simulated {
 /// The simulated file system lacks a few functions, or they have other errors.
 impl Disk for Simulated {
     fn open(&self, path: &Path, mode: Mode) -> io::Result<Box<dyn disk::File>> {
+        // The simulated file system confuses two files of one name until their directory is synced. A real one may sync
+        // that at any time.
+        if mode != Mode::Read && current(|machine| machine.vacated.contains(path)) {
+            fs::sync_dir(path.parent().unwrap_or(path))?;
+            current(|machine| machine.vacated.remove(path));
+        }
         Ok(Box::new(File::open(path, mode)?))
     }
 
@@ -101,7 +108,10 @@ impl Disk for Simulated {
         machine::rename_tables(from, to);
         if !fs::metadata(from)?.is_dir() {
             fs::rename(from, to)?;
-            current(|machine| machine.page_cache.forget(to));
+            current(|machine| {
+                machine.page_cache.forget(to);
+                machine.vacated.insert(from.to_owned());
+            });
             return Ok(());
         }
         // The simulated file system leaves behind what is in a directory.
@@ -116,6 +126,7 @@ impl Disk for Simulated {
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         check_power()?;
+        current(|machine| machine.vacated.insert(path.to_owned()));
         fs::remove_file(path)
     }
 

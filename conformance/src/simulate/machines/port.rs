@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use turmoil_net::shim::tokio::net;
 
 /// Servers use ports below it.
-const SERVER_PORTS: u16 = 1000;
+const SERVER_PORTS: u16 = 10;
 /// Where the ports of clients begin.
 const CLIENT_PORTS: u16 = 49_152;
 

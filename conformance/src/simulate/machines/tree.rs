@@ -78,6 +78,15 @@ impl Version for MemoryVersion {
         0
     }
 
+    /// As if each row had an older version, so that they are merged whenever keys were removed.
+    fn rows(&self) -> u64 {
+        2 * self.0.len() as u64
+    }
+
+    fn has_removed_rows(&self) -> bool {
+        false
+    }
+
     fn bytes(&self) -> u64 {
         0
     }

@@ -17,7 +17,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
             operation.answer,
             Some(Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. }))
         );
-        if has_failed || operation.ended?.time > deadline {
+        if (has_failed || operation.ended?.time > deadline) && !may_lack_an_id(evidence, operation) {
             return Some(format!("this has failed, or took too long:\n  {operation}"));
         }
         let missed = missed_write(evidence, operation)?;
@@ -36,6 +36,21 @@ fn deadline(evidence: &Evidence<'_>, operation: &Operation) -> Option<Duration> 
     let onset = faults.iter().map(|fault| fault.begins);
     let deadline = onset.filter(|begins| *begins <= ended).max()?.max(began) + BOUND;
     (calm_since <= began && deadline <= faults[0].ends).then_some(deadline)
+}
+
+/// Whether it may be the write at level `leader` of a client that had no id yet, which a leader took as it fell sick.
+/// Such a write is sent only once.
+fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
+    let faults = evidence.excuses.lasting.map_or(&[][..], |(_, faults)| faults);
+    let is_at_onset = |begins: Duration| begins.abs_diff(operation.began.time) < BOUND;
+    matches!(
+        operation.request,
+        Request::Write {
+            level: AckLevel::Leader,
+            ..
+        }
+    ) && operation.is_in_doubt()
+        && faults.iter().any(|fault| is_at_onset(fault.begins))
 }
 
 /// A write that a session's read does not include, although it was committed long before.

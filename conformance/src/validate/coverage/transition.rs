@@ -107,7 +107,7 @@ impl Cause {
             // A restarted replica asks its peers something.
             Input::Connected { .. } => EdgeClass::CrashKeepsAll,
             Input::Compact { .. } => EdgeClass::Compaction,
-            Input::Transfer { .. } => EdgeClass::Transfer,
+            Input::Transfer { .. } | Input::StepDown => EdgeClass::Transfer,
             Input::Clock { .. } => EdgeClass::Time,
         };
         Cause { class, variants }

@@ -2,7 +2,9 @@
 
 use super::list::{BrokenProperty, CheckCounts, Property};
 use crate::validate::replica::ModelNode;
-use katakv_core::{Entry, EntryId, Epoch, EpochHistory, Index, Log, Outcome, Payload, Store};
+use katakv_core::{
+    Entry, EntryId, Epoch, EpochHistory, Index, LOG_TIME_AHEAD_MAX_MS, Log, Outcome, Payload, Store,
+};
 use katakv_model::properties::oracle::Oracle;
 use std::collections::HashMap;
 
@@ -68,13 +70,15 @@ impl History {
         }
         if let time_ms @ 1.. = entry.payload.time_ms() {
             let latest_ms = self.latest_ms;
-            checks.require(Property::LogTimeMonotonic, time_ms >= latest_ms, || {
+            // A time that is far ahead came from a wrong clock, and does not count.
+            let holds = time_ms >= latest_ms || latest_ms - time_ms > LOG_TIME_AHEAD_MAX_MS;
+            checks.require(Property::LogTimeMonotonic, holds, || {
                 format!(
                     "the time in {} is {time_ms}, and {latest_ms} in an earlier entry",
                     entry.id
                 )
             })?;
-            self.latest_ms = time_ms;
+            self.latest_ms = latest_ms.max(time_ms);
         }
         let Payload::Idempotent(write) = &entry.payload else {
             return Ok(());

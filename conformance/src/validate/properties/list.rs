@@ -49,7 +49,11 @@ properties! {
 }
 
 /// The model's other properties, and why a recording does not show whether they hold.
-pub const NOT_CHECKED: [(&str, &str); 8] = [
+pub const NOT_CHECKED: [(&str, &str); 9] = [
+    (
+        "a sick leader steps down",
+        "it is one step of the core, and each step is compared with the core's",
+    ),
     ("client reads its writes", "clients have no event log"),
     (
         "monotonic reads",

@@ -15,6 +15,8 @@ mod cluster_id;
 mod error;
 pub mod frame;
 pub mod greeting;
+#[doc(hidden)]
+pub mod health;
 mod hello;
 pub mod limits;
 mod peer;

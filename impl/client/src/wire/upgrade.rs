@@ -3,7 +3,7 @@
 
 use super::greeting::Greeting;
 use super::{AccessToken, ClusterId, Error};
-use katakv_core::{NodeId, UpgradeState, WireVersion};
+use katakv_core::{Ailment, NodeId, UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +34,8 @@ pub enum UpgradeReply {
     Failed(Error),
 }
 
-/// Which program a node runs, and which version it uses.
+/// Which program a node runs, and which version it uses. With them comes what a [`Status`](super::Status) of 0.1.0 has
+/// no room for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct NodeVersions {
@@ -46,18 +47,29 @@ pub struct NodeVersions {
     pub program: Greeting,
     /// What it has promised, and what it uses.
     pub state: UpgradeState,
+    /// What keeps it from leading.
+    pub ailment: Option<Ailment>,
+    /// What the clock of its machine shows, in milliseconds since the Unix epoch. 0.1.0 does not say.
+    pub unix_ms: Option<u64>,
 }
 
 impl NodeVersions {
     /// Those of a node that runs this program.
     #[doc(hidden)]
-    pub fn own(cluster: ClusterId, node: NodeId, state: UpgradeState) -> NodeVersions {
+    pub fn own(
+        cluster: ClusterId,
+        node: NodeId,
+        state: UpgradeState,
+        ailment: Option<Ailment>,
+    ) -> NodeVersions {
         let program = Greeting::OWN;
         NodeVersions {
             cluster,
             node,
             program,
             state,
+            ailment,
+            unix_ms: Some(katakv_platform::unix_ms()),
         }
     }
 }

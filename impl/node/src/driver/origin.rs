@@ -21,8 +21,10 @@ struct Origin {
     inode: u64,
     /// In nanoseconds since the Unix epoch, if the file system says it.
     created_ns: Option<u64>,
-    /// May change when the machine restarts. So it counts only without `created_ns`.
+    /// May change when the machine restarts, so it proves only that the file system is the same.
     device: u64,
+    /// In hexadecimal digits, if it has a number of its own. It counts only without `created_ns`.
+    file_system: Option<String>,
 }
 
 impl Origin {
@@ -35,6 +37,7 @@ impl Origin {
             inode: metadata.inode,
             created_ns: since.and_then(|since| since.as_nanos().try_into().ok()),
             device: metadata.device,
+            file_system: metadata.file_system.map(|id| format!("{id:x}")),
         })
     }
 
@@ -42,8 +45,12 @@ impl Origin {
         self.inode == other.inode
             && match (self.created_ns, other.created_ns) {
                 (Some(own), Some(other)) => own == other,
-                _ => self.device == other.device,
+                _ => self.device == other.device || !self.is_on_other_file_system(other),
             }
+    }
+
+    fn is_on_other_file_system(&self, other: &Origin) -> bool {
+        self.file_system.is_some() && self.file_system != other.file_system
     }
 }
 
@@ -80,6 +87,7 @@ mod tests {
             inode: 1,
             created_ns,
             device,
+            file_system: Some(device.to_string()),
         };
         assert!(
             file(Some(5), 1).is_same_file(&file(Some(5), 2)),
@@ -91,6 +99,19 @@ mod tests {
             "only the disk is known"
         );
         assert!(!file(None, 1).is_same_file(&file(None, 2)));
+        let moved = Origin {
+            device: 2,
+            ..file(None, 1)
+        };
+        assert!(
+            file(None, 1).is_same_file(&moved),
+            "the device has another number"
+        );
+        let unknown = Origin {
+            file_system: None,
+            ..file(None, 1)
+        };
+        assert!(unknown.is_same_file(&moved), "only the inode is known");
     }
 
     #[test]

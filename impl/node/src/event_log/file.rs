@@ -21,7 +21,9 @@ use std::path::{Path, PathBuf};
 
 const MAGIC: [u8; 8] = *b"katakvTP";
 /// The version of the events and of everything in them. It changes when the bytes of any do.
-const VERSION: u32 = 7;
+const VERSION: u32 = 8;
+/// That of 0.1.0, which lacks only `Input::StepDown`.
+const VERSION_7: u32 = 7;
 const FILE_HEADER_BYTES: u64 = 12;
 
 /// Why an event log cannot be read or created.
@@ -35,7 +37,7 @@ pub enum EventLogError {
     #[error("{}: not the event log of a node", file.display())]
     NotAnEventLog { file: PathBuf },
     /// Another version of the program wrote it. Use that version.
-    #[error("{}: version {found}, where this build reads {VERSION}. Use the version of the program that wrote it", file.display())]
+    #[error("{}: version {found}, where this build reads up to {VERSION}. Use the version of the program that wrote it", file.display())]
     UnknownVersion { file: PathBuf, found: u32 },
     /// Bytes in the middle have changed. The blocks before are good.
     #[error("{}: block {block} (at byte {offset}) is damaged", file.display())]
@@ -175,7 +177,7 @@ impl EventLogReader {
             .strip_prefix(&MAGIC)
             .and_then(|version| version.try_into().ok());
         match version.map(u32::from_le_bytes) {
-            Some(VERSION) => Ok(EventLogReader {
+            Some(VERSION_7..=VERSION) => Ok(EventLogReader {
                 path: path.to_owned(),
                 file,
                 offset: FILE_HEADER_BYTES,

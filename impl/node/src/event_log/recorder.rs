@@ -67,6 +67,7 @@ impl Recorder {
         }
         let writer = EventLogWriter::create(&config.dir, node.id)?;
         let shared = SharedLog::new(writer, config.bytes_max.saturating_sub(used));
+        let shared = shared.map_err(EventLogError::io(&config.dir))?;
         let mut recorder = Recorder::new(Some(Arc::new(shared)));
         recorder.put(&Event::<Input, ()>::Started {
             cluster: node.cluster,

@@ -8,13 +8,21 @@ use super::event::{End, Event};
 use super::file::EventLogWriter;
 use katakv_codec as codec;
 use katakv_core::Input;
-use katakv_platform::sizes;
+use katakv_platform::{Outlet, sizes};
 use katakv_storage::blocks;
 use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use std::{io, mem};
 use tokio::time::Instant;
 
 /// The size at which a block is written.
 const BLOCK_BYTES: usize = 128 << 10;
+/// How much may wait for the file. No worker does: beyond this, recording ends.
+const WAITING_BYTES_MAX: usize = 64 << 20;
+/// How long a node that ends waits for the file.
+const LAST_BLOCKS_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub(super) struct SharedLog(Mutex<State>);
@@ -28,19 +36,32 @@ struct State {
     flushed_at: Instant,
     /// No more events are accepted.
     ended: bool,
-    writer: EventLogWriter,
+    file: Outlet,
+    /// A write has failed.
+    has_failed: Arc<AtomicBool>,
 }
 
 impl SharedLog {
     /// With room for `left` bytes.
-    pub(super) fn new(writer: EventLogWriter, left: u64) -> SharedLog {
-        SharedLog(Mutex::new(State {
+    pub(super) fn new(mut writer: EventLogWriter, left: u64) -> io::Result<SharedLog> {
+        let has_failed = Arc::<AtomicBool>::default();
+        let failed = Arc::clone(&has_failed);
+        let write = move |block: &[u8]| {
+            if !failed.load(Ordering::Relaxed)
+                && let Err(error) = writer.block(block)
+            {
+                tracing::error!(%error, "recording ends: cannot write to the file");
+                failed.store(true, Ordering::Relaxed);
+            }
+        };
+        Ok(SharedLog(Mutex::new(State {
             left,
             block: Vec::new(),
             flushed_at: Instant::now(),
             ended: false,
-            writer,
-        }))
+            file: Outlet::new("recorder", WAITING_BYTES_MAX, write)?,
+            has_failed,
+        })))
     }
 
     /// Adds a whole iteration. Returns `false` if recording has ended, now or before.
@@ -97,11 +118,11 @@ impl State {
     /// Writes the block to the file.
     fn flush(&mut self) {
         self.flushed_at = Instant::now();
-        if let Err(error) = self.writer.block(&self.block) {
-            tracing::error!(%error, "recording ends: cannot write to the file");
+        if !self.file.push(mem::take(&mut self.block)) {
+            tracing::error!("recording ends: the file does not keep up");
             self.ended = true;
         }
-        self.block.clear();
+        self.ended |= self.has_failed.load(Ordering::Relaxed);
     }
 }
 
@@ -112,5 +133,6 @@ impl Drop for SharedLog {
         if !state.block.is_empty() {
             state.flush();
         }
+        state.file.drain(LAST_BLOCKS_TIMEOUT);
     }
 }

@@ -229,7 +229,9 @@ async fn events_are_written_in_blocks_after_a_short_time() {
     for partition in [3, 4] {
         tokio::time::advance(sizes().events_unwritten_max).await;
         record(&mut recorder, partition);
-        assert!(read(&file).0.contains(&timeout(partition)));
+        // A thread writes the block. Nothing else would make it do so: the clock stands still.
+        let mut polls = (0..6_000).inspect(|_| std::thread::sleep(std::time::Duration::from_millis(10)));
+        assert!(polls.any(|_| read(&file).0.contains(&timeout(partition))));
         ends.push(fs::metadata(&file).unwrap().len());
     }
     // Damage in the last block is reported with the place where that block begins.

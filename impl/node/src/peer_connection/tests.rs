@@ -94,7 +94,10 @@ async fn a_peer_behind_a_slow_link_stays_connected() {
 async fn a_follower_with_a_nearly_full_disk_takes_no_write_that_needs_room() {
     let followers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
     let hears = async |follower: usize, bytes: &'static [u8]| {
-        followers[follower].read(Box::new(bytes)).await.unwrap();
+        followers[follower]
+            .read(Box::new(bytes), &Health::default())
+            .await
+            .unwrap();
         have_room(followers.iter())
     };
     assert!(hears(0, &[]).await, "both are away");
@@ -127,7 +130,8 @@ async fn an_old_connection_ends_when_the_peer_connects_again() {
     let serving = async {
         let (reader, writer) = stream::connect(Socket::Unix(socket), None).await.unwrap();
         let upgrade = Upgrade::fixed_at(FIRST);
-        let serving = connection.serve(async { Ok((reader, writer, FIRST)) }, &upgrade, &hello);
+        let health = Health::default();
+        let serving = connection.serve(async { Ok((reader, writer, FIRST)) }, (&upgrade, &health), &hello);
         (timeout(2 * OLD, serving).await, started.elapsed())
     };
     let ((served, after), ()) = tokio::join!(serving, peer);

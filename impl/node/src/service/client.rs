@@ -121,7 +121,13 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
     {
         Mechanism::DiskFull.reached();
         shared.capacity.counters.reached(Bound::DiskSpace);
-        return Some(shared.responder().response(Refusal::DiskFull));
+        // Then another node leads, or is about to. `DiskFull` would make the client give up.
+        let replicas = shared.config.nodes.placement.replicas(*partition);
+        let refusal = match shared.disk_space.is_low() && shared.health.has_fit_peer(&replicas) {
+            true => Refusal::Busy,
+            false => Refusal::DiskFull,
+        };
+        return Some(shared.responder().response(refusal));
     }
     None
 }

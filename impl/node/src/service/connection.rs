@@ -5,6 +5,7 @@ use super::peer::{self, InboundPeers};
 use super::upgrade;
 use crate::config::ServerConfig;
 use crate::disk_space::DiskSpace;
+use crate::health::Health;
 use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
 use crate::reply_slot::Responder;
@@ -33,6 +34,7 @@ pub struct Shared {
     pub snapshots: SnapshotChannels,
     /// Whether there is room on the disk.
     pub disk_space: Arc<DiskSpace>,
+    pub health: Arc<Health>,
     pub capacity: Arc<Capacity>,
     pub admission: Admission,
     /// The newest connection of each peer.

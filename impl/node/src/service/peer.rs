@@ -3,6 +3,8 @@
 use super::connection::Shared;
 use crate::snapshots::IncomingPart;
 use katakv_client::stream::WriteHalf;
+use katakv_client::wire::greeting::{FIRST, UPGRADES};
+use katakv_client::wire::health::ANSWER_FOLLOWS;
 use katakv_client::wire::limits::{self, LimitError, kib};
 use katakv_client::wire::{NodeFrame, SnapshotPart, frame};
 use katakv_core::{Entry, EntryId, Message, NodeId, PARTITIONS};
@@ -12,7 +14,7 @@ use katakv_net::handle::{CloseReason, ConnectionHandle};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 
 /// The newest connection of each peer. A peer has one at a time. An older one is dead, and this node has not
 /// heard of it: it is closed, or dead connections would add up.
@@ -30,7 +32,7 @@ impl InboundPeers {
 }
 
 /// Reads until the peer closes the connection or sends something invalid. Tells the peer when this node's
-/// disk is nearly full, and when it has space again.
+/// disk is nearly full, and when it has space again, and answers its questions about this node's health.
 pub(crate) async fn read(
     (mut reader, mut writer): (Reader, WriteHalf),
     from: NodeId,
@@ -41,7 +43,24 @@ pub(crate) async fn read(
     // After the older connection is closed: what the peer had sent there must not follow its questions here.
     shared.inbox.connected(from);
     let mut was_low = false;
-    while let Some(frame) = frame::read_buffered::<NodeFrame>(&mut reader).await? {
+    while !reader.fill_buf().await?.is_empty() {
+        let frame: NodeFrame = match frame::decode_buffered(&mut reader, frame::FRAME_BYTES_MAX) {
+            Some(frame) => frame.map_err(frame::FrameError::from)?,
+            None => match frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
+                Some(frame) if frame.version == UPGRADES => {
+                    let mut bytes = vec![ANSWER_FOLLOWS];
+                    frame::encode_as(
+                        UPGRADES,
+                        &mut bytes,
+                        &shared.health.answer(frame.decode_as(UPGRADES)?),
+                    );
+                    writer.write_all(&bytes).await?;
+                    continue;
+                }
+                Some(frame) => frame.decode_as(FIRST)?,
+                None => break,
+            },
+        };
         let is_low = shared.disk_space.is_low();
         if is_low != was_low {
             writer.write_all(&[u8::from(is_low)]).await?;

@@ -34,5 +34,6 @@ pub(super) async fn execute(
         config.cluster,
         config.id,
         shared.upgrade.state(),
+        shared.health.ailment(),
     ))
 }

@@ -57,7 +57,8 @@ impl ClientSnapshots {
         };
         let last_used = Instant::now();
         let being_read = snapshot.clone();
-        let page = blocking(move || being_read.page(after.as_ref(), SNAPSHOT_PAGE_BYTES));
+        let page =
+            blocking(move || being_read.passed_on(being_read.page(after.as_ref(), SNAPSHOT_PAGE_BYTES)));
         match page.await {
             Ok(Page { items, is_last }) => {
                 if !is_last {

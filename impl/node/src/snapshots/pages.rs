@@ -6,6 +6,7 @@ use katakv_core::{Bytes, Partition};
 use katakv_platform::{blocking, sizes};
 use katakv_storage::store::{Page, StoreError, StoreSnapshot};
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 const PAGES_READ_AT_ONCE: usize = 8;
 
@@ -45,7 +46,7 @@ impl Pages {
     }
 
     /// The next page, and whether it is the last one.
-    pub(super) async fn next(&mut self) -> Result<(EncodedPart, bool), StoreError> {
+    pub(super) async fn next(&mut self) -> Result<(EncodedPart, bool), Arc<StoreError>> {
         if self.ready.is_empty() {
             let reader = self.reader.clone();
             *self = blocking(move || reader.read()).await?;
@@ -58,13 +59,13 @@ impl Pages {
 }
 
 impl Reader {
-    fn read(mut self) -> Result<Pages, StoreError> {
+    fn read(mut self) -> Result<Pages, Arc<StoreError>> {
         let (snapshot, after, mut ready) = (self.snapshot.clone(), self.after.clone(), VecDeque::new());
         for page in snapshot
             .pages(after.as_ref(), sizes().transfer_page_bytes)
             .take(PAGES_READ_AT_ONCE)
         {
-            let Page { items, is_last } = page?;
+            let Page { items, is_last } = snapshot.passed_on(page)?;
             self.number += 1;
             self.after = items.last_key().map(Bytes::from);
             let frame = SnapshotFrame {

@@ -64,7 +64,7 @@ impl Backpressure {
     }
 
     fn memtable_has_reached(&self, stores: &Stores, quarters: usize, mechanism: Mechanism) -> bool {
-        let has_reached = stores.memtable_bytes() >= sizes().memtable_bytes_max / 4 * quarters;
+        let has_reached = has_quarters(stores, quarters);
         if has_reached {
             mechanism.reached();
             self.counters.reached(Bound::Memtable);
@@ -120,6 +120,15 @@ impl Backpressure {
     pub(super) fn is_behind(&self) -> bool {
         self.is_behind
     }
+}
+
+fn has_quarters(stores: &Stores, quarters: usize) -> bool {
+    stores.memtable_bytes() >= sizes().memtable_bytes_max / 4 * quarters
+}
+
+/// Whether writes have to wait for the store.
+pub(super) fn is_store_full(stores: &Stores) -> bool {
+    has_quarters(stores, WRITES_REFUSED_FROM)
 }
 
 /// Whether a leader still has to apply one of its own entries. After another election nobody knows whether it

@@ -8,6 +8,7 @@
 use super::leaders::Leaders;
 use super::transfer_leadership::cannot_lead;
 use crate::driver::{Driver, Replica};
+use crate::health::{Health, PeerHealth};
 use katakv_client::placement::Placement;
 use katakv_core::{Log, NodeId, PARTITIONS, Partition, Role};
 use katakv_platform::Mechanism;
@@ -43,6 +44,7 @@ impl Balance {
     pub(super) fn next_transfer(
         &mut self,
         driver: &Driver,
+        health: &Health,
         leaders: &mut Leaders,
     ) -> Option<(Partition, NodeId)> {
         let now = Instant::now();
@@ -51,7 +53,8 @@ impl Balance {
         let (partition, to) = driver.partitions().find_map(|partition| {
             let to = self.leaders[usize::from(partition.0)];
             let is_settled = leaders.since(partition) + after <= now;
-            (is_settled && can_transfer(driver.node(partition), to)).then_some((partition, to))
+            (is_settled && health.of(to) == PeerHealth::Fit && can_transfer(driver.node(partition), to))
+                .then_some((partition, to))
         })?;
         // If it does not succeed, the next attempt comes as late as this one.
         leaders.renew(partition, now);

@@ -1,6 +1,6 @@
 //! Keeps the logs short, so that disk and memory stay bounded however much is written.
 //!
-//! After every so many bytes of records in the WAL, each worker has the store synced, compacts its replicas'
+//! After every so many bytes in the WAL, each worker has the store synced, compacts its replicas'
 //! logs up to what the store has, and appends a checkpoint that replaces its earlier records. Idle workers do
 //! it, too: the workers share the WAL's segments, and a segment is purged only when every worker has made a
 //! checkpoint after it. Short records may have entries that take much memory. So a worker also does it when
@@ -178,6 +178,11 @@ impl CompactionProgress {
 impl Worker {
     /// Compacts the logs and appends a checkpoint, when it is time for that.
     pub(super) fn compact(&mut self) -> Result<(), ServeError> {
+        let padding_bytes = self.wal.take_padding_bytes();
+        self.compaction
+            .usage
+            .appended_bytes
+            .fetch_add(padding_bytes, Ordering::Relaxed);
         let ready = self
             .compaction
             .ready(&self.driver, &self.disk_space, &self.active_transfers);

@@ -48,7 +48,7 @@ impl Worker {
                     });
                 }
                 Output::Arm { partition, timer } => {
-                    self.timers.arm(&self.driver, partition, timer, now);
+                    self.timers.arm(&self.driver, &self.health, partition, timer, now);
                     self.recorder.armed(partition, timer);
                 }
             }

@@ -10,11 +10,13 @@ use crate::metrics::Kind;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots::PageRequest;
 use crate::worker::deferred::DeferredRequest;
+use katakv_client::wire::health::ONLY_IF_CURRENT;
 use katakv_client::wire::{ClientReply, ClientRequest, PeerFrame};
 use katakv_core::{
     Bytes, Input, Log, Message, NodeId, Partition, Refusal, Request, RequestBody, RequestId, SnapshotData,
 };
 use katakv_net::handle::{CloseReason, ConnectionHandle};
+use katakv_platform::Mechanism;
 use katakv_storage::wal::WalError;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -155,9 +157,13 @@ impl Worker {
         if self.backpressure.refuses(self.driver.stores(), &body) {
             return reply_slot.reply(Refusal::Busy);
         }
-        stamp_ttls(&mut body);
+        if wait_ms & ONLY_IF_CURRENT != 0 && !body.needs_leader() && !self.is_current(partition) {
+            Mechanism::ReadSentAway.reached();
+            return reply_slot.reply(Refusal::Busy);
+        }
+        stamp_ttls(&mut body, &self.health.clock);
         let since = Instant::now();
-        let wait = Duration::from_millis(wait_ms.into()).min(bounds::READ_WAIT_MAX);
+        let wait = Duration::from_millis((wait_ms & !ONLY_IF_CURRENT).into()).min(bounds::READ_WAIT_MAX);
         let deferrable = match wait.is_zero() {
             true => None,
             false => DeferredRequest::new(partition, &body, since + wait),
@@ -183,6 +189,13 @@ impl Worker {
         };
         self.pending.insert(id, pending);
         self.batches.push(partition, Request { id, body });
+    }
+
+    /// Whether the replica has about what its leader has. A sick one lags, and one without a leader may be cut off.
+    fn is_current(&self, partition: Partition) -> bool {
+        let node = self.driver.node(partition);
+        let is_in_touch = node.leader().is_some() || self.leaders.had_one_lately(partition);
+        is_in_touch && !self.health.leaves_work_to(&node.config().peers)
     }
 
     /// Takes a new snapshot here, because its epoch history is in the log. Its pages are read elsewhere.

@@ -12,6 +12,7 @@
 
 use super::timers::{Pace, Timers};
 use crate::driver::{Driver, Replica};
+use crate::health::Health;
 use katakv_core::{EntryId, Index, Leadership, Log, PARTITIONS, Partition, Progress, Role, Timer};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -77,8 +78,22 @@ impl PacedTimers {
     }
 
     /// Restarts the timer of a partition.
-    pub(super) fn arm(&mut self, driver: &Driver, partition: Partition, timer: Timer, now: Instant) {
-        let pace = self.pace(driver, partition, now);
+    pub(super) fn arm(
+        &mut self,
+        driver: &Driver,
+        health: &Health,
+        partition: Partition,
+        timer: Timer,
+        now: Instant,
+    ) {
+        let pace = match self.pace(driver, partition, now) {
+            _ if timer == Timer::Election
+                && health.leaves_work_to(&driver.node(partition).config().peers) =>
+            {
+                Pace::Sick
+            }
+            pace => pace,
+        };
         self.timers.arm(partition, timer, pace, now);
     }
 

@@ -26,6 +26,8 @@ struct ReportedLeader {
     leader: Option<NodeId>,
     /// When that began.
     since: Instant,
+    /// Whether it has known any leader since the node started.
+    has_had_one: bool,
 }
 
 impl Leaders {
@@ -34,6 +36,7 @@ impl Leaders {
             epoch: Epoch::ZERO,
             leader: None,
             since: Instant::now(),
+            has_had_one: false,
         };
         Leaders {
             reported: [none; PARTITIONS as usize],
@@ -45,6 +48,14 @@ impl Leaders {
     /// Since when the partition has its leader, or none.
     pub(super) fn since(&self, partition: Partition) -> Instant {
         self.reported[usize::from(partition.0)].since
+    }
+
+    /// Whether the partition had a leader until a moment ago.
+    pub(super) fn had_one_lately(&self, partition: Partition) -> bool {
+        let ReportedLeader {
+            since, has_had_one, ..
+        } = self.reported[usize::from(partition.0)];
+        has_had_one && since.elapsed() < bounds::CURRENT_WITHOUT_LEADER_FOR
     }
 
     /// The partition's leader counts as new.
@@ -73,6 +84,7 @@ impl Leaders {
                 reported.since = Instant::now();
             }
             (reported.epoch, reported.leader) = (epoch, leader);
+            reported.has_had_one |= leader.is_some();
             let leader = leader.map(tracing::field::display);
             tracing::info!(node = %node.id(), %partition, %epoch, leader, "leader changed");
         }

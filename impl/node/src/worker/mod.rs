@@ -45,6 +45,7 @@ use super::disk_space::DiskSpace;
 use super::driver::{Driver, HandleError, Output};
 use super::error::ServeError;
 use super::event_log::Recorder;
+use super::health::Health;
 use super::inbox::Event;
 use super::metrics::{Kind, Metrics};
 use super::peer_connection::PeerConnection;
@@ -98,6 +99,7 @@ struct Worker {
     balance: Balance,
     compaction: CompactionProgress,
     disk_space: Arc<DiskSpace>,
+    health: Arc<Health>,
     /// How many keys of a partition may have a TTL.
     ttl_keys_max: usize,
     /// Requests without a reply.
@@ -161,12 +163,15 @@ impl Worker {
         self.retry_deferred()?;
         self.expire_keys()?;
         self.transfer_leadership()?;
+        self.hand_over_if_sick()?;
         self.balance_leaders()?;
         self.execute_effects()?;
         self.timers.end_idleness(&self.driver);
         self.backpressure.release_applied(&self.driver);
 
         self.disk_space.check();
+        self.health
+            .set_store_is_full(backpressure::is_store_full(self.driver.stores()));
         self.compact()?;
         self.leaders.report(&self.driver, &self.metrics);
         match self.driver.stores().failure() {

@@ -11,6 +11,7 @@ use crate::disk_space::DiskSpace;
 use crate::driver::{Driver, Output};
 use crate::error::ServeError;
 use crate::event_log::Recorder;
+use crate::health::Health;
 use crate::inbox::{Event, Inbox};
 use crate::metrics::Metrics;
 use crate::peer_connection::PeerConnection;
@@ -34,6 +35,7 @@ pub struct WorkerContext {
     pub metrics: Arc<Metrics>,
     pub snapshots: SnapshotChannels,
     pub disk_space: Arc<DiskSpace>,
+    pub health: Arc<Health>,
 }
 
 /// An open node that does not run yet.
@@ -128,6 +130,7 @@ pub(super) fn open(
         metrics,
         snapshots,
         disk_space,
+        health,
     } = context;
     let count = inbox.workers();
     let mut outputs = Vec::new();
@@ -160,6 +163,7 @@ pub(super) fn open(
         }
     };
     let wal = Arc::new(WalHandle::start(wal, count, notify)?);
+    health.watch(wal.stopwatch(), driver.stores().stopwatch());
     let staging = driver.stores().staging().clone();
     let (active_transfers, watchers) = (Arc::<ActiveTransfers>::default(), Arc::<Watchers>::default());
     let (scans, scan_pages) = unbounded_channel();
@@ -190,6 +194,7 @@ pub(super) fn open(
         balance: Balance::new(config.balance_after, &config.nodes.placement),
         compaction: CompactionProgress::new(Arc::clone(&usage)),
         disk_space: Arc::clone(&disk_space),
+        health: Arc::clone(&health),
         ttl_keys_max: config.ttl_keys_max as usize,
         pending: BTreeMap::new(),
         backpressure: Backpressure::new(metrics.bounds.clone()),

@@ -18,6 +18,9 @@ const EARLY_DIVISOR: u32 = 10;
 /// The heartbeats of an idle partition are so many intervals apart.
 const IDLE_INTERVALS: u32 = 4;
 
+/// For how many of the longest election timeouts a sick node leaves an election to the others.
+const SICK_TIMEOUTS: u32 = 3;
+
 /// How long the timers of a partition run. `idle.rs` decides it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pace {
@@ -26,6 +29,8 @@ pub(super) enum Pace {
     /// Heartbeats are [`IDLE_INTERVALS`] apart. Election timeouts are longer by the same time, so a heartbeat may
     /// be as late as before.
     Idle,
+    /// The node is sick. Its election timeouts are so much longer that it leads only if no other replica can.
+    Sick,
 }
 
 /// When each partition's timer fires, and which timer it is.
@@ -54,7 +59,7 @@ impl Timers {
             election_max,
         } = self.timing;
         let interval = match pace {
-            Pace::Normal => heartbeat,
+            Pace::Normal | Pace::Sick => heartbeat,
             Pace::Idle => heartbeat * IDLE_INTERVALS,
         };
         let after = match timer {
@@ -67,6 +72,9 @@ impl Timers {
                     true => after + interval,
                     false => after,
                 }
+            }
+            Timer::Election if pace == Pace::Sick => {
+                platform::rng().random_range(election_min..=election_max) + election_max * SICK_TIMEOUTS
             }
             Timer::Election => {
                 platform::rng().random_range(election_min..=election_max) + (interval - heartbeat)

@@ -1,10 +1,12 @@
-//! Lets another node lead: when this node is about to stop, when it leads too much, and when an operator asks for it.
+//! Lets another node lead: when this node is about to stop, is sick or leads too much, and when an operator asks for it.
 
 use super::Worker;
 use crate::error::ServeError;
+use crate::health::PeerHealth;
 use crate::reply_slot::ReplySlot;
 use katakv_client::wire::{ClientReply, Elections, Error};
 use katakv_core::{Input, Node, NodeId, Partition, Refusal, Role};
+use katakv_platform::Mechanism;
 
 /// How many heartbeats the next leader may have missed.
 pub(super) const MISSED_HEARTBEATS_MAX: u32 = 2;
@@ -21,7 +23,8 @@ impl Worker {
             let node = self.driver.node(partition);
             leads |= node.leader() == Some(node.id());
             if node.serving() && node.transfer_target().is_none() {
-                self.handle(partition, Input::Transfer { to: None })?;
+                let to = self.successor(partition);
+                self.handle(partition, Input::Transfer { to })?;
             }
         }
         if !leads {
@@ -30,9 +33,56 @@ impl Worker {
         Ok(())
     }
 
+    /// While the node is sick, gives each partition that it leads to a fit replica, if there is one.
+    pub(super) fn hand_over_if_sick(&mut self) -> Result<(), ServeError> {
+        if self.health.ailment().is_none() {
+            return Ok(());
+        }
+        for partition in self.driver.partitions() {
+            let node = self.driver.node(partition);
+            let Some(to) = self.successor(partition) else {
+                continue;
+            };
+            if self.health.log_hangs() {
+                Mechanism::SteppedDown.reached();
+                self.handle(partition, Input::StepDown)?;
+            } else if node.serving() && node.transfer_target().is_none() {
+                Mechanism::HandedOver.reached();
+                self.handle(partition, Input::Transfer { to: Some(to) })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// If this node leads: of the fit followers that can lead, the one with most of the log.
+    fn successor(&self, partition: Partition) -> Option<NodeId> {
+        let node = self.driver.node(partition);
+        let Role::Leader(leadership) = node.role() else {
+            return None;
+        };
+        let mut followers: Vec<_> = node
+            .config()
+            .peers
+            .into_iter()
+            .zip(&leadership.progress)
+            .collect();
+        followers.retain(|(peer, _)| {
+            self.health.of(*peer) == PeerHealth::Fit && cannot_lead(node, *peer).is_none()
+        });
+        // Of two equal ones, each gets half of the partitions.
+        if partition.0 % 2 == 1 {
+            followers.reverse();
+        }
+        let best = followers.into_iter().max_by_key(|(_, progress)| progress.matched);
+        best.map(|(peer, _)| peer)
+    }
+
     /// Transfers a partition that another node should lead.
     pub(super) fn balance_leaders(&mut self) -> Result<(), ServeError> {
-        match self.balance.next_transfer(&self.driver, &mut self.leaders) {
+        match self
+            .balance
+            .next_transfer(&self.driver, &self.health, &mut self.leaders)
+        {
             Some((partition, to)) => self.handle(partition, Input::Transfer { to: Some(to) }),
             None => Ok(()),
         }
@@ -62,7 +112,13 @@ impl Worker {
             reply_slot.reply(Refusal::NotServing);
             return Ok(());
         }
-        if let Some(why) = cannot_lead(node, to) {
+        let why = match self.health.of(to) {
+            PeerHealth::Sick(ailment) if self.health.ailment().is_none() => {
+                Some(format!("is sick: {ailment}"))
+            }
+            _ => cannot_lead(node, to).map(str::to_owned),
+        };
+        if let Some(why) = why {
             let attempts = format!("{to} {why}, says {}", node.id());
             reply_slot.send(ClientReply::Failed(Error::Unavailable { attempts }));
             return Ok(());

@@ -1,13 +1,12 @@
 //! The node's clock, for keys with a TTL: it stamps writes that give one, and lets keys expire.
 //!
 //! The protocol asks for the time only while this node leads a partition with a deadline, so other nodes do
-//! not pay for it. It is the system's clock, which may be set. The leader sees to it that time does not go
-//! back in its log. What is due by the clock's present time expires now.
+//! not pay for it. It is the time of the cluster, so a wrong clock on this machine changes nothing.
 
 use super::Worker;
 use crate::error::ServeError;
+use katakv_client::clock::Clock;
 use katakv_core::{Input, Op, Partition, RequestBody, Store};
-use katakv_platform::unix_ms;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -15,10 +14,10 @@ use tokio::time::Instant;
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The TTLs that a request gives begin now, whatever the client says.
-pub(super) fn stamp_ttls(body: &mut RequestBody) {
+pub(super) fn stamp_ttls(body: &mut RequestBody, clock: &Clock) {
     for op in body.ops_mut() {
         if let Op::PutWithTtl { since_ms, .. } = op {
-            *since_ms = unix_ms();
+            *since_ms = clock.now().latest_ms;
         }
     }
 }
@@ -37,15 +36,14 @@ impl Worker {
 
     /// Lets the keys expire that are due, unless the disk has no room for the entry.
     pub(super) fn expire_keys(&mut self) -> Result<(), ServeError> {
-        let Some(first_ms) = self.next_expiry().filter(|_| !self.disk_space.is_full()) else {
+        let Some((first_ms, now_ms)) = self.next_expiry().filter(|_| !self.disk_space.is_full()) else {
             return Ok(());
         };
-        let now_ms = unix_ms();
         if first_ms > now_ms {
             return Ok(());
         }
         for partition in self.driver.partitions() {
-            let next_ms = self.driver.node(partition).next_expiry();
+            let next_ms = self.driver.node(partition).next_expiry_by(now_ms);
             if next_ms.is_some_and(|next_ms| next_ms <= now_ms) {
                 self.handle(partition, Input::Clock { now_ms })?;
             }
@@ -55,7 +53,8 @@ impl Worker {
 
     /// When to check the clock next, if at all.
     pub(super) fn next_clock_check(&self) -> Option<Instant> {
-        let left = Duration::from_millis(self.next_expiry()?.saturating_sub(unix_ms()));
+        let (first_ms, now_ms) = self.next_expiry()?;
+        let left = Duration::from_millis(first_ms.saturating_sub(now_ms));
         let left = match self.disk_space.is_full() {
             true => CLOCK_CHECK_INTERVAL,
             false => left.min(CLOCK_CHECK_INTERVAL),
@@ -63,12 +62,19 @@ impl Worker {
         Some(Instant::now() + left)
     }
 
-    /// The earliest deadline in the partitions that it leads, in milliseconds since the Unix epoch.
-    fn next_expiry(&self) -> Option<u64> {
-        let partitions = self.driver.partitions();
-        partitions
-            .filter_map(|partition| self.driver.node(partition).next_expiry())
-            .min()
+    /// The earliest deadline in the partitions that it leads, and the time, in milliseconds since the Unix epoch.
+    fn next_expiry(&self) -> Option<(u64, u64)> {
+        let replicas = || {
+            self.driver
+                .partitions()
+                .map(|partition| self.driver.node(partition))
+        };
+        replicas().find_map(|replica| replica.next_expiry())?;
+        let now_ms = self.health.clock.now().earliest_ms;
+        let first_ms = replicas()
+            .filter_map(|replica| replica.next_expiry_by(now_ms))
+            .min()?;
+        Some((first_ms, now_ms))
     }
 }
 
@@ -76,6 +82,7 @@ impl Worker {
 mod tests {
     use super::*;
     use katakv_core::{AckLevel, Transaction};
+    use katakv_platform::unix_ms;
 
     #[test]
     fn a_ttl_begins_now_whatever_the_client_says() {
@@ -93,7 +100,7 @@ mod tests {
             },
             level: AckLevel::Quorum,
         };
-        stamp_ttls(&mut body);
+        stamp_ttls(&mut body, &Clock::default());
         for op in body.ops() {
             assert!((before..=unix_ms()).contains(&op.since_ms().unwrap()));
         }

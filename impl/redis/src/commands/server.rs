@@ -25,8 +25,11 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "TIME",
         summary: "the time of this server: seconds since the Unix epoch, and microseconds",
-        run: Run::Connection(|_, _| {
-            let now = platform::unix_time();
+        run: Run::Connection(|connection, _| {
+            let now = match connection.gateway.clock.error_ms() {
+                0 => platform::unix_time(),
+                _ => std::time::Duration::from_millis(connection.gateway.now_ms()),
+            };
             let parts = [now.as_secs().to_string(), now.subsec_micros().to_string()];
             Ok(Answer::List(parts.map(Answer::text).into()))
         }),

@@ -35,6 +35,7 @@ fn connect(credentials: Option<Credentials>) -> (Connection, Arc<Capacity>) {
         credentials,
         Arc::clone(&capacity),
         Closing::default(),
+        Arc::default(),
     );
     let connection = Connection::new(Arc::new(gateway), own, nodes[0], Arc::new(place));
     (connection, capacity)

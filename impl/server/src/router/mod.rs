@@ -15,6 +15,7 @@ use crate::ops::http::{self, HttpState};
 use crate::ops::report_ready;
 use katakv_client::Address;
 use katakv_client::client::{ClientOptions, Cluster, NoSuchNode};
+use katakv_client::clock::Clock;
 use katakv_client::placement::{Nodes, SameAddress};
 use katakv_client::security::{self, Credentials, Holder, SecurityError, SecuritySettings};
 use katakv_net::accept;
@@ -173,6 +174,11 @@ impl Router {
         let connections = config.connections.within_open_files(cluster.connections_max());
         let capacity = Arc::new(Capacity::new(connections, bounds));
         for listener in redis {
+            let clock = Arc::<Clock>::default();
+            for node in cluster.placement().nodes() {
+                let (cluster, clock) = (Arc::clone(&cluster), Arc::clone(&clock));
+                tasks.spawn(async move { cluster.watch_clock(node, &clock).await });
+            }
             let (cluster, credentials) = (Cluster::clone(&cluster), credentials.clone());
             // When the router stops, it drops its connections.
             let gateway = Gateway::new(
@@ -181,6 +187,7 @@ impl Router {
                 credentials,
                 Arc::clone(&capacity),
                 Closing::default(),
+                clock,
             );
             tasks.spawn(gateway.run(listener));
         }

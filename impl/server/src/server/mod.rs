@@ -51,6 +51,7 @@ use katakv_net::closing::Closing;
 use katakv_net::listener::Listener;
 use katakv_node::disk_space::{self, DiskSpace};
 use katakv_node::driver::version_file;
+use katakv_node::health::Health;
 use katakv_node::inbox::Inbox;
 use katakv_node::metrics::Metrics;
 use katakv_node::peer_connection::PeerConnection;
@@ -110,7 +111,10 @@ async fn run(
     let cluster = Cluster::new(config.nodes.clone(), options);
     // For the status page, and for clients of Redis. What the node asks on its own account needs no role.
     let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
+    let disk_space = DiskSpace::of(&config.data, config.disk_reserve_bytes);
+    let health = Arc::new(Health::new(peer_connections.clone(), Arc::clone(&disk_space)));
     let probe = NodeProbe {
+        health: Arc::clone(&health),
         inbox: inbox.clone(),
         metrics: Arc::clone(&metrics),
     };
@@ -131,14 +135,14 @@ async fn run(
     let http_listeners = Listener::bind_all(&config.http).await?;
     let redis_listeners = Listener::bind_all(&config.redis).await?;
     let (snapshots, queues) = snapshots::channels();
-    let disk_space = DiskSpace::of(&config.data, config.disk_reserve_bytes);
     // Only commands of Redis are sent to other nodes.
     let outgoing = config.redis.as_ref().map_or(0, |_| cluster.connections_max());
     let connections = config.connections.within_open_files(outgoing);
     let capacity = Arc::new(Capacity::new(connections, metrics.bounds.clone()));
     let context = WorkerContext {
         peer_connections: peer_connections.clone(),
-        metrics,
+        metrics: Arc::clone(&metrics),
+        health: Arc::clone(&health),
         snapshots: snapshots.clone(),
         disk_space: Arc::clone(&disk_space),
     };
@@ -170,7 +174,7 @@ async fn run(
             address.clone(),
             (config.cluster, config.id),
             credentials.clone(),
-            Arc::clone(&upgrade),
+            (Arc::clone(&upgrade), Arc::clone(&health)),
             inbox.clone(),
         ));
     }
@@ -178,6 +182,7 @@ async fn run(
         tasks.spawn(security::warn_if_open(address.clone(), credentials.clone()));
     }
     tasks.spawn(disk_space::watch_files(Arc::clone(&disk_space)));
+    tasks.spawn(Arc::clone(&health).run(metrics));
     let closing = Closing::default();
     let mut accepting = JoinSet::new();
     for listener in redis_listeners {
@@ -192,7 +197,14 @@ async fn run(
             }
         }
         let (cluster, capacity) = (cluster.clone(), Arc::clone(&capacity));
-        let gateway = Gateway::new(cluster, nodes, credentials.clone(), capacity, closing.clone());
+        let gateway = Gateway::new(
+            cluster,
+            nodes,
+            credentials.clone(),
+            capacity,
+            closing.clone(),
+            Arc::clone(&health.clock),
+        );
         accepting.spawn(gateway.run(listener));
     }
     let shared = Arc::new(Shared {
@@ -201,6 +213,7 @@ async fn run(
         inbox: inbox.clone(),
         snapshots,
         disk_space,
+        health,
         capacity,
         admission: Admission::default(),
         peers: InboundPeers::default(),

@@ -29,7 +29,7 @@ pub(crate) struct Args {
     /// Listen for clients of Redis at this address, too
     #[arg(long, value_name = "ADDR")]
     redis: Option<Address>,
-    /// Serve a status page, /metrics (for Prometheus), /livez and /readyz over HTTP at this address
+    /// Serve a status page, /metrics (for Prometheus), /livez, /readyz and /stopz over HTTP at this address
     #[arg(long, value_name = "ADDR")]
     http: Option<Address>,
     /// A node's address; repeat it for all nodes, in order of their ids

@@ -39,7 +39,7 @@ pub(crate) struct Args {
     /// several addresses
     #[arg(long, value_name = "ADDR")]
     listen: Vec<Address>,
-    /// Serve a status page, /metrics (for Prometheus), /livez and /readyz over HTTP at this address
+    /// Serve a status page, /metrics (for Prometheus), /livez, /readyz and /stopz over HTTP at this address
     #[arg(long, value_name = "ADDR")]
     http: Option<Address>,
     /// Listen for clients of Redis at this address

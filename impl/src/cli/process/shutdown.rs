@@ -1,28 +1,103 @@
-//! When a server stops: on Ctrl-C, on SIGTERM and, if asked to, when its parent process has ended.
+//! When a server stops, and what else signals mean to it.
+//!
+//! A thread of its own waits for them, so a process whose other threads hang still ends.
 
-use crate::cli::exit::CliError;
+use crate::cli::exit::{CliError, Code};
+use crate::cli::{print, stderr};
 use katakv_server::child;
-use tokio::signal::unix::{SignalKind, signal};
+use rustix::process::Signal;
+use std::future::{pending, poll_fn};
+use std::task::Poll;
+use std::time::Duration;
+use std::{io, thread};
+use tokio::signal::unix::{self, SignalKind};
+use tokio::sync::oneshot;
 
-/// Resolves when the process should stop.
-///
-/// With `exit_with_parent` it also resolves when stdin ends.
+/// How long a process may take to stop in good order. After that it ends as if it was killed, which loses nothing.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// These stop a process in good order.
+const STOPPING: [Signal; 3] = [Signal::INT, Signal::TERM, Signal::QUIT];
+/// These would end it by accident. Log rotation sends the first three, and the system the last when a log is too long.
+const IGNORED: [Signal; 4] = [Signal::HUP, Signal::USR1, Signal::USR2, Signal::XFSZ];
+
+/// Resolves when a node or a router should stop. With `exit_with_parent`, also when stdin ends.
 pub(crate) fn requested(exit_with_parent: bool) -> Result<impl Future<Output = ()>, CliError> {
-    let failed = |error| CliError::failed(format!("cannot watch for signals: {error}"));
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
-    let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
-    let parent_gone = exit_with_parent.then(child::parent_gone);
-    Ok(async move {
+    watch(&STOPPING, &IGNORED, exit_with_parent)
+}
+
+/// Resolves when a process that belongs to a terminal should stop.
+pub(crate) fn requested_in_terminal() -> Result<impl Future<Output = ()> + use<>, CliError> {
+    watch(
+        &[Signal::INT, Signal::TERM, Signal::QUIT, Signal::HUP],
+        &[],
+        false,
+    )
+}
+
+fn watch(
+    stopping: &'static [Signal],
+    ignored: &'static [Signal],
+    exit_with_parent: bool,
+) -> Result<impl Future<Output = ()>, CliError> {
+    let (stop, stopped) = oneshot::channel::<()>();
+    let (started, has_started) = std::sync::mpsc::channel();
+    let run = move || -> io::Result<()> {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
+        let _entered = runtime.enter();
+        let (mut stopping, mut ignored) = (listen(stopping)?, listen(ignored)?);
+        let _ = started.send(());
         let parent_gone = async {
-            match parent_gone {
-                Some(parent_gone) => parent_gone.await,
-                None => std::future::pending().await,
+            match exit_with_parent {
+                true => child::parent_gone().await,
+                false => pending().await,
             }
         };
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-            () = parent_gone => {}
-        }
+        let ignore = async {
+            loop {
+                let signal = next(&mut ignored).await.as_raw();
+                tracing::info!(
+                    signal,
+                    "ignoring a signal: there is nothing to reload, and no log file to open again"
+                );
+            }
+        };
+        runtime.block_on(async {
+            tokio::select! {
+                _ = next(&mut stopping) => {}
+                () = parent_gone => {}
+                () = ignore => {}
+            }
+        });
+        drop(stop);
+        thread::sleep(STOP_TIMEOUT);
+        print::note("katakv: cannot stop in good order, and ends now. Its disk may hang");
+        stderr::drain();
+        std::process::exit(Code::Failed as i32)
+    };
+    let failed = |error: io::Error| CliError::failed(format!("cannot watch for signals: {error}"));
+    let thread = thread::Builder::new().name("signals".to_owned()).spawn(run);
+    let thread = thread.map_err(failed)?;
+    if has_started.recv().is_err() {
+        let ended = thread.join().unwrap_or_else(|_| Err(io::Error::other("a panic")));
+        ended.map_err(failed)?;
+    }
+    Ok(async { drop(stopped.await) })
+}
+
+fn listen(signals: &[Signal]) -> io::Result<Vec<(Signal, unix::Signal)>> {
+    let one = |signal: &Signal| Ok((*signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?));
+    signals.iter().map(one).collect()
+}
+
+async fn next(signals: &mut [(Signal, unix::Signal)]) -> Signal {
+    poll_fn(|context| {
+        let mut polled = signals.iter_mut();
+        let arrived =
+            polled.find_map(|(signal, stream)| stream.poll_recv(context).is_ready().then_some(*signal));
+        arrived.map_or(Poll::Pending, Poll::Ready)
     })
+    .await
 }

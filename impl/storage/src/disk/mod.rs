@@ -85,6 +85,8 @@ pub struct Metadata {
     pub bytes: u64,
     pub inode: u64,
     pub device: u64,
+    /// Of an open file: a number of its file system that stays when the device gets another one, if there is any.
+    pub file_system: Option<u64>,
     /// If the file system says it.
     pub created: Option<SystemTime>,
 }

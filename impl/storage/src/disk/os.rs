@@ -102,7 +102,11 @@ impl File for fs::File {
     }
 
     fn metadata(&self) -> io::Result<Metadata> {
-        self.metadata().map(metadata)
+        let found = metadata(self.metadata()?);
+        let id = rustix::fs::fstatvfs(self).map_or(0, |stat| stat.f_fsid);
+        // Some file systems name their device here.
+        let file_system = (id != 0 && id != found.device).then_some(id);
+        Ok(Metadata { file_system, ..found })
     }
 
     fn bypass_page_cache(&self, block_bytes: u64) -> bool {
@@ -120,6 +124,7 @@ fn metadata(found: fs::Metadata) -> Metadata {
         bytes: found.len(),
         inode: found.ino(),
         device: found.dev(),
+        file_system: None,
         created: found.created().ok(),
     }
 }

@@ -46,6 +46,12 @@ pub trait Version: Send + Sync {
     /// How many sorted runs there are. A read may have to look into one table of each.
     fn runs(&self) -> usize;
 
+    /// How many rows the tables have, with those that are overwritten or removed.
+    fn rows(&self) -> u64;
+
+    /// Whether a table has the mark of a removed key.
+    fn has_removed_rows(&self) -> bool;
+
     /// What the tables take on the disk.
     fn bytes(&self) -> u64;
 }

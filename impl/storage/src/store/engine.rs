@@ -19,11 +19,17 @@ use serde::{Deserialize, Serialize};
 use std::ops::Bound::{Included, Unbounded};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{io, iter};
 use tokio::sync::Notify;
 
 /// With so many sorted runs, a flush first waits for a compaction. Each run makes reads slower.
 pub(super) const RUNS_MAX: usize = 24;
+/// The same while all tables are merged, which takes much longer.
+const RUNS_MAX_WHILE_RECLAIMING: usize = 128;
+
+/// All tables are merged to give space back if one part in so many is of no use any more.
+const WASTE_DIVISOR: u64 = 8;
 
 /// Where a partition is: the last entry that it has applied, and the generation of its data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +44,7 @@ pub(super) struct Engine {
     pub(super) tree: Box<dyn Tree>,
     /// There may be tables to merge.
     pub(super) compaction_due: Notify,
+    is_reclaiming: AtomicBool,
 }
 
 impl Engine {
@@ -50,6 +57,7 @@ impl Engine {
             dir: dir.to_owned(),
             tree,
             compaction_due: Notify::new(),
+            is_reclaiming: AtomicBool::new(false),
         };
         engine.check_identity(identity)?;
         Ok(engine)
@@ -125,7 +133,11 @@ impl Engine {
 
     /// Makes the changes of several partitions and their new positions durable, atomically.
     pub(super) fn commit(&self, changes: &[(Partition, Arc<Changes>)]) -> Result<(), StoreError> {
-        while self.tree.version().runs() >= RUNS_MAX && self.compact()? {}
+        let runs_max = || match self.is_reclaiming.load(Ordering::Relaxed) {
+            true => RUNS_MAX_WHILE_RECLAIMING,
+            false => RUNS_MAX,
+        };
+        while self.tree.version().runs() >= runs_max() && self.compact()? {}
         self.write(
             changes
                 .iter()
@@ -209,20 +221,32 @@ impl Engine {
         Ok(next.map(|(key, _)| key.to_vec()))
     }
 
-    /// Removes what deletes and overwrites have left in the files. Compactions do that while keys are written, and
-    /// nobody writes while the disk is nearly full. It rewrites the remaining data before it removes the old files,
-    /// so this does nothing if that takes more than `bytes_max`.
-    pub(super) fn remove_deleted_keys(&self, bytes_max: u64) -> Result<(), StoreError> {
-        let mut bytes = 0;
-        for row in self.tree.version().range(Unbounded, IDENTITY.into()) {
+    /// Removes what deletes and overwrites have left in the files. Compactions do that only while keys are written.
+    /// It rewrites the remaining data before it removes the old files, so it does nothing if that takes more than
+    /// `bytes_max`. Unless it `is_urgent`, it also does nothing for a small gain.
+    pub(super) fn remove_deleted_keys(&self, bytes_max: u64, is_urgent: bool) -> Result<(), StoreError> {
+        let (version, mut bytes, mut rows) = (self.tree.version(), 0, 0);
+        // Tables may be compressed, so their bytes alone do not tell.
+        let [useful_bytes_max, useful_rows_max] =
+            [version.bytes(), version.rows()].map(|all| all - all / WASTE_DIVISOR);
+        for row in version.range(Unbounded, IDENTITY.into()) {
             let (key, row) = row.map_err(self.failed("read"))?;
-            bytes += (key.len() + row.len()) as u64;
-            if bytes > bytes_max {
+            (bytes, rows) = (bytes + (key.len() + row.len()) as u64, rows + 1);
+            if bytes > bytes_max || (!is_urgent && bytes > useful_bytes_max && rows > useful_rows_max) {
                 return Ok(());
             }
         }
+        drop(version);
         Mechanism::SpaceReclaimed.reached();
-        self.tree.compact_all().map_err(self.failed("compact the store"))
+        self.is_reclaiming.store(true, Ordering::Relaxed);
+        let merged = self.tree.compact_all();
+        self.is_reclaiming.store(false, Ordering::Relaxed);
+        merged.map_err(self.failed("compact the store"))
+    }
+
+    /// How many bytes a rewrite may take on the way: half of what is free.
+    pub(super) fn room(&self) -> u64 {
+        disk().free_bytes(&self.dir).unwrap_or(0) / 2
     }
 
     pub(super) fn damaged(&self, partition: Partition) -> StoreError {

@@ -43,10 +43,13 @@ pub(super) async fn run(shared: Arc<Shared>) {
     loop {
         let engine_bytes = shared.engine.tree.version().bytes();
         shared.memtable.gather(delay(engine_bytes)).await;
+        // It includes the wait for a flush of another thread.
+        shared.stopwatch.start();
         disk_latency(DiskWork::Tables).await;
         if shared.flush().is_err() {
             return;
         }
+        shared.stopwatch.stop();
     }
 }
 

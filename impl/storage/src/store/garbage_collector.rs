@@ -1,19 +1,22 @@
 //! The garbage collector: a background task that compacts the engine's tables. It also removes generations that are
-//! not needed any more, and deleted keys when the disk is nearly full.
+//! not needed any more, and gives back the space of keys that were deleted or have expired.
 
 use super::Shared;
 use super::error::StoreError;
 use super::flusher::ReportPanic;
 use katakv_core::Partition;
-use katakv_platform::{DiskWork, disk_latency};
+use katakv_platform::{DiskWork, disk_latency, sizes};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// How often to look whether merged tables are still being read.
 const READERS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The search for deleted keys reads the whole store. So the next one waits so many times as long as it has taken.
+const RECLAIM_PAUSE_FACTOR: u32 = 10;
 
 /// What the task gets.
 #[derive(Debug)]
@@ -23,16 +26,40 @@ pub(super) enum Garbage {
     DeletedKeys {
         bytes_max: u64,
     },
+    /// Keys were removed since the last search.
+    KeysRemoved,
+}
+
+impl Shared {
+    /// Keys were removed, so there may be space to give back.
+    pub(super) fn note_removed_keys(&self) {
+        if !self.has_removed_keys.swap(true, Ordering::AcqRel) {
+            let _ = self.garbage.send(Garbage::KeysRemoved);
+        }
+    }
 }
 
 /// The task. It ends when the engine fails. The next start of the node finds what it has not removed.
 pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garbage>) {
     let _report = ReportPanic(&shared.memtable);
+    let (mut reclaim_at, mut not_before) = (None, Instant::now());
     while shared.memtable.failure().is_none() {
         let has_readers = shared.engine.tree.remove_unused_files();
         let collected = tokio::select! {
             biased;
-            Some(garbage) = garbage.recv() => remove(&shared, garbage).await,
+            Some(garbage) = garbage.recv() => match garbage {
+                Garbage::KeysRemoved => {
+                    reclaim_at = Some(not_before.max(Instant::now() + sizes().reclaim_after));
+                    Ok(())
+                }
+                garbage => remove(&shared, garbage).await,
+            },
+            () = sleep_until(reclaim_at.unwrap_or(not_before)), if reclaim_at.is_some() => {
+                let began = Instant::now();
+                let removed = remove(&shared, Garbage::KeysRemoved).await;
+                (reclaim_at, not_before) = (None, Instant::now() + began.elapsed() * RECLAIM_PAUSE_FACTOR);
+                removed
+            }
             () = shared.engine.compaction_due.notified() => compact(&shared),
             () = sleep(READERS_CHECK_INTERVAL), if has_readers => Ok(()),
         };
@@ -52,9 +79,11 @@ fn compact(shared: &Shared) -> Result<(), StoreError> {
 }
 
 async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), StoreError> {
-    if let Garbage::DeletedKeys { .. } = garbage {
-        // Keys that are deleted from now on need another call.
-        shared.deleted_keys_wait.swap(false, Ordering::AcqRel);
+    // Keys that are deleted from now on need another call.
+    match garbage {
+        Garbage::DeletedKeys { .. } => shared.deleted_keys_wait.store(false, Ordering::Release),
+        Garbage::KeysRemoved => shared.has_removed_keys.store(false, Ordering::Release),
+        Garbage::Generation(..) => {}
     }
     // First the disk gets the position that names the next generation, and all changes of this one.
     disk_latency(DiskWork::Tables).await;
@@ -70,8 +99,10 @@ async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), StoreError> {
                 tokio::task::yield_now().await;
                 next = shared.engine.remove(partition, generation, Some(from))?;
             }
+            shared.note_removed_keys();
             Ok(())
         }
-        Garbage::DeletedKeys { bytes_max } => shared.engine.remove_deleted_keys(bytes_max),
+        Garbage::DeletedKeys { bytes_max } => shared.engine.remove_deleted_keys(bytes_max, true),
+        Garbage::KeysRemoved => shared.engine.remove_deleted_keys(shared.engine.room(), false),
     }
 }

@@ -64,6 +64,7 @@ pub use scan::ScanView;
 pub use snapshot::{Page, SnapshotCheck, StoreSnapshot};
 pub use staging::Staging;
 
+use crate::stopwatch::Stopwatch;
 use crate::wal::Identity;
 use engine::{Engine, Position};
 use garbage_collector::Garbage;
@@ -103,6 +104,10 @@ struct Shared {
     garbage: UnboundedSender<Garbage>,
     /// Whether [`Garbage::DeletedKeys`] waits for the garbage collector.
     deleted_keys_wait: AtomicBool,
+    /// The same for [`Garbage::KeysRemoved`].
+    has_removed_keys: AtomicBool,
+    /// How long flushes take.
+    stopwatch: Arc<Stopwatch>,
     gathering: Gathering,
     /// The last number that a generation got.
     last_generation: AtomicU64,
@@ -138,9 +143,14 @@ impl Stores {
             pending: Pending::default(),
             garbage,
             deleted_keys_wait: AtomicBool::new(false),
+            has_removed_keys: AtomicBool::new(false),
+            stopwatch: Arc::default(),
             gathering: Gathering::default(),
             last_generation: AtomicU64::new(last_generation),
         });
+        if shared.engine.tree.version().has_removed_rows() {
+            shared.note_removed_keys();
+        }
         let mut stores = Stores {
             staging: Staging(Arc::clone(&shared)),
             shared: Arc::clone(&shared),
@@ -221,6 +231,12 @@ impl Stores {
     /// How much of [`MEMTABLE_BYTES_MAX`] waits for the engine.
     pub fn memtable_bytes(&self) -> usize {
         self.shared.memtable.bytes()
+    }
+
+    /// How long the engine takes to write what waits for it.
+    #[doc(hidden)]
+    pub fn stopwatch(&self) -> Arc<Stopwatch> {
+        Arc::clone(&self.shared.stopwatch)
     }
 
     /// The engine's failure, if it has failed.

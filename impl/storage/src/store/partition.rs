@@ -123,6 +123,9 @@ impl Store for PartitionStore {
             }
         });
         self.position.applied = id;
+        if changes.iter().any(|change| change.value.is_none()) {
+            self.shared.note_removed_keys();
+        }
     }
 
     fn get(&self, key: &Bytes) -> Option<Versioned> {

@@ -103,6 +103,14 @@ impl StoreSnapshot {
         self.changes.waiting.position
     }
 
+    /// What was `read` from it, if that may go to another node or into a backup. Damage is the engine's failure, which
+    /// ends the node, wherever it is met. And after a failure the snapshot may be wrong.
+    #[doc(hidden)]
+    pub fn passed_on<T>(&self, read: Result<T, StoreError>) -> Result<T, Arc<StoreError>> {
+        let read = read.map_err(|error| self.shared.memtable.fail(error))?;
+        self.shared.memtable.failure().map_or(Ok(read), Err)
+    }
+
     /// The last entry whose changes it has.
     pub fn applied(&self) -> EntryId {
         self.position().applied

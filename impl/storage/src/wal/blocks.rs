@@ -4,20 +4,20 @@
 //! back takes more processor time than to give the bytes to the disk.
 //!
 //! Such a write covers whole blocks, from memory that is aligned to a block. So it repeats the beginning of its first
-//! block, and ends with zeros. The disk gets the same bytes as it would from the page cache.
+//! block, if that has any, and ends with zeros. The disk gets the same bytes as it would from the page cache.
 //!
 //! ```text
-//!   the file    | earlier records | earlier | new records ... | ... |0000000|000000000000000|
-//!   one write                     |<--------------------------------------->|
+//!   the file    | synced records 000 | flushed | new records ... | ... |0000000|000000000000000|
+//!   one write                        |<--------------------------------------->|
 //! ```
 
 use std::io;
 
+use super::format::{self, Layout};
 use crate::disk::File;
 use katakv_platform::Mechanism;
 
-/// The size of a block of most file systems.
-const BLOCK_BYTES: usize = 4 << 10;
+const BLOCK_BYTES: usize = format::BLOCK_BYTES as usize;
 
 /// How many zeros one write has. A sync of the current segment may have to wait for it.
 const ZEROS_BYTES: usize = 1 << 20;
@@ -37,15 +37,13 @@ pub(super) struct BlockWriter {
 }
 
 impl BlockWriter {
-    /// Appends to `file`, which has `written` and then zeros, `bytes` in all. It uses the page cache if the file system
-    /// has no other way, or if the file does not consist of whole blocks.
-    pub(super) fn new(file: Box<dyn File>, written: &[u8], bytes: u64) -> BlockWriter {
-        let block = BLOCK_BYTES as u64;
-        let is_direct = bytes.is_multiple_of(block) && file.bypass_page_cache(block);
+    /// Appends to `file`, which has `written` and then zeros. It uses the page cache if the file system has no other way.
+    pub(super) fn new(file: Box<dyn File>, written: &[u8], layout: Layout) -> BlockWriter {
+        let is_direct = file.bypass_page_cache(layout.block_bytes);
         if is_direct {
             Mechanism::DirectWrites.reached();
         }
-        let block_bytes = if is_direct { BLOCK_BYTES } else { 1 };
+        let block_bytes = if is_direct { layout.block_bytes as usize } else { 1 };
         let (full, partial) = written.split_at(written.len() - written.len() % block_bytes);
         BlockWriter {
             file,
@@ -75,6 +73,12 @@ impl BlockWriter {
         Ok(())
     }
 
+    /// The next bytes go to `offset`, where a block begins.
+    pub(super) fn seek(&mut self, offset: u64) {
+        self.offset = offset;
+        self.partial.clear();
+    }
+
     /// Writes the first so many bytes of a new file, as zeros.
     pub(super) fn fill_with_zeros(&self, bytes: u64) -> io::Result<()> {
         let mut memory = Vec::new();
@@ -99,15 +103,17 @@ mod tests {
 
     #[test]
     fn the_file_has_what_was_appended_and_then_zeros() {
-        // The second one does not consist of whole blocks.
-        for file_bytes in [ZEROS_BYTES + 8 * BLOCK_BYTES, 8 * BLOCK_BYTES + 1] {
+        // The blocks of the second one are too small to be written past the page cache.
+        for segment_bytes in [ZEROS_BYTES + 8 * BLOCK_BYTES, 8 * BLOCK_BYTES + 1] {
+            let layout = Layout::new(segment_bytes as u64);
+            let file_bytes = layout.file_bytes as usize;
             let named = tempfile::NamedTempFile::new().unwrap();
             let file = Box::new(named.reopen().unwrap());
-            let (mut writer, mut written) = (BlockWriter::new(file, &[], file_bytes as u64), Vec::new());
+            let (mut writer, mut written) = (BlockWriter::new(file, &[], layout), Vec::new());
             writer.fill_with_zeros(file_bytes as u64).unwrap();
             for (byte, count) in (1..).zip([1, BLOCK_BYTES - 1, 3 * BLOCK_BYTES + 7, 5, 9, BLOCK_BYTES]) {
                 if byte == 5 {
-                    writer = BlockWriter::new(Box::new(named.reopen().unwrap()), &written, file_bytes as u64);
+                    writer = BlockWriter::new(Box::new(named.reopen().unwrap()), &written, layout);
                 }
                 writer.append(&vec![byte; count]).unwrap();
                 written.extend(vec![byte; count]);

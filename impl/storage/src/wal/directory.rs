@@ -1,10 +1,11 @@
 //! The directory of a log: the names of its segments, its lock, and the sync that makes new names durable.
 
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use super::error::WalError;
-use super::format::VERSION;
+use super::format::{VERSION, VERSION_2};
 use super::versions::FENCE;
 use crate::disk::directory;
 use crate::disk::{Lock, disk};
@@ -13,8 +14,8 @@ use crate::disk::{Lock, disk};
 #[derive(Debug)]
 pub(super) struct Directory {
     path: PathBuf,
-    /// The format that its segments must have.
-    pub(super) format: u32,
+    /// The formats that its segments may have.
+    pub(super) formats: RangeInclusive<u32>,
     _lock: Lock,
 }
 
@@ -34,14 +35,19 @@ impl Directory {
         let lock = disk().lock(path).map_err(WalError::io("lock", path))?;
         Ok(Directory {
             path: path.to_owned(),
-            format: VERSION,
+            formats: VERSION_2..=VERSION,
             _lock: lock.ok_or_else(|| WalError::InUse { dir: path.to_owned() })?,
         })
     }
 
     /// The same, to read segments of an older format.
     pub(super) fn of_format(self, format: u32) -> Directory {
-        Directory { format, ..self }
+        let formats = format..=format;
+        Directory { formats, ..self }
+    }
+
+    pub(super) fn has_fence(&self) -> bool {
+        directory::exists(&self.segment_path(FENCE))
     }
 
     /// Makes created and removed names durable.

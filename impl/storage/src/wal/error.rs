@@ -83,7 +83,7 @@ pub enum WalError {
 
     /// Another version of the program wrote this. If it is a later one, start that. Convert a log of format 1.
     #[error(
-        "{}: offset {offset}: it has format version {found}, and katakv {} reads version {known}. Nothing was \
+        "{}: offset {offset}: it has format version {found}, and katakv {} reads up to {known}. Nothing was \
          changed. {}",
         file.display(),
         env!("CARGO_PKG_VERSION"),

@@ -1,9 +1,9 @@
-//! The bytes of a segment: one header, then records, then zeros. Integers are little-endian.
+//! The bytes of a segment: one header, then groups of records, then perhaps a seal, then zeros. Integers are little-endian.
 //!
 //! Decoding never panics, because a file can hold any bytes.
 
 use std::fmt;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 /// The largest payload of a record, in bytes. Small segments set a lower limit.
 pub const PAYLOAD_BYTES_MAX: usize = 8 << 20;
@@ -12,8 +12,15 @@ pub const PAYLOAD_BYTES_MAX: usize = 8 << 20;
 pub(super) const HEADER_BYTES: usize = 48;
 /// The length of a record without its payload.
 pub(super) const RECORD_HEADER_BYTES: usize = 25;
-/// The version that this build reads and writes.
-pub(super) const VERSION: u32 = 2;
+/// The version of a new log.
+pub(super) const VERSION: u32 = 3;
+/// The version of 0.1.0: its groups follow each other without a gap, and it has no seals.
+pub(super) const VERSION_2: u32 = 2;
+
+/// The size of a block of most file systems and disks.
+pub(super) const BLOCK_BYTES: u64 = 4 << 10;
+/// A segment has at least so many blocks. So a tiny one, as tests and simulations have, has smaller blocks.
+const BLOCKS_MIN: u64 = 256;
 
 const MAGIC: [u8; 8] = *b"katakvWL";
 
@@ -64,6 +71,42 @@ impl fmt::Display for Identity {
     }
 }
 
+/// The sizes of a segment.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Layout {
+    pub block_bytes: u64,
+    /// Whole blocks.
+    pub file_bytes: u64,
+}
+
+impl Layout {
+    /// With room for `segment_bytes` of header and records, although the header has a block of its own.
+    pub(super) fn new(segment_bytes: u64) -> Layout {
+        let block_bytes = 1 << (segment_bytes / BLOCKS_MIN).clamp(1, BLOCK_BYTES).ilog2();
+        let after_header = block_bytes - (HEADER_BYTES as u64).min(block_bytes);
+        let layout = Layout {
+            block_bytes,
+            file_bytes: 0,
+        };
+        layout.at_least(segment_bytes.saturating_add(after_header))
+    }
+
+    /// The same, grown to `bytes` if it is smaller.
+    pub(super) fn at_least(self, bytes: u64) -> Layout {
+        let bytes = bytes.checked_next_multiple_of(self.block_bytes).unwrap_or(bytes);
+        Layout {
+            file_bytes: self.file_bytes.max(bytes),
+            ..self
+        }
+    }
+}
+
+/// What stands for the number of its segment in the CRC of a seal. A seal is an empty record with the next lsn, which
+/// says that all records before it are synced. With this CRC it is never taken for a record.
+pub(super) fn seals_of(segment: u64) -> u64 {
+    !segment
+}
+
 /// The header of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Header {
@@ -75,10 +118,6 @@ pub(super) struct Header {
 }
 
 impl Header {
-    pub(super) fn encode(&self) -> [u8; HEADER_BYTES] {
-        self.encode_as(VERSION)
-    }
-
     pub(super) fn encode_as(&self, version: u32) -> [u8; HEADER_BYTES] {
         let mut bytes = [0; HEADER_BYTES];
         bytes[..VERSION_AT].copy_from_slice(&MAGIC);
@@ -164,17 +203,28 @@ impl<'a> Record<'a> {
         })
     }
 
-    /// Every intact record of segment `segment` from offset `from` on, wherever it begins. After an invalid
+    /// The record `lsn` that follows the offset `end`, and where it begins: there, or at the next block.
+    pub(super) fn following(
+        content: &'a [u8],
+        end: usize,
+        segment: u64,
+        lsn: Lsn,
+    ) -> Option<(usize, Record<'a>)> {
+        let mut places = (0..=BLOCK_BYTES.ilog2()).map(|block| end.next_multiple_of(1 << block));
+        places.find_map(|at| Some((at, Record::decode(content.get(at..)?, segment, &(lsn.0..=lsn.0))?)))
+    }
+
+    /// Every intact record of segment `segment` that begins anywhere `within` these offsets. After an invalid
     /// record nothing says where the next one begins, so this tries every offset.
     pub(super) fn find_all(
         content: &'a [u8],
-        from: usize,
+        within: Range<usize>,
         segment: u64,
         lsns: RangeInclusive<u64>,
     ) -> impl Iterator<Item = Record<'a>> {
-        let mut at = from;
+        let mut at = within.start;
         std::iter::from_fn(move || {
-            while at + RECORD_HEADER_BYTES <= content.len() {
+            while at < within.end {
                 if let Some(record) = Record::decode(&content[at..], segment, &lsns) {
                     at += record.encoded_bytes();
                     return Some(record);

@@ -5,19 +5,25 @@
 //! disk or a higher load makes groups larger, and not syncs more frequent.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
-use tokio::time::Instant;
+use tokio::time::timeout;
 
 use super::error::WalError;
 use super::log::Wal;
+use crate::stopwatch::Stopwatch;
 use katakv_platform::{self as platform, BackgroundTask, DiskWork};
 
 /// How many submissions form one group at most: callers may submit as fast as they are taken, and a group
 /// must end.
 const GROUP_SUBMISSIONS_MAX: usize = 256;
+
+/// For how long no group follows before the last one is sealed.
+const SEALED_AFTER: Duration = Duration::from_millis(50);
 
 /// Partition and payload of records, in the order in which they are appended.
 type Records = Vec<(u8, Vec<u8>)>;
@@ -66,34 +72,50 @@ struct GroupCommit<N> {
     notify: N,
     /// By producer: the segment in which its last checkpoint begins.
     checkpoints: Vec<Option<u64>>,
+    stopwatch: Arc<Stopwatch>,
+    padding_bytes: Arc<AtomicU64>,
 }
 
 impl<N: FnMut(GroupResult)> GroupCommit<N> {
     /// Runs until the handle is gone and the queue is empty, or until something fails.
     async fn run(mut self) -> Result<(), WalError> {
-        let mut group = Vec::new();
-        while self
-            .submissions
-            .recv_many(&mut group, GROUP_SUBMISSIONS_MAX)
-            .await
-            > 0
-        {
-            let began = Instant::now();
-            match self.commit(group.drain(..)).await {
-                Ok(synced) if synced.is_empty() => {}
-                Ok(synced) => {
-                    let took = began.elapsed();
-                    (self.notify)(GroupResult::Synced { synced, took });
+        let ran = self.commit_all().await;
+        if ran.is_err() {
+            // Before the report: its receiver can submit nothing any more.
+            self.submissions.close();
+            (self.notify)(GroupResult::Failed);
+        }
+        ran
+    }
+
+    async fn commit_all(&mut self) -> Result<(), WalError> {
+        let (mut group, mut is_sealed) = (Vec::new(), false);
+        loop {
+            let received = self.submissions.recv_many(&mut group, GROUP_SUBMISSIONS_MAX);
+            let received = match is_sealed {
+                true => Ok(received.await),
+                false => timeout(SEALED_AFTER, received).await,
+            };
+            if received == Ok(0) {
+                return if is_sealed { Ok(()) } else { self.wal.seal() };
+            }
+            self.stopwatch.start();
+            self.wal.upgrade()?;
+            is_sealed = received.is_err();
+            let synced = match is_sealed {
+                true => {
+                    platform::disk_latency(DiskWork::Log).await;
+                    self.wal.seal().map(|()| Vec::new())?
                 }
-                Err(error) => {
-                    // Before the report: its receiver can submit nothing any more.
-                    self.submissions.close();
-                    (self.notify)(GroupResult::Failed);
-                    return Err(error);
-                }
+                false => self.commit(group.drain(..)).await?,
+            };
+            let took = self.stopwatch.stop();
+            let padding_bytes = std::mem::take(&mut self.wal.padding_bytes);
+            self.padding_bytes.fetch_add(padding_bytes, Ordering::Relaxed);
+            if !synced.is_empty() {
+                (self.notify)(GroupResult::Synced { synced, took });
             }
         }
-        Ok(())
     }
 
     /// Appends and syncs one group.
@@ -143,6 +165,8 @@ pub struct WalHandle {
     submissions: UnboundedSender<Submission>,
     ended: oneshot::Receiver<Result<(), WalError>>,
     payload_bytes_max: usize,
+    stopwatch: Arc<Stopwatch>,
+    padding_bytes: Arc<AtomicU64>,
     /// After `submissions`: when that is dropped, the task ends once it has emptied the queue.
     _task: BackgroundTask,
 }
@@ -165,11 +189,14 @@ impl WalHandle {
         let file = wal.segment_path(1);
         let (sender, submissions) = unbounded_channel();
         let (end, ended) = oneshot::channel();
+        let (stopwatch, padding_bytes) = Default::default();
         let group_commit = GroupCommit {
             wal,
             submissions,
             notify,
             checkpoints: vec![None; producers],
+            stopwatch: Arc::clone(&stopwatch),
+            padding_bytes: Arc::clone(&padding_bytes),
         };
         let task = BackgroundTask::spawn("wal", async move {
             let _ = end.send(group_commit.run().await);
@@ -178,8 +205,22 @@ impl WalHandle {
             submissions: sender,
             ended,
             payload_bytes_max,
+            stopwatch,
+            padding_bytes,
             _task: task.map_err(WalError::io("start the thread for", &file))?,
         })
+    }
+
+    /// How long groups take.
+    #[doc(hidden)]
+    pub fn stopwatch(&self) -> Arc<Stopwatch> {
+        Arc::clone(&self.stopwatch)
+    }
+
+    /// How many bytes were left empty after groups since the last call. They take room as records do.
+    #[doc(hidden)]
+    pub fn take_padding_bytes(&self) -> u64 {
+        self.padding_bytes.swap(0, Ordering::Relaxed)
     }
 
     /// Submits records of any partitions. They are appended in this order, with no others in between. This

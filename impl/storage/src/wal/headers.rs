@@ -1,6 +1,7 @@
 //! Reads the headers of all segments, and checks that no segment is missing and that all belong to this node.
 
 use std::io::Read;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use super::directory::Directory;
@@ -8,12 +9,12 @@ use super::error::WalError;
 use super::format::{HEADER_BYTES, Header, IDENTITY_AT, Identity, Lsn, Record, SEGMENT_AT, VERSION_AT};
 use crate::disk::{Mode, disk};
 
-/// The headers of all segments, in order, and the number of the last segment if it has no header. From the
+/// The headers of all segments, in order and each after its version, and the number of the last segment if it has no header. From the
 /// first segment that is not purged on, no number is missing.
 pub(super) fn read_all(
     directory: &Directory,
     identity: Identity,
-) -> Result<(Vec<Header>, Option<u64>), WalError> {
+) -> Result<(Vec<(u32, Header)>, Option<u64>), WalError> {
     let numbers = directory.segments()?;
     let first = numbers.first().copied().unwrap_or(1);
     let missing = |number| WalError::MissingSegment {
@@ -25,8 +26,8 @@ pub(super) fn read_all(
             return Err(missing(expected));
         }
         let file = directory.segment_path(number);
-        match read(&file, directory.format)? {
-            Some(header) => headers.push(check(file, header, number, identity)?),
+        match read(&file, &directory.formats)? {
+            Some((version, header)) => headers.push((version, check(file, header, number, identity)?)),
             // The next segment was created after this one's header had been synced.
             None if numbers.last() != Some(&number) => return Err(WalError::damaged_header(file)),
             // A purge keeps the segment to which records are appended.
@@ -43,25 +44,25 @@ pub(super) fn read_all(
 pub(super) fn identity(directory: &Directory) -> Result<Identity, WalError> {
     let first = directory.segments()?.first().copied().unwrap_or(1);
     let file = directory.segment_path(first);
-    let header = read(&file, directory.format)?.ok_or_else(|| WalError::damaged_header(file))?;
+    let (_, header) = read(&file, &directory.formats)?.ok_or_else(|| WalError::damaged_header(file))?;
     Ok(header.identity)
 }
 
-/// The header of a segment, if it has an intact one. It must be of the format `known`.
-pub(super) fn read(file: &Path, known: u32) -> Result<Option<Header>, WalError> {
+/// The header of a segment, if it has an intact one. It must be of a `known` format.
+pub(super) fn read(file: &Path, known: &RangeInclusive<u32>) -> Result<Option<(u32, Header)>, WalError> {
     let mut bytes = Vec::with_capacity(HEADER_BYTES);
     disk()
         .open(file, Mode::Read)
         .and_then(|file| file.take(HEADER_BYTES as u64).read_to_end(&mut bytes))
         .map_err(WalError::io("read", file))?;
     match Header::decode(&bytes) {
-        Some((found, _)) if found != known => Err(WalError::UnknownVersion {
+        Some((found, _)) if !known.contains(&found) => Err(WalError::UnknownVersion {
             file: file.to_owned(),
             offset: VERSION_AT as u64,
             found,
-            known,
+            known: *known.end(),
         }),
-        decoded => Ok(decoded.map(|(_, header)| header)),
+        decoded => Ok(decoded),
     }
 }
 
@@ -95,7 +96,7 @@ pub(super) fn check_headerless(directory: &Directory, number: u64, last_lsn: Lsn
     let file = directory.segment_path(number);
     let content = disk().read(&file).map_err(WalError::io("read", &file))?;
     let lsns = last_lsn.next().range_within(content.len());
-    match Record::find_all(&content, 0, number, lsns).next() {
+    match Record::find_all(&content, 0..content.len(), number, lsns).next() {
         Some(_) => Err(WalError::damaged_header(file)),
         None => Ok(()),
     }

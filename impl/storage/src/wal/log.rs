@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use super::directory::Directory;
 use super::error::WalError;
-use super::format::{HEADER_BYTES, Header, Identity, Lsn, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES, Record};
+use super::format::{
+    HEADER_BYTES, Header, Identity, Layout, Lsn, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES, Record, VERSION,
+};
 use super::segment::Segment;
 use crate::disk::disk;
 use katakv_platform::{self as platform, Begun, Mechanism};
@@ -14,7 +16,7 @@ use katakv_platform::{self as platform, Begun, Mechanism};
 /// grows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WalConfig {
-    /// The size of a segment, in bytes. A record must fit into one, so this also limits payloads. 16 MiB by
+    /// The size of a segment, in bytes, to which its file adds a block. A record must fit into one, so this also limits payloads. 16 MiB by
     /// default.
     pub segment_bytes: u64,
 }
@@ -61,6 +63,8 @@ pub struct Wal {
     pub(super) buffer: Vec<u8>,
     pub(super) appended_through: Lsn,
     pub(super) synced_through: Lsn,
+    /// How many bytes were left empty after groups.
+    pub(super) padding_bytes: u64,
     pub(super) poisoned: bool,
 }
 
@@ -80,7 +84,7 @@ impl Wal {
         }
         let record_bytes = (RECORD_HEADER_BYTES + bytes) as u64;
         if self.end() + record_bytes > self.segment.bytes {
-            let rotated = self.rotate();
+            let rotated = self.rotate(self.segment.version);
             self.poison_if_failed(rotated)?;
         }
 
@@ -128,6 +132,31 @@ impl Wal {
         let synced = self.sync_all();
         self.poison_if_failed(synced)?;
         Ok(self.synced_through)
+    }
+
+    /// Notes on the disk that the last group was synced, so that damage to it is not taken for a torn tail. The next
+    /// group says that, too, so this is for a log that rests.
+    pub(super) fn seal(&mut self) -> Result<(), WalError> {
+        self.sync()?;
+        if self.segment.version != VERSION {
+            return Ok(());
+        }
+        Mechanism::Seal.reached();
+        let sealed = match self.segment.has_room_for_seal() {
+            true => self.segment.seal(self.synced_through),
+            // The header of the next segment says the same.
+            false => self.rotate(VERSION),
+        };
+        self.poison_if_failed(sealed)
+    }
+
+    /// Continues in the format of today, if the log has an older one and [may leave it](Wal::fence).
+    pub(super) fn upgrade(&mut self) -> Result<(), WalError> {
+        if self.segment.version == VERSION || !self.directory.has_fence() {
+            return Ok(());
+        }
+        let rotated = self.rotate(VERSION);
+        self.poison_if_failed(rotated)
     }
 
     /// The lsn of the last appended record, or `Lsn(0)`.
@@ -196,8 +225,8 @@ impl Wal {
         self.buffer.clear();
         if self.next.is_none() && self.segment.end() > self.segment.bytes / 2 {
             let directory = Arc::clone(&self.directory);
-            let (number, bytes) = (self.segment.number + 1, self.config.segment_bytes);
-            let create = move || Segment::create(&directory, number, bytes);
+            let (number, layout) = (self.segment.number + 1, Layout::new(self.config.segment_bytes));
+            let create = move || Segment::create(&directory, number, layout);
             match platform::begin("wal-preallocate", create) {
                 Ok(next) => self.next = Some(next),
                 // Not fatal: the rotation then creates the segment itself.
@@ -212,27 +241,30 @@ impl Wal {
             return Ok(());
         }
         self.flush_buffer()?;
+        let end = self.segment.end();
         self.segment.sync()?;
+        self.padding_bytes += self.segment.end() - end;
         self.synced_through = self.appended_through;
         Ok(())
     }
 
     /// Continues in the next segment. Recovery relies on the order: the records of the old segment, the
     /// header of the new one, then its records. Each is synced before the next is flushed.
-    fn rotate(&mut self) -> Result<(), WalError> {
+    fn rotate(&mut self, version: u32) -> Result<(), WalError> {
         self.sync_all()?;
         let number = self.segment.number + 1;
         // If the preallocation failed, the disk may have been full then and have space now.
         let preallocated = self.next.take().and_then(|next| next.finish().ok());
         let mut segment = match preallocated {
             Some(segment) => segment,
-            None => Segment::create(&self.directory, number, self.config.segment_bytes)?,
+            None => Segment::create(&self.directory, number, Layout::new(self.config.segment_bytes))?,
         };
-        segment.begin(&Header {
+        let header = Header {
             segment: number,
             identity: self.identity,
             first_lsn: self.appended_through.next(),
-        })?;
+        };
+        segment.begin(&header, version)?;
         self.segment = segment;
         Mechanism::Rotation.reached();
         Ok(())

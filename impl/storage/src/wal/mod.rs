@@ -32,6 +32,11 @@
 //! consequences: a segment whose successor has a header is valid to its end, and where there is a record
 //! there was a synced header.
 //!
+//! A write that a power failure interrupts may ruin every block that it touches. So **no write covers a block with
+//! synced records**: after each sync the rest of the block stays empty, and the next group begins in a new one. The
+//! header has a block of its own, and a repair writes a copy of the segment. A log of 0.1.0 has no such gaps, and keeps
+//! its format until it is [fenced](Wal::fence).
+//!
 //! The CRC of a record is seeded with the number of its segment. So bytes that a former segment left in a
 //! reused file are never taken for records of this one.
 //!
@@ -62,13 +67,14 @@
 //! The rule: an invalid record `x` is damage if a later segment has a header, or if a valid record after it
 //! has `synced_through >= x`. Otherwise it is a torn tail, and everything from `x` on is cut.
 //!
+//! No record follows the last group. So a log that rests for 50 ms, or stops, writes a *seal* behind it, which says
+//! the same as a record would. The next group replaces it.
+//!
 //! # Limits
-//! - Damage to the last group that was synced looks like a torn tail, because no later record covers it. It
-//!   is cut, and [`TornTail`] reports it unless only zeros are left. Replication has to make up for it. The
-//!   next group that is synced ends this window.
+//! - Damage to a group that was synced just before a crash, and not sealed, looks like a torn tail. It is cut, and
+//!   [`TornTail`] reports it unless only zeros are left. Replication has to make up for it.
 //! - The log does not detect the loss of the newest segment file, or of the whole directory.
-//! - The disk must not change bytes that are written again with the same content: a group begins in the
-//!   sector in which the last one ended.
+//! - A disk whose blocks are larger than 4 KiB must not ruin the parts of them that are not written.
 //!
 //! # Where things are
 //! `format.rs` has the bytes, `segment.rs` the files, and `blocks.rs` writes them. `log.rs` appends, syncs, rotates

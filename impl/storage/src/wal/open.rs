@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::directory::Directory;
 use super::error::{ReplayError, WalError};
-use super::format::{HEADER_BYTES, Identity, Lsn, RECORD_HEADER_BYTES};
+use super::format::{HEADER_BYTES, Identity, Layout, Lsn, RECORD_HEADER_BYTES};
 use super::headers;
 use super::log::{Wal, WalConfig};
 use super::recovery::{self, RecoveryReport, Scan, TornTail};
@@ -103,13 +103,12 @@ impl ScannedLog {
             scan,
         } = self;
         let report = scan.report;
-        Mechanism::LogRepair.reached();
         let segment = repair(
             &directory,
             scan.tail,
             scan.headerless,
             identity,
-            config.segment_bytes,
+            Layout::new(config.segment_bytes),
         )?;
         if let Some(TornTail {
             file,
@@ -131,6 +130,7 @@ impl ScannedLog {
             buffer: Vec::new(),
             appended_through: report.last_lsn,
             synced_through: report.last_lsn,
+            padding_bytes: 0,
             poisoned: false,
         };
         Ok((wal, report))

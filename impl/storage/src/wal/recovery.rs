@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::directory::Directory;
 use super::error::{DamagedPart, ReplayError, WalError};
-use super::format::{HEADER_BYTES, Header, Identity, Lsn, Record};
+use super::format::{HEADER_BYTES, Header, Identity, Lsn, RECORD_HEADER_BYTES, Record, seals_of};
 use super::headers;
 use crate::disk::disk;
 
@@ -25,7 +25,7 @@ pub struct RecoveryReport {
 /// The end of the log that a crash left incomplete, and that recovery cut.
 ///
 /// None of its records had been reported as synced, so there is nothing to do, with one exception: damage to
-/// the last group before a stop looks the same. So log it.
+/// a group that was synced just before a crash looks the same. So log it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TornTail {
     /// The segment that it was cut from.
@@ -54,12 +54,12 @@ pub(super) struct Tail {
     pub number: u64,
     /// The bytes of the file, up to the end of the last valid record.
     pub kept: Vec<u8>,
-    /// See [`ValidPrefix::unconfirmed`].
-    pub unconfirmed: usize,
+    /// Of its format.
+    pub version: u32,
     /// The size of the file as it was read.
     pub file_bytes: usize,
-    /// How many bytes after `kept` to cut.
-    pub torn_bytes: usize,
+    /// Whether a seal follows the last record, and nothing else.
+    pub is_sealed: bool,
 }
 
 /// Reads the whole log and calls `replay` with each record in order. It holds one segment at a time in
@@ -72,33 +72,44 @@ pub(super) fn scan(
     let (headers, headerless) = headers::read_all(directory, identity)?;
     let mut report = RecoveryReport {
         segments: headers.len() as u64,
-        first_segment: headers.first().map_or(1, |header| header.segment),
+        first_segment: headers.first().map_or(1, |(_, header)| header.segment),
         last_lsn: Lsn(0),
         torn_tail: None,
     };
     let mut tail = None;
-    for (n, header) in headers.iter().enumerate() {
+    for (n, (version, header)) in headers.iter().enumerate() {
         let file = directory.segment_path(header.segment);
         let mut content = disk().read(&file).map_err(WalError::io("read", &file))?;
         let prefix = replay_segment(&file, &content, header, &mut replay)?;
         report.last_lsn = prefix.last_lsn;
-        if let Some(successor) = headers.get(n + 1) {
+        if let Some((_, successor)) = headers.get(n + 1) {
             check_complete(directory, file, &prefix, successor)?;
             continue;
         }
-        report.torn_tail = classify_tail(file, &content, header.segment, &prefix)?;
+        let used = used_bytes(&content);
+        let seal = Record::following(
+            &content,
+            prefix.end,
+            seals_of(header.segment),
+            prefix.last_lsn.next(),
+        );
+        let is_sealed =
+            seal.is_some_and(|(at, _)| used <= at + RECORD_HEADER_BYTES && is_zero(&content[prefix.end..at]));
+        if used > prefix.end && !is_sealed {
+            report.torn_tail = Some(classify_tail(file, (&content, used), header.segment, &prefix)?);
+        }
         let file_bytes = content.len();
         content.truncate(prefix.end);
         tail = Some(Tail {
             number: header.segment,
             kept: content,
-            unconfirmed: prefix.unconfirmed,
+            version: *version,
             file_bytes,
-            torn_bytes: report.torn_tail.as_ref().map_or(0, |torn| torn.bytes as usize),
+            is_sealed,
         });
     }
     // A purge leaves the checkpoints that replace the purged records, so a log after a purge is never empty.
-    if let Some(first) = headers.first()
+    if let Some((_, first)) = headers.first()
         && report.last_lsn.next() == first.first_lsn
         && first.segment != 1
     {
@@ -120,9 +131,6 @@ struct ValidPrefix {
     /// Where the last of them ends.
     end: usize,
     last_lsn: Lsn,
-    /// Where the first record begins of which no other record says that it was synced, or the header if that may not
-    /// be synced either.
-    unconfirmed: usize,
 }
 
 /// Replays records up to the first invalid one.
@@ -132,31 +140,28 @@ fn replay_segment(
     header: &Header,
     replay: &mut impl FnMut(Lsn, u8, &[u8]) -> Result<(), ReplayError>,
 ) -> Result<ValidPrefix, WalError> {
-    // The rotation synced all records of the earlier segments.
-    let mut synced_through = Lsn(header.first_lsn.0 - 1);
     let mut prefix = ValidPrefix {
         end: HEADER_BYTES,
-        last_lsn: synced_through,
-        unconfirmed: 0,
+        last_lsn: Lsn(header.first_lsn.0 - 1),
     };
     loop {
-        let lsn = prefix.last_lsn.next().0;
-        let Some(record) = Record::decode(&content[prefix.end..], header.segment, &(lsn..=lsn)) else {
+        let Some((at, record)) =
+            Record::following(content, prefix.end, header.segment, prefix.last_lsn.next())
+        else {
             return Ok(prefix);
         };
-        // A sync covers all earlier records, so the first record after a sync confirms all before it.
-        if record.synced_through > synced_through {
-            synced_through = record.synced_through;
-            prefix.unconfirmed = prefix.end;
+        // The rest of a synced block is never written again.
+        if !is_zero(&content[prefix.end..at]) {
+            return Err(damaged_record(file.to_owned(), &prefix));
         }
         replay(record.lsn, record.partition, record.payload).map_err(|reason| WalError::Refused {
             file: file.to_owned(),
-            offset: prefix.end as u64,
+            offset: at as u64,
             lsn: record.lsn,
             partition: record.partition,
             reason,
         })?;
-        prefix.end += record.encoded_bytes();
+        prefix.end = at + record.encoded_bytes();
         prefix.last_lsn = record.lsn;
     }
 }
@@ -179,31 +184,34 @@ fn check_complete(
 }
 
 /// Decides whether the bytes after the last valid record are a torn tail or damage. The [module](super) has
-/// the rule.
+/// the rule. From `used` on, the segment has only zeros.
 fn classify_tail(
     file: PathBuf,
-    content: &[u8],
+    (content, used): (&[u8], usize),
     segment: u64,
     prefix: &ValidPrefix,
-) -> Result<Option<TornTail>, WalError> {
-    let used = used_bytes(content);
-    if used <= prefix.end {
-        return Ok(None);
-    }
+) -> Result<TornTail, WalError> {
     let lost = prefix.last_lsn.next();
-    let mut intact_records = 0;
-    for record in Record::find_all(content, prefix.end, segment, lost.range_within(content.len())) {
-        if record.synced_through >= lost {
-            return Err(damaged_record(file, prefix));
-        }
-        intact_records += 1;
+    let after = |segment| {
+        Record::find_all(
+            content,
+            prefix.end..used,
+            segment,
+            lost.range_within(content.len()),
+        )
+    };
+    if after(segment)
+        .chain(after(seals_of(segment)))
+        .any(|record| record.synced_through >= lost)
+    {
+        return Err(damaged_record(file, prefix));
     }
-    Ok(Some(TornTail {
+    Ok(TornTail {
         file,
         offset: prefix.end as u64,
         bytes: (used - prefix.end) as u64,
-        intact_records,
-    }))
+        intact_records: after(segment).count() as u64,
+    })
 }
 
 fn damaged_record(file: PathBuf, prefix: &ValidPrefix) -> WalError {
@@ -212,6 +220,10 @@ fn damaged_record(file: PathBuf, prefix: &ValidPrefix) -> WalError {
         offset: prefix.end as u64,
         part: DamagedPart::Record(prefix.last_lsn.next()),
     }
+}
+
+fn is_zero(bytes: &[u8]) -> bool {
+    bytes.iter().fold(0, |all, byte| all | byte) == 0
 }
 
 /// Where the last byte that is not zero ends.

@@ -4,10 +4,16 @@
 
 use super::directory::Directory;
 use super::error::WalError;
-use super::format::{Header, Identity, Lsn};
+use super::format::{Header, Identity, Layout, Lsn, VERSION};
 use super::recovery::Tail;
 use super::segment::Segment;
-use crate::disk::{Mode, disk};
+use crate::disk::{Mode, directory, disk};
+use katakv_platform::Mechanism;
+use std::io;
+use std::path::Path;
+
+/// The copy of the last segment, until it replaces that.
+const COPY: &str = "repair.tmp";
 
 /// Returns the segment to continue in: the repaired tail, or the first segment of a new log. Then every
 /// replayed record is synced.
@@ -16,57 +22,64 @@ pub(super) fn repair(
     tail: Option<Tail>,
     headerless: Option<u64>,
     identity: Identity,
-    segment_bytes: u64,
+    layout: Layout,
 ) -> Result<Segment, WalError> {
-    let kept = tail
-        .map(|tail| repair_tail(directory, tail, segment_bytes))
-        .transpose()?;
+    // First, because the copy needs its room.
     if let Some(number) = headerless {
         let file = directory.segment_path(number);
         disk().remove_file(&file).map_err(WalError::io("remove", &file))?;
     }
+    let kept = tail
+        .map(|tail| repair_tail(directory, tail, layout))
+        .transpose()?;
     // Also for the process before this one: it may have died after it created a file and before it synced the
     // name.
     directory.sync()?;
     if let Some(segment) = kept {
         return Ok(segment);
     }
-    let mut segment = Segment::create(directory, 1, segment_bytes)?;
-    segment.begin(&Header {
+    let mut segment = Segment::create(directory, 1, layout)?;
+    let header = Header {
         segment: 1,
         identity,
         first_lsn: Lsn(1),
-    })?;
+    };
+    segment.begin(&header, VERSION)?;
     Ok(segment)
 }
 
-/// Writes zeros over the torn bytes and where the file is too short, and syncs the records that stay.
-fn repair_tail(directory: &Directory, tail: Tail, segment_bytes: u64) -> Result<Segment, WalError> {
-    let Tail {
-        number,
-        mut kept,
-        unconfirmed,
-        file_bytes,
-        torn_bytes,
-    } = tail;
-    let end = kept.len();
-    let bytes = segment_bytes.max(file_bytes as u64);
-    let preallocated = disk().preallocated(bytes);
-    let zeros_end = match (file_bytes as u64) < preallocated {
-        true => preallocated as usize,
-        false => end + torn_bytes,
-    };
-    kept.resize(zeros_end, 0);
-
-    // Writes again every record that may not have been synced, although the file shows it. If the last
-    // process died of a failed sync, the page cache still has the record, but marked clean. Then a sync alone
-    // would succeed and the disk would never get it ("Can Applications Recover from fsync Failures?", USENIX
-    // ATC 2020).
-    let path = directory.segment_path(number);
+/// Replaces the last segment by a copy of its valid records, unless it is sealed and whole.
+///
+/// A record may not be on the disk although the file shows it. If the last process died of a failed sync, the page
+/// cache still has the record, but marked clean, and a sync alone would do nothing ("Can Applications Recover from
+/// fsync Failures?", USENIX ATC 2020). It may as well be acknowledged, so it must not be written again in its place.
+fn repair_tail(directory: &Directory, mut tail: Tail, layout: Layout) -> Result<Segment, WalError> {
+    let (path, end) = (directory.segment_path(tail.number), tail.kept.len());
+    let layout = layout.at_least(tail.file_bytes as u64);
+    let file_bytes = (disk().preallocated(layout.file_bytes) as usize).max(end);
+    if !tail.is_sealed || tail.file_bytes < file_bytes {
+        Mechanism::LogRepair.reached();
+        tail.kept.resize(file_bytes, 0);
+        replace(&path, &tail.kept).map_err(WalError::io("repair", &path))?;
+    }
     let file = disk().open(&path, Mode::Write);
     let file = file.map_err(WalError::io("open", &path))?;
-    file.write_all_at(&kept[unconfirmed..], unconfirmed as u64)
-        .map_err(WalError::io("repair", &path))?;
-    file.sync_all().map_err(WalError::io("sync", &path))?;
-    Ok(Segment::resume(number, path, file, &kept[..end], bytes))
+    Ok(Segment::resume(
+        (tail.number, tail.version),
+        path,
+        file,
+        &tail.kept[..end],
+        layout,
+    ))
+}
+
+fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
+    let copy = path.with_file_name(COPY);
+    if directory::exists(&copy) {
+        disk().remove_file(&copy)?;
+    }
+    let file = disk().open(&copy, Mode::CreateNew)?;
+    file.write_all_at(content, 0)?;
+    file.sync_all()?;
+    disk().rename(&copy, path)
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::blocks::BlockWriter;
 use super::directory::Directory;
 use super::error::WalError;
-use super::format::{HEADER_BYTES, Header};
+use super::format::{HEADER_BYTES, Header, Layout, Lsn, RECORD_HEADER_BYTES, Record, VERSION, seals_of};
 use crate::disk::{File, Mode, disk};
 
 /// A segment. The bytes from [`Segment::end`] to `bytes` are zero: room for records.
@@ -16,15 +16,18 @@ pub(super) struct Segment {
     pub writer: BlockWriter,
     /// The size of the file, which never changes.
     pub bytes: u64,
+    block_bytes: u64,
+    /// Of its format.
+    pub version: u32,
 }
 
 impl Segment {
     /// Creates the file, full of zeros, and syncs it and its name. It has no header yet, so recovery ignores
     /// it. If the disk is full, nothing stays there, so it can be tried again.
-    pub(super) fn create(directory: &Directory, number: u64, bytes: u64) -> Result<Segment, WalError> {
-        let path = directory.segment_path(number);
+    pub(super) fn create(directory: &Directory, number: u64, layout: Layout) -> Result<Segment, WalError> {
+        let (path, bytes) = (directory.segment_path(number), layout.file_bytes);
         let created = disk().open(&path, Mode::CreateNew);
-        let writer = BlockWriter::new(created.map_err(WalError::io("create", &path))?, &[], bytes);
+        let writer = BlockWriter::new(created.map_err(WalError::io("create", &path))?, &[], layout);
         // Writes zeros instead of only setting the length. The first sync of a block without content would
         // have to update the file's metadata, which preallocation is there to avoid.
         let filled = writer.fill_with_zeros(disk().preallocated(bytes));
@@ -39,38 +42,46 @@ impl Segment {
             path,
             writer,
             bytes,
+            block_bytes: layout.block_bytes,
+            version: VERSION,
         })
     }
 
-    /// Continues in an existing segment, which has `written` and then zeros.
+    /// Continues in an existing segment, which has `written` and then zeros or a seal. All of it is synced.
     pub(super) fn resume(
-        number: u64,
+        (number, version): (u64, u32),
         path: PathBuf,
         file: Box<dyn File>,
         written: &[u8],
-        bytes: u64,
+        layout: Layout,
     ) -> Segment {
+        let bytes = layout.file_bytes;
         assert!(
             HEADER_BYTES <= written.len() && written.len() as u64 <= bytes,
             "records lie between the header and the end of the file"
         );
-        Segment {
+        let mut segment = Segment {
             number,
             path,
-            writer: BlockWriter::new(file, written, bytes),
+            writer: BlockWriter::new(file, written, layout),
             bytes,
-        }
+            block_bytes: layout.block_bytes,
+            version,
+        };
+        segment.leave_block();
+        segment
     }
 
     /// Makes a created segment part of the log. The header is synced before any record follows: so an
     /// unreadable header with records after it can only be damage.
-    pub(super) fn begin(&mut self, header: &Header) -> Result<(), WalError> {
+    pub(super) fn begin(&mut self, header: &Header, version: u32) -> Result<(), WalError> {
         assert_eq!(self.end(), 0, "a segment gets one header");
         assert_eq!(
             self.number, header.segment,
             "the header has the number of the file name"
         );
-        self.flush(&header.encode())?;
+        self.version = version;
+        self.flush(&header.encode_as(version))?;
         self.sync()
     }
 
@@ -93,11 +104,37 @@ impl Segment {
             .map_err(WalError::io("flush to", &self.path))
     }
 
-    /// Makes all flushed bytes durable.
-    pub(super) fn sync(&self) -> Result<(), WalError> {
-        self.writer
-            .file
-            .sync_data()
-            .map_err(WalError::io("sync", &self.path))
+    /// Makes all flushed bytes durable. No later write covers their blocks, unless the format has no gaps.
+    pub(super) fn sync(&mut self) -> Result<(), WalError> {
+        let synced = self.writer.file.sync_data();
+        synced.map_err(WalError::io("sync", &self.path))?;
+        self.leave_block();
+        Ok(())
+    }
+
+    fn leave_block(&mut self) {
+        if self.version == VERSION {
+            self.writer.seek(self.end().next_multiple_of(self.block_bytes));
+        }
+    }
+
+    pub(super) fn has_room_for_seal(&self) -> bool {
+        self.end() + RECORD_HEADER_BYTES as u64 <= self.bytes
+    }
+
+    /// Writes and syncs a seal, where the next record will replace it.
+    pub(super) fn seal(&mut self, synced_through: Lsn) -> Result<(), WalError> {
+        let (at, mut bytes) = (self.end(), Vec::new());
+        let seal = Record {
+            lsn: synced_through.next(),
+            synced_through,
+            partition: 0,
+            payload: &[],
+        };
+        seal.encode(seals_of(self.number), &mut bytes);
+        self.flush(&bytes)?;
+        self.sync()?;
+        self.writer.seek(at);
+        Ok(())
     }
 }

@@ -4,15 +4,16 @@ use std::path::Path;
 
 use super::directory::{Directory, segment_path, segments};
 use super::error::{ReplayError, WalError};
-use super::format::{Header, Identity, Lsn, VERSION};
+use super::format::{Header, Identity, Lsn, VERSION, VERSION_2};
 use super::{Wal, headers, recovery};
 
 /// The number of the fence: a file that is named like a segment, and has only a header of a later version. 0.1.0
-/// reads it first, and refuses the log. Later programs ignore it.
+/// reads it first, and refuses the log. Later programs continue it in their format.
 pub(super) const FENCE: u64 = 0;
 
 impl Wal {
-    /// Keeps 0.1.0 from opening the log in `dir`, for good. The log may be open.
+    /// Keeps 0.1.0 from opening the log in `dir`, for good. The log may be open: from its next group on, it has
+    /// the format of today.
     #[doc(hidden)]
     pub fn fence(dir: &Path, identity: Identity) -> Result<(), WalError> {
         let header = Header {
@@ -21,7 +22,7 @@ impl Wal {
             first_lsn: Lsn(0),
         };
         let file = segment_path(dir, FENCE);
-        crate::disk::directory::replace_file(&file, &header.encode_as(VERSION + 1))
+        crate::disk::directory::replace_file(&file, &header.encode_as(VERSION))
             .map_err(WalError::io("write", &file))
     }
 
@@ -34,7 +35,7 @@ impl Wal {
         let Some(&first) = segments(dir).unwrap_or_default().first() else {
             return Ok(false);
         };
-        match headers::read(&segment_path(dir, first), VERSION) {
+        match headers::read(&segment_path(dir, first), &(VERSION_2..=VERSION)) {
             Err(error @ WalError::UnknownVersion { .. }) => Err(error),
             _ => Ok(true),
         }

@@ -81,6 +81,8 @@ pub const ALL: &[Mutant] = &[
     leadership::writes_during_transfer::MUTANT,
     leadership::transfer_never_aborted::MUTANT,
     leadership::pre_vote_on_transfer::MUTANT,
+    leadership::sick_leader::WAITS_FOR_ITS_DISK,
+    leadership::sick_leader::REFUSES_ITS_WRITES,
     leadership::stale_timeout_now_obeyed::MUTANT,
     leadership::last_publication_wins::MUTANT,
     leadership::router_never_corrected::MUTANT,

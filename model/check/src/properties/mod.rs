@@ -46,6 +46,7 @@ mod quorum_acks_durable;
 mod read_your_writes;
 mod refusals_change_nothing;
 mod reported_fates_correct;
+mod sick_leader_steps_down;
 mod stale_reads_report_lag;
 mod state_machine_safety;
 mod steps;
@@ -121,6 +122,7 @@ pub const ALL: &[Property] = &[
     Property::of_step::<11>(),
     Property::of_step::<12>(),
     Property::of_step::<13>(),
+    Property::of_step::<14>(),
 ];
 
 /// The properties that `state` violates, as bits in the order of [`ALL`].

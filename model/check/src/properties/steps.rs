@@ -7,7 +7,7 @@ use super::{
     Property, deposed_never_acknowledges, forgotten_promises_never_count, learner_is_promoted,
     learner_never_counted, learner_never_votes, no_early_expiry, no_false_duplicate, no_needless_rebuild,
     no_write_during_transfer, only_a_leader_transfers, pre_vote_predicts_vote, publication_monotonic,
-    refusals_change_nothing, transfer_target_caught_up,
+    refusals_change_nothing, sick_leader_steps_down, transfer_target_caught_up,
 };
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
@@ -27,7 +27,7 @@ pub(super) struct StepProperty {
 }
 
 /// Every one of them, in the order of the ledger's bits.
-pub(super) const ALL: [StepProperty; 14] = [
+pub(super) const ALL: [StepProperty; 15] = [
     pre_vote_predicts_vote::PROPERTY,
     transfer_target_caught_up::PROPERTY,
     no_write_during_transfer::PROPERTY,
@@ -42,6 +42,7 @@ pub(super) const ALL: [StepProperty; 14] = [
     no_early_expiry::PROPERTY,
     forgotten_promises_never_count::PROPERTY,
     no_needless_rebuild::PROPERTY,
+    sick_leader_steps_down::PROPERTY,
 ];
 
 /// The properties that a step violates, as the ledger's bits.

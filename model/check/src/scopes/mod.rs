@@ -57,6 +57,7 @@ mod retried_snapshot;
 mod retried_transfer;
 mod retries;
 mod router;
+mod sick_leader;
 mod snapshot;
 mod storm;
 mod streams;
@@ -115,6 +116,7 @@ pub fn all() -> Vec<Scope> {
         read_crash::SCOPE,
         transfer::SCOPE,
         transfers_and_elections::SCOPE,
+        sick_leader::SCOPE,
         quarantine::SCOPE,
         quarantine_snapshot::SCOPE,
         refusals::SCOPE,

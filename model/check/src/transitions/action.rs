@@ -69,6 +69,8 @@ pub enum Action {
     Tick { node: NodeId },
     /// A leader is given the time of its clock, and keys are due.
     Expire { node: NodeId },
+    /// A leader finds that its disk hangs.
+    StepDown { node: NodeId },
 }
 
 /// The condition of a write.
@@ -122,6 +124,7 @@ impl Action {
             | Action::NoOp { node, .. }
             | Action::Tick { node }
             | Action::Expire { node }
+            | Action::StepDown { node }
             | Action::Lose { node, .. } => *node,
             Action::NotifyRouter { .. } | Action::ResetRouter => CLIENT,
         }
@@ -162,6 +165,7 @@ impl Action {
             | Action::NoOp { node, .. }
             | Action::Tick { node }
             | Action::Expire { node }
+            | Action::StepDown { node }
             | Action::Lose { node, .. } => name(node),
         }
         action
@@ -229,6 +233,7 @@ impl fmt::Display for Action {
             }
             Action::ResetRouter => write!(f, "the router forgets everything"),
             Action::Transfer { to, .. } => write!(f, "{node} is asked to transfer leadership to {to}"),
+            Action::StepDown { .. } => write!(f, "{node} is sick, and steps down"),
             Action::NoOp { input, .. } => match input {
                 Input::Requests(requests) => {
                     let request = Msg::Request(requests[0].clone());

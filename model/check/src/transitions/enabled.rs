@@ -124,7 +124,10 @@ impl System {
         let leads = matches!(replica.node().role(), Role::Leader(_));
         if leads && ledger.transfers < scope.transfers && replica.node().epoch().0 < scope.epochs {
             let peers = replica.node().config().peers.into_iter();
-            actions.extend(peers.map(|to| Action::Transfer { node, to }));
+            match scope.sick {
+                true => actions.push(Action::StepDown { node }),
+                false => actions.extend(peers.map(|to| Action::Transfer { node, to })),
+            }
         }
         if ledger.ticks < scope.ticks {
             actions.push(Action::Tick { node });

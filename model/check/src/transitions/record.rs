@@ -99,7 +99,7 @@ impl System {
             Action::Compact { .. } => ledger.compactions += 1,
             Action::Tick { .. } => ledger.ticks += 1,
             Action::Expire { .. } => ledger.expiries += 1,
-            Action::Transfer { .. } => ledger.transfers += 1,
+            Action::Transfer { .. } | Action::StepDown { .. } => ledger.transfers += 1,
             Action::Timeout { timer, .. } => match timer {
                 Timer::Heartbeat => ledger.heartbeats += 1,
                 Timer::Election => ledger.pre_votes += u8::from(self.scope.limits.pre_vote),
@@ -154,7 +154,11 @@ fn suspects_leader(before: &State, next: &State, action: &Action) -> bool {
             // A leader that has waited too long for its followers.
             next.replica(*node).node().leader().is_none()
         }
-        Action::Timeout { .. } | Action::Crash { .. } | Action::Transfer { .. } | Action::Lose { .. } => true,
+        Action::Timeout { .. }
+        | Action::Crash { .. }
+        | Action::Transfer { .. }
+        | Action::StepDown { .. }
+        | Action::Lose { .. } => true,
         _ => false,
     };
     has_reason && before.replica(action.node()).node().epoch() > Epoch::ZERO

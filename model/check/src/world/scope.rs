@@ -69,6 +69,8 @@ pub struct Scope {
     pub pre_votes: u8,
     /// Leadership transfers, to either follower by name. A leader that may choose chooses one of them.
     pub transfers: u8,
+    /// Whether the leader is sick, and steps down at once in place of each transfer.
+    pub sick: bool,
     /// Compactions. No other step depends on how much of its log a replica holds, so only scopes about
     /// compaction need them.
     pub compactions: u8,
@@ -177,6 +179,7 @@ impl Scope {
         heartbeats: 0,
         pre_votes: 0,
         transfers: 0,
+        sick: false,
         compactions: 0,
         recoverability: false,
         no_ops: false,

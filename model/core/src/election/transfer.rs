@@ -59,6 +59,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
+    /// The caller has found that this node cannot do a leader's duty. Nothing here waits for the disk.
+    pub(crate) fn step_down(&mut self) {
+        if self.node.leads() {
+            self.follow(None);
+        }
+    }
+
     /// A heartbeat passes. The leader gives up, or may send `TimeoutNow` again: it may be lost.
     pub(crate) fn wait_for_target(&mut self) {
         let heartbeats_max = self.node.config.limits.transfer_heartbeats;

@@ -16,7 +16,10 @@
 //!
 //! **Time does not go back along a log.** A leader counts from its clock or from the latest time in its log,
 //! whichever is later. So a slow clock does not let a key expire early. A *later* leader whose clock is fast
-//! does, by as much as it is fast. Only synchronized clocks help against that.
+//! does, by as much as it is fast. So a node uses the time of the cluster (`clocks.rs`), not that of its machine.
+//!
+//! **Unless that time was wrong.** If the log is more than [`LOG_TIME_AHEAD_MAX_MS`] ahead, the clock alone counts.
+//! Otherwise a clock that was once a day ahead would make every TTL a day long.
 //!
 //! **A late expiry is safe.** Nothing expires without a leader, under a new leader that does not serve yet,
 //! during a leadership transfer, or while another expiry is in progress.
@@ -26,6 +29,9 @@
 use crate::step::Step;
 use crate::{Branch, Entry, Log, Node, Op, Payload, Rules, Store};
 use serde::{Deserialize, Serialize};
+
+/// How far the time in a log may be ahead of the cluster's, in milliseconds. Beyond that it came from a wrong clock.
+pub const LOG_TIME_AHEAD_MAX_MS: u64 = 2000;
 
 /// The times that a leader has put into its log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -62,7 +68,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if !self.rules.appends_expiry(in_progress) {
             return self.rules.reached(Branch::ExpiryInProgress);
         }
-        let time_ms = now_ms.max(self.node.latest_ms());
+        let time_ms = now_ms.max(self.node.believed_ms(now_ms));
         if self.node.store.deadlines().due(time_ms, 1).is_empty() {
             return self.rules.reached(Branch::NothingDue);
         }
@@ -75,10 +81,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// The TTLs of a write begin now, when the leader is about to append it.
     pub(crate) fn stamp_ttls(&mut self, payload: &mut Payload) {
-        let latest_ms = self.node.latest_ms();
         for op in payload.ops_mut() {
             if let Op::PutWithTtl { since_ms, .. } = op {
-                *since_ms = self.rules.ttl_starts_at(*since_ms, latest_ms);
+                *since_ms = self
+                    .rules
+                    .ttl_starts_at(*since_ms, self.node.believed_ms(*since_ms));
             }
         }
         self.leadership().expiry.appended(payload);
@@ -95,16 +102,37 @@ impl<L: Log, S: Store> Node<L, S> {
         self.store.clock_ms().max(appended_ms)
     }
 
+    /// The same, or 0 if that is too far ahead of a clock that shows `now_ms`.
+    fn believed_ms(&self, now_ms: u64) -> u64 {
+        let latest_ms = self.latest_ms();
+        if latest_ms.saturating_sub(now_ms) <= LOG_TIME_AHEAD_MAX_MS {
+            latest_ms
+        } else {
+            0
+        }
+    }
+
     /// From when on an [`Input::Clock`](crate::Input::Clock) expires keys, in milliseconds since the Unix
     /// epoch. `None` while it would not: no key has a deadline, or this replica does not serve, transfers its
     /// leadership, or has an expiry in progress.
+    ///
+    /// It believes the time in the log. [`Node::next_expiry_by`] does not if that is wrong.
     pub fn next_expiry(&self) -> Option<u64> {
+        self.next_expiry_by(u64::MAX)
+    }
+
+    /// As [`Node::next_expiry`], while the clock shows `now_ms`.
+    pub fn next_expiry_by(&self, now_ms: u64) -> Option<u64> {
         let leadership = self.leadership()?;
         if !self.serving() || leadership.transfer.is_some() || leadership.expiry.in_progress {
             return None;
         }
         let first_ms = self.store.deadlines().first_ms()?;
         // A time that the log has reached is past, whatever the clock shows.
-        Some(if first_ms <= self.latest_ms() { 0 } else { first_ms })
+        Some(if first_ms <= self.believed_ms(now_ms) {
+            0
+        } else {
+            first_ms
+        })
     }
 }

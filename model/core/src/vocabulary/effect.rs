@@ -40,6 +40,9 @@ pub enum Input {
         /// The caller's clock, in milliseconds since the Unix epoch.
         now_ms: u64,
     },
+    /// If this replica leads, it stops at once: its disk hangs, so a transfer would wait for ever. The others elect a
+    /// leader when their timers fire.
+    StepDown,
 }
 
 /// What the caller has to do, in order and at once: what must wait for the disk is held in the node.

@@ -213,6 +213,9 @@ pub enum Command {
         to: Option<Name>,
     },
 
+    /// A leader finds that its disk hangs: `step_down n0`.
+    StepDown(Name),
+
     /// The clock of a node shows a time: `clock n0 1050`.
     Clock { at: Name, now: u64 },
 

@@ -244,6 +244,10 @@ impl goldenscript::Runner for Runner {
                 self.print(&format!("{at}: transfer leadership to {target}"));
                 self.act(*at, Input::Transfer { to });
             }
+            Command::StepDown(Name(at)) => {
+                self.print(&format!("{at}: step down"));
+                self.act(*at, Input::StepDown);
+            }
             Command::Clock { at: Name(at), now } => {
                 self.print(&format!("{at}: the clock shows {now}"));
                 self.act(*at, Input::Clock { now_ms: *now });

@@ -61,6 +61,7 @@ impl Event {
                 Event::Input(at, Input::Clock { now_ms })
             }
             8..=20 => Event::Input(at, Input::Requests(any_requests(dice))),
+            21 if dice.roll(4) == 0 => Event::Input(at, Input::StepDown),
             // Without a name, the target would depend on the order of the members.
             21 => Event::Input(
                 at,

@@ -8,6 +8,7 @@ mod operation;
 
 use super::{Excuses, broken_promises};
 use crate::simulate::history::Operation;
+use crate::simulate::plan::{Fault, FaultKind};
 use operation::operation;
 use std::time::Duration;
 
@@ -131,8 +132,55 @@ fn a_silent_loss_is_reported_with_the_write_and_the_read() {
     );
 }
 
+/// A fault of a machine, from the first second to the given one.
+fn fault(kind: FaultKind, machine: usize, ends: u64) -> [Fault; 1] {
+    [Fault {
+        number: 0,
+        kind,
+        begins: Duration::ZERO,
+        ends: Duration::from_secs(ends),
+        machine,
+        other: 0,
+        third: 0,
+        severity: 1.0,
+    }]
+}
+
+#[test]
+fn beside_a_sick_node_everything_succeeds_and_no_read_is_old() {
+    let faults = fault(FaultKind::HungDisk, 0, 60);
+    let lasting = Some((Duration::ZERO, &faults[..]));
+    for (operations, is_broken) in [
+        ("1 put a quorum unavailable", true),
+        ("1 put a quorum e1:3, wait, wait, wait, 2 get - at e1:2", true),
+        ("1 put a quorum e1:3, wait, wait, 2 get - at e1:2", false),
+    ] {
+        assert_eq!(broken(&[operations]), [""; 0], "no fault stays");
+        let found = broken_with(&[operations], Excuses { lasting, ..CLOCKS });
+        assert_eq!(
+            found.concat().contains("healthy majority"),
+            is_broken,
+            "{operations}"
+        );
+    }
+}
+
+#[test]
+fn a_lost_disk_excuses_the_quarantine_of_its_own_node_until_it_is_rebuilt() {
+    let operations = ["wait, wait, 1 put a leader e1:3, 9 fate e1:3 truncated, 0 quarantine"];
+    for (machine, ends, is_excused) in [(1, 2, true), (1, 1, false), (2, 2, false)] {
+        let faults = &fault(FaultKind::LostDisk, machine, ends);
+        let found = broken_with(&operations, Excuses { faults, ..CLOCKS });
+        assert_eq!(found.is_empty(), is_excused, "n{machine} until {ends}: {found:?}");
+    }
+}
+
 /// What is broken when these operations happen one after the other, a second each.
 fn broken(parts: &[&str]) -> Vec<String> {
+    broken_with(parts, CLOCKS)
+}
+
+fn broken_with(parts: &[&str], excuses: Excuses<'_>) -> Vec<String> {
     let texts = parts
         .iter()
         .flat_map(|part| part.split(','))
@@ -142,5 +190,5 @@ fn broken(parts: &[&str]) -> Vec<String> {
         .enumerate()
         .map(|(number, text)| operation(number, text))
         .collect();
-    broken_promises(&operations, CLOCKS)
+    broken_promises(&operations, excuses)
 }

@@ -5,6 +5,7 @@ use crate::client::connection::backoff::Backoff;
 use crate::client::connection::versions::Answer;
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
+use crate::clock::Clock;
 use crate::wire::greeting::{FIRST, Greeting};
 use crate::wire::{ClusterVersions, Error, NodeVersions, UpgradeReply, UpgradeRequest, UpgradeStep};
 use katakv_core::{NodeId, UpgradeState};
@@ -13,6 +14,8 @@ use tokio::task::JoinSet;
 
 /// How long a node may take to say its versions.
 const VERSIONS_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often a router asks a node for the time.
+const CLOCK_READ_EVERY: Duration = Duration::from_secs(10);
 
 impl Cluster {
     /// Answers a client's request about upgrades.
@@ -46,6 +49,26 @@ impl Cluster {
         ClusterVersions {
             router: None,
             nodes: nodes.map(|node| node.map_err(|why| why.to_string())).collect(),
+        }
+    }
+
+    /// Tells `clock` what the clock of `node` shows, for ever.
+    #[doc(hidden)]
+    pub async fn watch_clock(&self, node: NodeId, clock: &Clock) {
+        loop {
+            let asked_ms = clock.steady_ms();
+            let answer = self
+                .ask_node(node, UpgradeRequest::Versions, VERSIONS_TIMEOUT)
+                .await;
+            if let Ok(NodeVersions {
+                unix_ms: Some(unix_ms),
+                ..
+            }) = answer
+            {
+                clock.hear(node, asked_ms, unix_ms);
+            }
+            // The node may be starting.
+            tokio::time::sleep(answer.map_or(VERSIONS_TIMEOUT, |_| CLOCK_READ_EVERY)).await;
         }
     }
 
@@ -104,6 +127,8 @@ impl Cluster {
                     node: status.node,
                     program: Greeting::SILENT,
                     state: UpgradeState::at(FIRST),
+                    ailment: None,
+                    unix_ms: None,
                 }
             }
             Answer::Silence | Answer::Reply(..) => return Err(AttemptError::UnexpectedReply),

@@ -4,6 +4,7 @@
 //! the cluster's id.
 
 use super::answers::answers;
+use super::avoided::Avoided;
 use super::leader_cache::LeaderCache;
 use super::nearest::Nearest;
 use super::read_preference::ReadPreference;
@@ -57,6 +58,7 @@ pub struct Cluster {
     caller: Caller,
     /// What is known of distances, if reads prefer the nearest replica.
     pub(crate) nearest: Option<Arc<Nearest>>,
+    pub(super) avoided: Arc<Avoided>,
 }
 
 /// Whose access token goes with the requests.
@@ -85,6 +87,7 @@ impl Cluster {
             options,
             caller: Caller::Own,
             nearest,
+            avoided: Arc::default(),
         }
     }
 

@@ -7,6 +7,7 @@
 //! - `via_router.rs`: leaves all of it to a router.
 
 pub(crate) mod answers;
+mod avoided;
 pub(crate) mod cluster;
 pub(crate) mod latency;
 pub(crate) mod leader_cache;

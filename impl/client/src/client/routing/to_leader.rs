@@ -31,7 +31,12 @@ impl Cluster {
     ) -> Result<Response, Error> {
         let (writes, repeatable) = (body.write_level().is_some(), body.is_repeatable());
         let mut backoff = Backoff::new(self.options.timeout);
-        let mut search = LeaderSearch::new(self.placement().replicas(partition), self.leaders.get(partition));
+        let mut replicas = self
+            .placement()
+            .replicas(partition)
+            .map(|node| (self.standing(node), node));
+        replicas.sort_by_key(|(standing, _)| *standing);
+        let mut search = LeaderSearch::new(replicas.map(|(_, node)| node), self.leaders.get(partition));
         let mut attempts = Attempts::default();
         // What the attempts so far have left behind.
         let (mut maybe_applied, mut undecided) = (false, None::<Response>);
@@ -55,6 +60,16 @@ impl Cluster {
             // Its entry, if a leader has named one, and no other attempt can have left another.
             let mut named = None;
             let within = if repeatable { attempt.min(left) } else { left };
+            // It is sent only once, so not to a node that is silent already.
+            if !repeatable
+                && let Err(silence @ AttemptError::Failed(CallError::TimedOut { .. })) =
+                    Box::pin(self.status(node)).await
+            {
+                self.avoided.note(node, Some(&silence));
+                self.leaders.set(partition, None);
+                attempts.record(node, silence);
+                continue;
+            }
             let error = match self.ask(node, partition, body, wait_ms, within).await {
                 // It says that nothing was changed, which may be wrong for an earlier attempt.
                 Err(AttemptError::Rejected(error)) if !maybe_applied => {
@@ -89,6 +104,7 @@ impl Cluster {
                 }
                 // It may be slow rather than dead.
                 AttemptError::Failed(CallError::TimedOut { .. }) => {
+                    self.avoided.note(node, Some(&error));
                     self.leaders.set(partition, None);
                     attempt *= 2;
                 }

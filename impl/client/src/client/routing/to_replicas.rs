@@ -3,11 +3,16 @@
 //! The preferred replica is asked first, then the others. The leader is last: it has the most to do, and it
 //! has caught up when nobody else has. Each may wait for a bounded time. After the last one, the next round
 //! begins, until the deadline.
+//!
+//! A replica that is sick or cut off may be far behind. In the first round it is told to refuse a session's read, unless
+//! no other one is left to ask. It is avoided for a while then, as one that does not answer is.
 
+use super::avoided::Standing;
 use super::cluster::{Cluster, with_grace};
 use super::read_preference::ReadPreference;
 use crate::client::connection::attempts::{AttemptError, Attempts};
 use crate::client::connection::backoff::Backoff;
+use crate::wire::health::ONLY_IF_CURRENT;
 use crate::wire::{Error, Response};
 use katakv_core::{EntryId, Fate, NodeId, Partition, REPLICAS, Reply, RequestBody};
 use std::time::Duration;
@@ -26,18 +31,29 @@ impl Cluster {
         let mut time_factor: u32 = 1;
         loop {
             let mut undecided: Option<Response> = None;
-            for node in self.order(partition, body.seen().unwrap_or_default()).await {
+            let order = self.order(partition, body.seen().unwrap_or_default()).await;
+            let mut order = order.map(|node| (self.standing(node), node));
+            order.sort_by_key(|(standing, _)| *standing);
+            for (place, (_, node)) in order.into_iter().enumerate() {
                 let Some(left) = backoff.remaining() else {
                     break;
                 };
                 let wait = Duration::from_millis(wait_ms.into()).min(left);
-                let wait_ms = wait.as_millis() as u32;
+                let is_read = matches!(body, RequestBody::Read { .. } | RequestBody::Scan { .. });
+                let has_next = order
+                    .get(place + 1)
+                    .is_some_and(|(next, _)| *next < Standing::Silent);
+                let mut wait_ms = (wait.as_millis() as u32).min(!ONLY_IF_CURRENT);
+                if is_read && has_next && time_factor == 1 {
+                    wait_ms |= ONLY_IF_CURRENT;
+                }
                 let shortest = with_grace(wait);
                 // It leaves time for the others.
                 let longest = (left / 2).max(shortest);
                 let within = shortest.saturating_mul(time_factor).min(longest);
                 let result = self.ask(node, partition, body, wait_ms, within).await;
                 self.observe_read(node, partition, result.as_ref().err());
+                self.avoided.note(node, result.as_ref().err());
                 match result {
                     Ok(response) if is_final(&response.reply) => return Ok(response),
                     // A replica that knows of the truncation says more than one that does not.

@@ -16,9 +16,9 @@ async fn the_next_clock_check_is_in_the_future_and_only_for_an_expiry() {
 #[tokio::test(start_paused = true)]
 async fn a_compaction_keeps_the_last_entries() {
     let mut single = SingleWorker::leading_with(|config| config.checkpoint_bytes = 1 << 20).await;
-    single.write(put(P, (1 << 20) - 2500)).await;
+    single.write(put(P, (1 << 20) - 22_000)).await;
     let large = single.worker.driver.node(P).applied();
-    // The third one makes a checkpoint due.
+    // Each takes a block of the log, and the third one makes a checkpoint due.
     for _ in 0..3 {
         single.write(put(P, 1000)).await;
     }

@@ -1,6 +1,7 @@
 //! One worker without sockets. A test gives it events, plays its followers, and moves its clock.
 
 mod backpressure;
+mod health;
 mod idle;
 mod leadership;
 mod maintenance;
@@ -51,13 +52,14 @@ impl SingleWorker {
         (config.timing.election_min, config.timing.election_max) = (NEVER, NEVER);
         (config.limits.recall_attempts, config.balance_after) = (0, None);
         configure(&mut config);
+        let peers = FOLLOWERS.map(|peer| Arc::new(PeerConnection::connected(peer, false)));
+        let disk_space = Arc::<DiskSpace>::default();
         let context = WorkerContext {
-            peer_connections: FOLLOWERS
-                .map(|peer| Arc::new(PeerConnection::connected(peer, false)))
-                .into(),
+            health: Arc::new(Health::new(peers.to_vec(), Arc::clone(&disk_space))),
+            peer_connections: peers.into(),
             metrics: Arc::default(),
             snapshots: snapshots::channels().0,
-            disk_space: Arc::default(),
+            disk_space,
         };
         let (inbox, events) = Inbox::new(1);
         let mut opened = open(config, &inbox, events, context).unwrap();

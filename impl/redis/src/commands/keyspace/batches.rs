@@ -78,7 +78,7 @@ impl Connection {
             let mut missing = Vec::new();
             let mut answers = Vec::with_capacity(calls.len());
             for call in calls {
-                match (call.run)(&mut View::new(&known, true), &call.words) {
+                match (call.run)(&mut View::new(&known, true, self.gateway.now_ms()), &call.words) {
                     Ok(answer) => answers.push(answer),
                     Err(Stop::Failed(failure)) => answers.push(Answer::Failed(failure)),
                     Err(Stop::Missing(keys)) => missing.extend(keys),
@@ -104,7 +104,7 @@ impl Connection {
         if calls.len() < 2 {
             return None;
         }
-        let (answers, transaction) = independent_changes(calls);
+        let (answers, transaction) = independent_changes(calls, self.gateway.now_ms());
         if answers.len() < 2 {
             return None;
         }
@@ -119,7 +119,7 @@ impl Connection {
 
 /// The answers of the first commands that do not depend on what is there, or only on each other, and their
 /// changes: as many as fit into one transaction.
-fn independent_changes(calls: &[Call]) -> (Vec<Answer>, Transaction) {
+fn independent_changes(calls: &[Call], now_ms: u64) -> (Vec<Answer>, Transaction) {
     let (mut parts, mut bytes) = (0, 0);
     let fitting = calls.iter().take_while(|call| {
         let keys = call.command.keys.among(&call.words).count();
@@ -129,7 +129,7 @@ fn independent_changes(calls: &[Call]) -> (Vec<Answer>, Transaction) {
     });
     let (mut count, nothing) = (fitting.count(), BTreeMap::new());
     loop {
-        let mut view = View::new(&nothing, false);
+        let mut view = View::new(&nothing, false, now_ms);
         let answer = |call: &Call| {
             let answer = (call.run)(&mut view, &call.words).ok()?;
             view.is_independent().then_some(answer)
@@ -167,7 +167,7 @@ mod tests {
         ] {
             let mut calls: Vec<Call> = together.iter().map(|text| call(text)).collect();
             calls.extend([call(next), call("SET d 4")]);
-            let (answers, transaction) = independent_changes(&calls);
+            let (answers, transaction) = independent_changes(&calls, 0);
             assert_eq!(answers.len(), together.len(), "{together:?}, {next}");
             assert!(transaction.conditions.is_empty() && !transaction.ops.is_empty());
         }
@@ -176,10 +176,10 @@ mod tests {
     #[test]
     fn as_many_go_together_as_fit_into_a_transaction() {
         let small: Vec<Call> = (0..200).map(|number| call(&format!("SET a {number}"))).collect();
-        assert_eq!(independent_changes(&small).0.len(), TRANSACTION_PARTS_MAX);
+        assert_eq!(independent_changes(&small, 0).0.len(), TRANSACTION_PARTS_MAX);
         let large = "x".repeat(TRANSACTION_BYTES_MAX / 4);
         let large: Vec<Call> = (0..9).map(|_| call(&format!("SET a {large}"))).collect();
-        let (answers, transaction) = independent_changes(&large);
+        let (answers, transaction) = independent_changes(&large, 0);
         assert_eq!(answers.len(), 3);
         assert!(transaction.bytes() <= TRANSACTION_BYTES_MAX);
     }

@@ -101,7 +101,7 @@ impl Connection {
         known: &mut BTreeMap<Bytes, Known>,
     ) -> Result<(Vec<Answer>, Transaction), Failure> {
         loop {
-            let mut view = View::new(known, is_alone);
+            let mut view = View::new(known, is_alone, self.gateway.now_ms());
             let run = |call: &Call| match (call.run)(&mut view, &call.words) {
                 Ok(answer) => Ok(answer),
                 // As in Redis, the other commands of a transaction are executed.

@@ -8,7 +8,6 @@ use crate::answer::Answer;
 use crate::failure::Failure;
 use katakv_client::client::{GetResponse, put_with_ttl};
 use katakv_core::{Bytes, Condition, EntryId, Op, Transaction, decimal};
-use katakv_platform as platform;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -69,10 +68,10 @@ pub(crate) struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    pub(super) fn new(known: &'a BTreeMap<Bytes, Known>, is_alone: bool) -> View<'a> {
+    pub(super) fn new(known: &'a BTreeMap<Bytes, Known>, is_alone: bool, now_ms: u64) -> View<'a> {
         View {
             known,
-            now_ms: platform::unix_ms(),
+            now_ms,
             is_alone,
             seen: BTreeMap::new(),
             changed: BTreeMap::new(),

@@ -1,10 +1,10 @@
 //! HTTP for operators and their tools, at every node and router: the status page at `/`, `/metrics` for
-//! Prometheus, `/livez` and `/readyz` for whatever starts and stops processes.
+//! Prometheus, and `/livez`, `/readyz` and `/stopz` for whatever starts and stops processes.
 //!
-//! A node is alive unless one of its workers hangs. It is ready if it knows a leader of each partition, so that
-//! it can serve clients or send them to the right node, and if its replicas count, so that another node may
-//! stop. A router is ready once a node has answered it. What is alive and not ready should not be restarted for
-//! that.
+//! A node is alive unless a worker or its disk has hung for long. It is ready if it is not sick, if it knows a leader of
+//! each partition, so that it can serve clients or send them to the right node, and if its replicas count. It may stop if
+//! the other replicas of its partitions are fit and count. A router is ready once a node has answered it, and may always
+//! stop. What is alive and not ready should not be restarted for that.
 
 mod node;
 
@@ -138,19 +138,21 @@ impl HttpState {
                 Some(metrics) => with(text(StatusCode::OK, metrics), CONTENT_TYPE, OPENMETRICS),
                 None => text(StatusCode::SERVICE_UNAVAILABLE, "the workers do not answer"),
             },
-            "/livez" => match &self.node {
-                Some((_, node)) if !node.is_alive() => {
-                    text(StatusCode::SERVICE_UNAVAILABLE, "a worker hangs")
-                }
-                _ => text(StatusCode::OK, "alive"),
-            },
-            "/readyz" => match self.why_not_ready().await {
-                None => text(StatusCode::OK, "ready"),
-                Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, why),
-            },
+            "/livez" => verdict(
+                self.node.as_ref().and_then(|(_, node)| node.why_not_alive()),
+                "alive",
+            ),
+            "/readyz" => {
+                let needed = self.node.as_ref().and_then(|(_, node)| node.unfit_peer());
+                let ready = needed.map_or("ready".to_owned(), |why| {
+                    format!("ready, and must not stop: {why}")
+                });
+                verdict(self.why_not_ready().await, ready)
+            }
+            "/stopz" => verdict(self.why_needed().await, "may stop"),
             _ => text(
                 StatusCode::NOT_FOUND,
-                "there are /, /status, /metrics, /livez and /readyz",
+                "there are /, /status, /metrics, /livez, /readyz and /stopz",
             ),
         }
     }
@@ -187,6 +189,22 @@ impl HttpState {
         }
     }
 
+    /// Why the cluster needs this process, if it does.
+    async fn why_needed(&self) -> Option<String> {
+        let (own, node) = self.node.as_ref()?;
+        if let Some(why) = node.unfit_peer() {
+            return Some(why);
+        }
+        // Anybody may ask, so the nodes are asked by one at a time.
+        let _one_at_a_time = self.last_status.lock().await;
+        match self.cluster.send(None, ClientRequest::Status).await {
+            Ok(ClientReply::ClusterStatus(status)) => {
+                node::why_needed(*own, self.cluster.placement(), &status)
+            }
+            _ => Some("the other nodes cannot be asked".to_owned()),
+        }
+    }
+
     async fn why_not_ready(&self) -> Option<String> {
         match &self.node {
             Some((_, node)) => node.why_not_ready().await,
@@ -195,6 +213,14 @@ impl HttpState {
                 None => Some("no node has answered yet".to_owned()),
             },
         }
+    }
+}
+
+/// The answer to a probe.
+fn verdict(why_not: Option<String>, yes: impl Into<String>) -> Response<Full<Bytes>> {
+    match why_not {
+        None => text(StatusCode::OK, yes),
+        Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, why),
     }
 }
 
@@ -238,6 +264,7 @@ mod tests {
     fn node_alone() -> (HttpState, Arc<Metrics>) {
         let metrics = Arc::<Metrics>::default();
         let probe = NodeProbe {
+            health: Arc::default(),
             inbox: Inbox::new(1).0,
             metrics: Arc::clone(&metrics),
         };

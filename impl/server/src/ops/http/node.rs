@@ -1,7 +1,10 @@
 //! What a node answers.
 
-use katakv_client::wire::PartitionStatus;
+use katakv_client::placement::Placement;
+use katakv_client::wire::{ClusterStatus, PartitionStatus};
+use katakv_core::NodeId;
 use katakv_node::bounds;
+use katakv_node::health::{Health, PeerHealth};
 use katakv_node::inbox::Inbox;
 use katakv_node::metrics::Metrics;
 use std::sync::Arc;
@@ -12,12 +15,26 @@ use tokio::time::timeout;
 pub(crate) struct NodeProbe {
     pub(crate) inbox: Inbox,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) health: Arc<Health>,
 }
 
 impl NodeProbe {
-    /// Whether no worker hangs. At once: it does not wait behind the requests of clients.
-    pub(super) fn is_alive(&self) -> bool {
-        self.metrics.progress.is_alive()
+    /// What has hung for long, if anything. At once: it does not wait behind the requests of clients.
+    pub(super) fn why_not_alive(&self) -> Option<String> {
+        if !self.metrics.progress.is_alive() {
+            return Some("a worker hangs".to_owned());
+        }
+        let ailment = self.health.ailment().filter(|_| self.health.has_hung_for_long());
+        ailment.map(|ailment| ailment.to_string())
+    }
+
+    /// A peer that is not fit, if there is one. The cluster needs this node then.
+    pub(super) fn unfit_peer(&self) -> Option<String> {
+        self.health.peers().find_map(|(peer, health)| match health {
+            PeerHealth::Fit => None,
+            PeerHealth::Sick(ailment) => Some(format!("{peer} is sick: {ailment}")),
+            PeerHealth::Silent => Some(format!("{peer} does not answer")),
+        })
     }
 
     /// Resolves when the node has read its data, and serves.
@@ -30,8 +47,11 @@ impl NodeProbe {
         Some(self.metrics.text(&self.gather().await?))
     }
 
-    /// Why the node should get no requests yet, and why no other node should be stopped, if so.
+    /// Why the node should get no requests, if so.
     pub(super) async fn why_not_ready(&self) -> Option<String> {
+        if let Some(ailment) = self.health.ailment() {
+            return Some(format!("this node is sick: {ailment}"));
+        }
         match self.gather().await {
             Some(partitions) => why_not_ready(&partitions),
             None => Some("the workers do not answer".to_owned()),
@@ -47,6 +67,29 @@ impl NodeProbe {
         });
         timeout(bounds::GATHER_TIMEOUT, receiver).await.ok()?.ok()
     }
+}
+
+/// A partition that would have no majority without the node `own`, if there is one.
+pub(super) fn why_needed(own: NodeId, placement: &Placement, status: &ClusterStatus) -> Option<String> {
+    let mut held = crate::ops::status::partitions(status).filter(|of| placement.holds(own, of.partition));
+    held.find_map(|of| {
+        let counts = |peer: &NodeId| {
+            of.replicas
+                .get(usize::from(peer.0))
+                .copied()
+                .flatten()
+                .is_some_and(PartitionStatus::counts)
+        };
+        let mut peers = placement
+            .replicas(of.partition)
+            .into_iter()
+            .filter(|peer| *peer != own);
+        let peer = peers.find(|peer| !counts(peer))?;
+        Some(format!(
+            "{peer} does not answer, or does not count in {} yet",
+            of.partition
+        ))
+    })
 }
 
 fn why_not_ready(partitions: &[PartitionStatus]) -> Option<String> {
@@ -68,7 +111,7 @@ fn why_not_ready(partitions: &[PartitionStatus]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{Epoch, Membership, NodeId, Partition};
+    use katakv_core::{Epoch, Membership, Partition};
 
     #[test]
     fn a_node_is_not_ready_before_its_replicas_count() {
@@ -91,7 +134,11 @@ mod tests {
     async fn a_node_has_not_started_before_its_workers_answer() {
         let (inbox, _events) = Inbox::new(1);
         let metrics = Arc::default();
-        let probe = NodeProbe { inbox, metrics };
+        let probe = NodeProbe {
+            inbox,
+            metrics,
+            health: Arc::default(),
+        };
         assert!(
             timeout(10 * bounds::GATHER_TIMEOUT, probe.started())
                 .await

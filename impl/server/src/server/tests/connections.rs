@@ -260,6 +260,7 @@ pub(super) fn node_with(connections: ConnectionBounds, inbox: Inbox) -> Arc<Shar
         capacity: Arc::new(capacity),
         admission: Admission::default(),
         peers: InboundPeers::default(),
+        health: Arc::default(),
         peer_connections: vec![Arc::new(PeerConnection::new(NodeId(1)))],
         upgrade: Upgrade::fixed_at(FIRST),
         closing: Closing::default(),

@@ -53,6 +53,7 @@ pub(super) fn workers(
     let context = WorkerContext {
         peer_connections: Vec::new(),
         metrics: Arc::default(),
+        health: Arc::default(),
         snapshots,
         disk_space: DiskSpace::of(&config.data, 0),
     };

@@ -14,7 +14,7 @@ use katakv_server::ops::status;
 /// The table has four positions of each replica: the last entry in its log, the last one on disk, the last
 /// one that it knows to be committed, and the last one applied. Below are the disk use of each node, the
 /// followers that are behind, and acknowledged entries that only the leader has. Last come the program of
-/// each node, and what an upgrade waits for. Exit code 5 if no node answers.
+/// each node, the nodes that are sick, and what an upgrade waits for. Exit code 5 if no node answers.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

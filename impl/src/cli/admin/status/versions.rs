@@ -1,7 +1,8 @@
-//! The versions in a cluster, and what an upgrade waits for: as text, and as JSON.
+//! The versions in a cluster, its sick nodes, and what an upgrade waits for: as text, and as JSON.
 
 use katakv_client::wire::greeting::Greeting;
 use katakv_client::wire::{ClusterVersions, NodeVersions, UpgradeStep};
+use katakv_core::Ailment;
 use serde_json::{Value, json};
 use std::fmt::Write;
 use tabular::{Table, row};
@@ -18,6 +19,13 @@ pub(crate) fn table(versions: &ClusterVersions) -> String {
         table.add_row(row!(process, release, speaks, uses));
     }
     let mut text = table.to_string();
+    let sick = versions.nodes.iter().flatten();
+    for (node, ailment) in sick.filter_map(|of| Some((of.node, of.ailment?))) {
+        let _ = writeln!(
+            text,
+            "\nsick: {node} leads only what no other node can, because {ailment}"
+        );
+    }
     if let Some(waits_for) = waits_for(versions) {
         let _ = writeln!(text, "\nupgrade: {waits_for}");
     }
@@ -54,6 +62,7 @@ pub(super) fn add_json(status: &mut Value, versions: Option<&ClusterVersions>) {
     };
     for (place, node) in status["nodes"].as_array_mut().into_iter().flatten().enumerate() {
         let known = versions.and_then(|versions| versions.nodes.get(place)?.as_ref().ok());
+        node["ailment"] = known.and_then(|of| of.ailment).map(Ailment::name).into();
         node["version"] = known.map(of_node).into();
     }
     status["router_version"] = versions.and_then(|versions| versions.router).map(program).into();

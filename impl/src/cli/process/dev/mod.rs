@@ -65,7 +65,7 @@ pub(crate) const PORT_MAX: i64 = 65_535 - NODES_MAX as i64 - 2;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
-    let stop = shutdown::requested(false)?;
+    let stop = shutdown::requested_in_terminal()?;
     let layout = Layout::prepare(args.data, args.port, args.nodes, args.tls)?;
     let mut children = Children::start(&layout, &recording(args.record.as_deref()))?;
     let data = layout.data.display();

@@ -71,6 +71,18 @@ impl Version for LsmVersion {
         self.0.len()
     }
 
+    fn rows(&self) -> u64 {
+        self.0
+            .iter()
+            .flatten()
+            .map(|table| table.metadata.item_count)
+            .sum()
+    }
+
+    fn has_removed_rows(&self) -> bool {
+        self.0.iter().flatten().any(|table| table.tombstone_count() > 0)
+    }
+
     fn bytes(&self) -> u64 {
         self.0
             .iter()

@@ -3,6 +3,7 @@
 
 mod agreement;
 mod memtable;
+mod reclaim;
 mod snapshots;
 
 use super::test_support::{IDENTITY, write_row};
@@ -330,14 +331,14 @@ fn deleted_keys_leave_the_disk_if_it_has_room_for_the_rest() {
         partitions[3].apply(id(index), &[change], None, 0);
     }
     stores.flush().unwrap();
-    engine.remove_deleted_keys(u64::MAX).unwrap();
+    engine.remove_deleted_keys(u64::MAX, true).unwrap();
     assert!(engine.tree.version().bytes() > 1_000_000);
 
     for index in 1..=990 {
         partitions[3].apply(id(1000 + index), &[delete(&index.to_string())], None, 0);
     }
     stores.flush().unwrap();
-    engine.remove_deleted_keys(9_000).unwrap();
+    engine.remove_deleted_keys(9_000, true).unwrap();
     assert!(
         engine.tree.version().bytes() > 1_000_000,
         "ten values are more than it may write"

@@ -194,7 +194,7 @@ fn a_newer_version_is_refused_also_in_the_last_segment() {
     for segment in 1..=locations[locations.len() - 1].segment {
         test_dir.restore(&files);
         let mut header = files[&test_dir.segment(segment)][..HEADER_BYTES].to_vec();
-        header[VERSION_AT] = 3;
+        header[VERSION_AT] = 4;
         let crc = crc32c::crc32c(&header[..HEADER_BYTES - 4]).to_le_bytes();
         header[HEADER_BYTES - 4..].copy_from_slice(&crc);
         overwrite(&test_dir.segment(segment), 0, &header);
@@ -202,8 +202,8 @@ fn a_newer_version_is_refused_also_in_the_last_segment() {
             WalError::UnknownVersion {
                 file,
                 offset,
-                found: 3,
-                known: 2,
+                found: 4,
+                known: 3,
             } => assert_eq!((file, offset), (test_dir.segment(segment), VERSION_AT as u64)),
             other => panic!("{other}"),
         }

@@ -1,7 +1,8 @@
 //! One file per guarantee: `append` (order, states, failures), `torn` (what is cut), `damage` (what is
-//! refused), `purge`, `group_commit`.
+//! refused), `blocks` (what no write covers), `purge`, `group_commit`.
 
 mod append;
+mod blocks;
 mod damage;
 mod group_commit;
 mod purge;
@@ -116,7 +117,7 @@ fn header(segment: u64, first_lsn: u64) -> Vec<u8> {
         identity: IDENTITY,
         first_lsn: Lsn(first_lsn),
     };
-    header.encode().to_vec()
+    header.encode_as(super::format::VERSION).to_vec()
 }
 
 fn overwrite(path: &Path, at: u64, bytes: &[u8]) {

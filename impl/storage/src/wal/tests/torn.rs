@@ -1,10 +1,8 @@
 use std::fs;
 
 use super::super::{Appended, Lsn, TornTail};
-use super::{IDENTITY, TestDirectory, append_all, flip, header, overwrite, record, records, truncate, zero};
-use crate::wal::directory::Directory;
+use super::{TestDirectory, append_all, flip, header, overwrite, record, records, truncate, zero};
 use crate::wal::format::Record;
-use crate::wal::recovery;
 
 /// Records 0..4 are synced in two groups, 4..10 are flushed in one write and not synced. Returns where the
 /// latter are.
@@ -16,13 +14,11 @@ fn with_unsynced_group(test_dir: &TestDirectory) -> Vec<Appended> {
     locations
 }
 
-#[test]
-fn every_record_that_may_not_be_synced_is_to_be_written_again() {
-    let test_dir = TestDirectory::new(4096);
-    let first = &with_unsynced_group(&test_dir)[0];
-    let directory = Directory::open(&test_dir.dir()).unwrap();
-    let scan = recovery::scan(&directory, IDENTITY, |_, _, _| Ok(())).unwrap();
-    assert_eq!(scan.tail.unwrap().unconfirmed as u64, first.start);
+/// Where a tail is cut that begins with this record: at the end of the one before, so with the padding.
+fn cut_before(content: &[u8], location: &Appended, first: &Appended) -> u64 {
+    let before = &content[..location.start as usize];
+    let padding = before.iter().rev().take_while(|byte| **byte == 0).count();
+    location.start - if location == first { padding as u64 } else { 0 }
 }
 
 #[test]
@@ -64,7 +60,7 @@ fn every_zeroed_unsynced_tail_keeps_exactly_the_whole_records() {
         let torn = locations.get(whole).filter(|location| location.start < byte);
         assert_eq!(
             report.torn_tail.map(|torn| torn.offset),
-            torn.map(|location| location.start)
+            torn.map(|location| cut_before(content, location, &locations[0]))
         );
     }
 }
@@ -101,7 +97,8 @@ fn a_flipped_byte_in_an_unsynced_group_cuts_from_its_record_on() {
             let (_, replayed, report) = test_dir.open();
             assert_eq!(replayed, records(0..4 + n as u8), "flipped {byte}");
             let torn = report.torn_tail.unwrap();
-            assert_eq!((torn.file, torn.offset), (test_dir.segment(1), location.start));
+            let cut = cut_before(&files[&test_dir.segment(1)], location, &locations[0]);
+            assert_eq!((torn.file, torn.offset), (test_dir.segment(1), cut));
             assert_eq!(torn.intact_records, 5 - n as u64);
         }
     }

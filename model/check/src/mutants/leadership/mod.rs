@@ -10,6 +10,7 @@ pub(super) mod pre_vote_keeps_epoch;
 pub(super) mod pre_vote_needs_newer_log;
 pub(super) mod pre_vote_on_transfer;
 pub(super) mod router_never_corrected;
+pub(super) mod sick_leader;
 pub(super) mod stale_timeout_now_obeyed;
 pub(super) mod transfer_before_caught_up;
 pub(super) mod transfer_never_aborted;

@@ -29,6 +29,17 @@ pub(super) const WITNESSES: &[Witness] = &[
         },
     ),
     Witness::in_step(
+        "a sick leader leaves a write that waits for its disk",
+        "a sick leader steps down",
+        |step| {
+            let waits = step
+                .replica()
+                .is_some_and(|(before, _)| before.node().records_in_flight() > 0);
+            let answers = step.replies(|reply| matches!(reply, Reply::Unknown { .. }));
+            matches!(step.action, Action::StepDown { .. }) && waits && answers
+        },
+    ),
+    Witness::in_step(
         "a write is refused during a transfer",
         "no write during a transfer",
         |step| step.replies(|reply| matches!(reply, Reply::Refused(Refusal::TransferringLeadership { .. }))),

@@ -105,6 +105,7 @@ kinds! {
         ClientRequest = Action::ClientRequest { .. },
         Compact = Action::Compact { .. },
         Transfer = Action::Transfer { .. },
+        StepDown = Action::StepDown { .. },
         NoOp = Action::NoOp { .. },
         LoseDisk = Action::Lose { loss: Loss::Disk, .. },
         LoseRecord = Action::Lose { loss: Loss::Record, .. },

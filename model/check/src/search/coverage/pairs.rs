@@ -182,6 +182,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         crashes,
         stores,
         transfers,
+        sick,
         compactions,
         losses,
         retries: _,
@@ -231,8 +232,8 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         ),
         ("repeated messages", *network == NetworkKind::Duplicating),
         ("compaction", *compactions > 0),
-        ("leadership transfer", *transfers > 0),
-        ("leader that steps down", *quorum_heartbeats > 0),
+        ("leadership transfer", *transfers > 0 && !sick),
+        ("leader that steps down", *quorum_heartbeats > 0 || *sick),
         ("quarantine", *quarantine),
         ("recall", *recall_attempts > 0),
     ]

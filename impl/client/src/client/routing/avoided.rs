@@ -1,0 +1,63 @@
+//! Nodes that requests avoid for a while: one that was silent, until it answers again, and one that has refused a read
+//! because it is sick, busy or cut off. They are asked last.
+
+use super::cluster::Cluster;
+use crate::client::connection::attempts::AttemptError;
+use katakv_core::{NodeId, Refusal};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// After this time a node that has refused is asked again, and a silent one is asked for its status.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// In the order in which they are asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Standing {
+    Good,
+    HasRefused,
+    Silent,
+}
+
+/// Each with the end of its pause.
+#[derive(Debug, Default)]
+pub(super) struct Avoided(Mutex<BTreeMap<NodeId, (Standing, Instant)>>);
+
+impl Avoided {
+    /// Keeps what became of a request to `node`.
+    pub(super) fn note(&self, node: NodeId, error: Option<&AttemptError>) {
+        let standing = match error {
+            Some(AttemptError::Failed(_)) => Standing::Silent,
+            Some(AttemptError::Refused(Refusal::Busy)) => Standing::HasRefused,
+            _ => {
+                self.0.lock().remove(&node);
+                return;
+            }
+        };
+        self.0.lock().insert(node, (standing, Instant::now() + PAUSE));
+    }
+}
+
+impl Cluster {
+    /// How soon `node` is asked. No read waits to find out whether a silent node is back.
+    pub(super) fn standing(&self, node: NodeId) -> Standing {
+        let mut avoided = self.avoided.0.lock();
+        let Some((standing, until)) = avoided.get_mut(&node) else {
+            return Standing::Good;
+        };
+        match (*standing, Instant::now()) {
+            (standing, now) if now < *until => standing,
+            (Standing::Silent, now) => {
+                *until = now + PAUSE;
+                let cluster = self.clone();
+                tokio::spawn(async move {
+                    let status = cluster.status(node).await;
+                    cluster.avoided.note(node, status.err().as_ref());
+                });
+                Standing::Silent
+            }
+            _ => Standing::Good,
+        }
+    }
+}

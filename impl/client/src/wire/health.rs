@@ -1,0 +1,32 @@
+//! How nodes tell each other whether they are fit. Both frames need version 13.
+//!
+//! The question goes with the messages to a peer. The answer comes back on the same connection, after the byte
+//! [`ANSWER_FOLLOWS`].
+
+use katakv_core::{Ailment, Vitals};
+use serde::{Deserialize, Serialize};
+
+/// See the module. The other bytes on the way back say whether the peer's disk is nearly full.
+pub const ANSWER_FOLLOWS: u8 = 2;
+
+/// How long either frame may be.
+pub const BYTES_MAX: usize = 256;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HealthQuestion {
+    /// By the steady clock of the node that asks.
+    pub asked_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HealthAnswer {
+    pub question: HealthQuestion,
+    /// What the machine's clock shows.
+    pub unix_ms: u64,
+    pub vitals: Vitals,
+    pub ailment: Option<Ailment>,
+}
+
+/// A bit in the time that a session's read may wait: a replica that may be far behind shall refuse the read as
+/// `Busy`, because the client can ask another one. To 0.1.0 it is a long time.
+pub const ONLY_IF_CURRENT: u32 = 1 << 31;

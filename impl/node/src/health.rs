@@ -1,0 +1,176 @@
+//! Whether this node and its peers can do their duty. The core's [`Diagnosis`] decides. This measures, asks the peers,
+//! and answers all who depend on it: the workers, the connections, probes, `status` and metrics.
+
+use super::bounds;
+use super::disk_space::DiskSpace;
+use super::metrics::Metrics;
+use super::peer_connection::PeerConnection;
+use katakv_client::clock::Clock;
+use katakv_client::wire::health::{HealthAnswer, HealthQuestion};
+use katakv_core::{Ailment, Diagnosis, NodeId, Vitals};
+use katakv_platform::{self as platform, Mechanism};
+use katakv_storage::stopwatch::Stopwatch;
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
+
+/// From how wrong on a clock is reported.
+const CLOCK_ERROR_MAX_MS: u64 = 1000;
+
+/// What a node knows of a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PeerHealth {
+    Fit,
+    Sick(Ailment),
+    Silent,
+}
+
+#[derive(Debug, Default)]
+pub struct Health {
+    peers: Vec<Arc<PeerConnection>>,
+    disk_space: Arc<DiskSpace>,
+    pub clock: Arc<Clock>,
+    /// Of the log and the store, once they are open.
+    stopwatches: OnceLock<[Arc<Stopwatch>; 2]>,
+    store_is_full: AtomicBool,
+    diagnosis: Mutex<Diagnosis>,
+}
+
+impl Health {
+    pub fn new(peers: Vec<Arc<PeerConnection>>, disk_space: Arc<DiskSpace>) -> Health {
+        Health {
+            peers,
+            disk_space,
+            ..Health::default()
+        }
+    }
+
+    /// The node has opened its data.
+    pub(crate) fn watch(&self, log: Arc<Stopwatch>, store: Arc<Stopwatch>) {
+        self.stopwatches.get_or_init(|| [log, store]);
+    }
+
+    pub(crate) fn set_store_is_full(&self, is_full: bool) {
+        self.store_is_full.store(is_full, Ordering::Relaxed);
+    }
+
+    /// What keeps this node from leading.
+    pub fn ailment(&self) -> Option<Ailment> {
+        self.diagnosis.lock().ailment
+    }
+
+    /// Whether its log hangs at this moment.
+    pub(crate) fn log_hangs(&self) -> bool {
+        let Diagnosis { ailment, symptom, .. } = *self.diagnosis.lock();
+        [ailment, symptom] == [Some(Ailment::LogHangs); 2]
+    }
+
+    /// Whether it is sick, and has waited for its disk for as long as a worker may take.
+    pub fn has_hung_for_long(&self) -> bool {
+        let Vitals { log, store, .. } = self.vitals();
+        let waited = Duration::from_micros(log.waiting_us.max(store.waiting_us));
+        let hangs = matches!(self.ailment(), Some(Ailment::LogHangs | Ailment::StoreHangs));
+        hangs && waited >= bounds::ITERATION_TIMEOUT
+    }
+
+    pub fn of(&self, peer: NodeId) -> PeerHealth {
+        let connection = self.peers.iter().find(|connection| connection.peer == peer);
+        connection.map_or(PeerHealth::Silent, |connection| connection.health())
+    }
+
+    /// Each node that shares a partition with this one.
+    pub fn peers(&self) -> impl Iterator<Item = (NodeId, PeerHealth)> {
+        self.peers
+            .iter()
+            .map(|connection| (connection.peer, connection.health()))
+    }
+
+    /// Whether one of these replicas is a fit peer.
+    pub(crate) fn has_fit_peer(&self, replicas: &[NodeId]) -> bool {
+        replicas.iter().any(|peer| self.of(*peer) == PeerHealth::Fit)
+    }
+
+    /// Whether this node is sick, and another one of these replicas can do its work.
+    pub(crate) fn leaves_work_to(&self, replicas: &[NodeId]) -> bool {
+        self.ailment().is_some() && self.has_fit_peer(replicas)
+    }
+
+    fn vitals(&self) -> Vitals {
+        let times = |of: &[Arc<Stopwatch>; 2]| of.each_ref().map(|stopwatch| stopwatch.times());
+        let [log, store] = self.stopwatches.get().map(times).unwrap_or_default();
+        Vitals {
+            log,
+            store,
+            store_is_full: self.store_is_full.load(Ordering::Relaxed),
+            disk_is_low: self.disk_space.is_low(),
+        }
+    }
+
+    pub(crate) fn question(&self) -> HealthQuestion {
+        let asked_ms = self.clock.steady_ms();
+        HealthQuestion { asked_ms }
+    }
+
+    pub(crate) fn answer(&self, question: HealthQuestion) -> HealthAnswer {
+        HealthAnswer {
+            question,
+            unix_ms: platform::unix_ms(),
+            vitals: self.vitals(),
+            ailment: self.ailment(),
+        }
+    }
+
+    /// Examines the node and asks its peers, for ever.
+    pub async fn run(self: Arc<Self>, metrics: Arc<Metrics>) {
+        let period = bounds::EXAMINED_EVERY;
+        // Together with the heartbeats of idle partitions, so that an idle node wakes up once for both.
+        let since = platform::unix_time().as_nanos() % period.as_nanos();
+        let mut ticks = interval_at(
+            Instant::now() + period - Duration::from_nanos(since as u64),
+            period,
+        );
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        let mut had_wrong_clock = false;
+        loop {
+            ticks.tick().await;
+            self.peers.iter().for_each(|peer| peer.ask(self.question()));
+            self.examine();
+            let error_ms = self.clock.error_ms();
+            let has_wrong_clock = error_ms.unsigned_abs() > CLOCK_ERROR_MAX_MS;
+            match (
+                std::mem::replace(&mut had_wrong_clock, has_wrong_clock),
+                has_wrong_clock,
+            ) {
+                (false, true) => {
+                    Mechanism::ClockOutvoted.reached();
+                    tracing::warn!(
+                        error_ms,
+                        "this machine's clock is wrong: using the time of the other nodes"
+                    );
+                }
+                (true, false) => tracing::info!("this machine's clock is right again"),
+                _ => {}
+            }
+            metrics.examined(self.ailment(), error_ms);
+        }
+    }
+
+    pub(crate) fn examine(&self) {
+        let peers = self
+            .peers
+            .iter()
+            .filter_map(|peer| Some(peer.last_answer()?.vitals));
+        let symptom = self.vitals().symptom(&peers.collect::<Vec<_>>());
+        let before = self.ailment();
+        self.diagnosis.lock().add(symptom);
+        match self.ailment() {
+            same if same == before => {}
+            Some(ailment) => {
+                tracing::error!(%ailment, "this node is sick: fit nodes take its leaderships and reads")
+            }
+            None => tracing::info!("this node is fit again"),
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Output that must never hold up its producer, such as a log whose reader has stopped.
+
+use super::current;
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fmt, thread};
+
+type Write = Box<dyn FnMut(&[u8]) + Send>;
+
+/// A bounded queue, and a thread that writes it. Without threads, it is written at once.
+pub struct Outlet {
+    writer: Writer,
+    waiting: Arc<Waiting>,
+    bytes_max: usize,
+}
+
+enum Writer {
+    Thread(Sender<Vec<u8>>),
+    Here(Mutex<Write>),
+}
+
+/// How many bytes are not written yet.
+#[derive(Default)]
+struct Waiting(Mutex<usize>, Condvar);
+
+impl Waiting {
+    fn bytes(&self) -> MutexGuard<'_, usize> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Outlet {
+    /// Fails only if the system has no thread left.
+    pub fn new(
+        name: &str,
+        bytes_max: usize,
+        mut write: impl FnMut(&[u8]) + Send + 'static,
+    ) -> std::io::Result<Outlet> {
+        let waiting = Arc::<Waiting>::default();
+        let writer = if current().has_threads() {
+            let ((sender, parts), waiting) = (channel::<Vec<u8>>(), Arc::clone(&waiting));
+            // Nobody joins it: it may never come back from a write.
+            thread::Builder::new().name(name.to_owned()).spawn(move || {
+                for part in parts {
+                    write(&part);
+                    *waiting.bytes() -= part.len();
+                    waiting.1.notify_all();
+                }
+            })?;
+            Writer::Thread(sender)
+        } else {
+            Writer::Here(Mutex::new(Box::new(write)))
+        };
+        Ok(Outlet {
+            writer,
+            waiting,
+            bytes_max,
+        })
+    }
+
+    /// Queues a part. Returns `false`, and drops it, if too much waits already.
+    pub fn push(&self, part: Vec<u8>) -> bool {
+        match &self.writer {
+            Writer::Here(write) => write.lock().unwrap_or_else(PoisonError::into_inner)(&part),
+            Writer::Thread(sender) => {
+                let mut waiting = self.waiting.bytes();
+                if *waiting >= self.bytes_max {
+                    return false;
+                }
+                *waiting += part.len();
+                // It fails only if the thread has panicked.
+                let _ = sender.send(part);
+            }
+        }
+        true
+    }
+
+    /// Waits until everything is written, but no longer than `within`.
+    pub fn drain(&self, within: Duration) {
+        let Waiting(_, written) = &*self.waiting;
+        drop(written.wait_timeout_while(self.waiting.bytes(), within, |bytes| *bytes > 0));
+    }
+}
+
+impl fmt::Debug for Outlet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Outlet with {} bytes", self.waiting.bytes())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::mpsc::sync_channel;
+
+    #[test]
+    fn while_nobody_reads_parts_are_dropped_and_nobody_waits() {
+        let (sender, written) = sync_channel(0);
+        let outlet = Outlet::new("test", 4, move |part| sender.send(part.to_vec()).unwrap()).unwrap();
+        let pushed = [b"abc", b"def", b"ghi"].map(|part| outlet.push(part.to_vec()));
+        assert_eq!(pushed, [true, true, false]);
+        outlet.drain(Duration::from_millis(1));
+        assert_eq!(written.iter().take(2).collect::<Vec<_>>(), [b"abc", b"def"]);
+        outlet.drain(Duration::from_secs(3600));
+        assert!(outlet.push(b"jkl".to_vec()));
+        assert_eq!(written.recv().unwrap(), b"jkl");
+    }
+}

@@ -1,0 +1,94 @@
+//! How long the writes of a log or a store take. Another thread can see that one does not return.
+
+use katakv_core::WriteTimes;
+use parking_lot::Mutex;
+use std::collections::VecDeque;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Of how many writes the typical time is, and for how long one counts.
+const RECENT: usize = 8;
+const RECENT_FOR: Duration = Duration::from_secs(30);
+/// For how long the longest write is remembered.
+const LONGEST_FOR: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub struct Stopwatch(Mutex<State>);
+
+/// When a write ended, and how long it took.
+type Lap = (Instant, Duration);
+
+#[derive(Debug, Default)]
+struct State {
+    /// When the present write began.
+    began: Option<Instant>,
+    recent: VecDeque<Lap>,
+    /// Each one that is longer than all later ones.
+    longest: VecDeque<Lap>,
+}
+
+impl Stopwatch {
+    /// A write begins, unless one has begun already.
+    pub(crate) fn start(&self) {
+        self.0.lock().began.get_or_insert_with(Instant::now);
+    }
+
+    /// It has ended. Returns how long it took.
+    pub(crate) fn stop(&self) -> Duration {
+        let (state, now) = (&mut *self.0.lock(), Instant::now());
+        let took = state.began.take().map_or(Duration::ZERO, |began| now - began);
+        if state.recent.len() == RECENT {
+            state.recent.pop_front();
+        }
+        state.recent.push_back((now, took));
+        let may_be_longest = |(ended, other): &Lap| *other > took && now - *ended < LONGEST_FOR;
+        state.longest.retain(may_be_longest);
+        state.longest.push_back((now, took));
+        took
+    }
+
+    pub fn times(&self) -> WriteTimes {
+        let (state, now) = (self.0.lock(), Instant::now());
+        let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        let within = |laps: &VecDeque<Lap>, age: Duration| -> Vec<u64> {
+            let laps = laps.iter().filter(|(ended, _)| now - *ended < age);
+            laps.map(|(_, took)| us(*took)).collect()
+        };
+        let waiting_us = state.began.map_or(0, |began| us(now - began));
+        let mut recent = within(&state.recent, RECENT_FOR);
+        recent.sort_unstable();
+        WriteTimes {
+            waiting_us,
+            longest_us: within(&state.longest, LONGEST_FOR)
+                .into_iter()
+                .fold(waiting_us, u64::max),
+            // One lucky write does not hide a slow disk, and two unlucky ones do not make one.
+            typical_us: (recent.len() == RECENT).then(|| (recent[1], recent[RECENT - 3])),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::advance;
+
+    #[tokio::test(start_paused = true)]
+    async fn it_knows_the_present_write_and_forgets_old_ones() {
+        let stopwatch = Stopwatch::default();
+        for ms in [900, 5, 1, 2, 3, 4, 6, 7] {
+            assert_eq!(stopwatch.times().typical_us, None);
+            stopwatch.start();
+            advance(Duration::from_millis(ms)).await;
+            assert_eq!(stopwatch.times().waiting_us, ms * 1000);
+            stopwatch.stop();
+        }
+        let times = stopwatch.times();
+        assert_eq!((times.waiting_us, times.longest_us), (0, 900_000));
+        assert_eq!(times.typical_us, Some((2000, 6000)));
+        advance(LONGEST_FOR - Duration::from_millis(10)).await;
+        assert_eq!(stopwatch.times().longest_us, 7000);
+        advance(RECENT_FOR).await;
+        assert_eq!(stopwatch.times(), WriteTimes::default());
+    }
+}

@@ -1,0 +1,116 @@
+//! The time of a cluster: the median of its clocks. So one wrong clock changes nothing.
+//!
+//! A process asks the others what their clocks show. It knows when it has asked and when the answer came, by its steady
+//! clock, which nobody sets. So it knows an interval in which each other clock is now (Marzullo 1984, as in NTP). It
+//! keeps its own time unless most clocks are *certainly* elsewhere. A slow network or a pause only makes the intervals
+//! wider, and never moves the time of a sound clock.
+
+/// What another clock has shown at some moment between a question and its answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct ClockReading {
+    /// By the steady clock, in milliseconds.
+    pub asked_ms: u64,
+    pub answered_ms: u64,
+    /// Since the Unix epoch.
+    pub unix_ms: u64,
+}
+
+/// Two sound clocks drift apart by at most one part in so many.
+const DRIFT_DIVISOR: u64 = 1000;
+/// What rounding to milliseconds can add up to.
+const ROUNDING_MS: u64 = 2;
+
+impl ClockReading {
+    /// The least and the most that the clock shows at `steady_ms`.
+    fn interval(&self, steady_ms: u64) -> (u64, u64) {
+        let [least, most] = [self.answered_ms, self.asked_ms].map(|then| steady_ms.saturating_sub(then));
+        let error = most / DRIFT_DIVISOR + ROUNDING_MS;
+        let after = |passed| self.unix_ms.saturating_add(passed);
+        (
+            after(least).saturating_sub(error),
+            after(most).saturating_add(error),
+        )
+    }
+}
+
+/// The time, in milliseconds since the Unix epoch. The two differ only if half of the clocks disagree with the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct AgreedTime {
+    /// Keys expire by this one,
+    pub earliest_ms: u64,
+    /// and a TTL counts from this one. So no key ends early, whoever is right.
+    pub latest_ms: u64,
+}
+
+impl AgreedTime {
+    /// When the own clock shows `own_ms`, and the steady one `steady_ms`.
+    pub fn of(own_ms: u64, steady_ms: u64, others: &[ClockReading]) -> AgreedTime {
+        let intervals = || others.iter().map(|other| other.interval(steady_ms));
+        let behind = intervals().filter(|(_, most)| *most < own_ms).count();
+        let ahead = intervals().filter(|(least, _)| *least > own_ms).count();
+        let sorted = |end: fn((u64, u64)) -> u64| {
+            let mut ends: Vec<u64> = intervals().map(end).collect();
+            ends.sort_unstable();
+            ends
+        };
+        // The clock that so many others come before.
+        let clock = |before: usize| match () {
+            () if behind > before => sorted(|(_, most)| most)[before],
+            () if ahead > others.len() - before => sorted(|(least, _)| least)[before - 1],
+            () => own_ms,
+        };
+        AgreedTime {
+            earliest_ms: clock(others.len() / 2),
+            latest_ms: clock(others.len().div_ceil(2)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Earliest and latest time among clocks that were read just now, without delay.
+    fn agreed(own_ms: u64, others: &[u64]) -> (u64, u64) {
+        let reading = |unix_ms: &u64| ClockReading {
+            asked_ms: 7,
+            answered_ms: 7,
+            unix_ms: *unix_ms,
+        };
+        let time = AgreedTime::of(own_ms, 7, &others.iter().map(reading).collect::<Vec<_>>());
+        (time.earliest_ms, time.latest_ms)
+    }
+
+    #[test]
+    fn one_wrong_clock_is_outvoted() {
+        for wrong in [0, 100, 9000, u64::MAX] {
+            assert_eq!(agreed(500, &[wrong, 500]), (500, 500));
+            assert_eq!(agreed(500, &[500, wrong, 500]), (500, 500));
+        }
+        assert_eq!(agreed(9000, &[500, 510]), (512, 512));
+        assert_eq!(agreed(100, &[500, 510]), (498, 498));
+        assert_eq!(agreed(9000, &[500, 510, 520, 530]), (522, 522));
+        assert_eq!(agreed(502, &[500, 500]), (502, 502), "it may be rounding");
+        assert_eq!(agreed(498, &[500, 500]), (498, 498));
+    }
+
+    #[test]
+    fn of_two_clocks_that_disagree_neither_ends_a_key_early() {
+        assert_eq!(agreed(9000, &[500]), (502, 9000));
+        assert_eq!(agreed(500, &[9000]), (500, 8998));
+        assert_eq!(agreed(500, &[]), (500, 500));
+    }
+
+    #[test]
+    fn a_late_or_old_answer_says_less() {
+        let reading = ClockReading {
+            asked_ms: 1000,
+            answered_ms: 4000,
+            unix_ms: 50_000,
+        };
+        assert_eq!(reading.interval(4000), (49_995, 53_005));
+        assert_eq!(reading.interval(101_000), (146_898, 150_102));
+    }
+}

@@ -1,0 +1,253 @@
+//! Whether a node can do its duty.
+//!
+//! A node that has died is replaced by an election. One that is *sick* still sends heartbeats, so nobody replaces it
+//! (Huang et al. 2017, *Gray Failure*). So each node examines itself five times a second, and tells its peers. A sick
+//! node gives its leaderships to a fit one, gets none back, and sends readers away. It still votes and acknowledges as
+//! well as it can.
+//!
+//! A disk is only sick *in comparison* with those of the peers. If all are slow, another leader would be no faster.
+//! Safety depends on none of this: a leader may step down at any moment.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// What keeps a node from leading. The worst comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Ailment {
+    /// A write or sync of its log does not return.
+    LogHangs,
+    /// Its store takes in no changes.
+    StoreHangs,
+    /// Its disk has less free space than the reserve.
+    DiskIsFull,
+    /// Its log takes many times as long as those of its peers.
+    LogIsSlow,
+}
+
+impl Ailment {
+    /// All of them.
+    pub const ALL: &[Ailment] = &[
+        Ailment::LogHangs,
+        Ailment::StoreHangs,
+        Ailment::DiskIsFull,
+        Ailment::LogIsSlow,
+    ];
+
+    /// Its name in metrics and in JSON.
+    pub fn name(self) -> &'static str {
+        match self {
+            Ailment::LogHangs => "log_hangs",
+            Ailment::StoreHangs => "store_hangs",
+            Ailment::DiskIsFull => "disk_is_full",
+            Ailment::LogIsSlow => "log_is_slow",
+        }
+    }
+
+    /// After how many examinations in a row it begins, and after how many without a symptom it is over. One alone may
+    /// follow a pause of the whole process.
+    fn examinations(self) -> (u32, u32) {
+        match self {
+            Ailment::LogHangs | Ailment::StoreHangs => (2, 25),
+            Ailment::LogIsSlow => (5, 25),
+            Ailment::DiskIsFull => (1, 1),
+        }
+    }
+}
+
+impl fmt::Display for Ailment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Ailment::LogHangs => "its log hangs",
+            Ailment::StoreHangs => "its store hangs",
+            Ailment::DiskIsFull => "its disk is nearly full",
+            Ailment::LogIsSlow => "its log is much slower than those of its peers",
+        })
+    }
+}
+
+/// How long the writes of a log or a store take, in microseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct WriteTimes {
+    /// How long the present one has taken so far.
+    pub waiting_us: u64,
+    /// The longest of the last seconds, the present one included.
+    pub longest_us: u64,
+    /// A fast and a slow one among the last few, if there were enough.
+    pub typical_us: Option<(u64, u64)>,
+}
+
+/// What a node measures of itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Vitals {
+    pub log: WriteTimes,
+    pub store: WriteTimes,
+    /// So many changes wait for the store that writes are refused.
+    pub store_is_full: bool,
+    pub disk_is_low: bool,
+}
+
+/// After how long a write of the log hangs.
+const LOG_HANGS_US: u64 = 800_000;
+/// After how long one of the store does, if clients wait for it, and otherwise.
+const FULL_STORE_HANGS_US: u64 = 1_200_000;
+const STORE_HANGS_US: u64 = 10_000_000;
+/// And only if it takes so many times as long as the longest write of the peers.
+const HANGS_FACTOR: u64 = 4;
+/// A log is slow if even its fast writes take this long, and so many times as long as the slow ones of the peers.
+const SLOW_US: u64 = 4_000;
+const SLOW_FACTOR: u64 = 8;
+
+impl Vitals {
+    /// What is wrong at this moment, compared with the peers that answer.
+    pub fn symptom(&self, peers: &[Vitals]) -> Option<Ailment> {
+        let hangs = |of: fn(&Vitals) -> WriteTimes, after_us: u64| {
+            let others_us = upper_median(peers.iter().map(|peer| of(peer).longest_us)).unwrap_or(0);
+            of(self).waiting_us >= after_us.max(others_us.saturating_mul(HANGS_FACTOR))
+        };
+        let is_slow = || {
+            let slow_us = |peer: &Vitals| Some(peer.log.typical_us?.1);
+            let others_us = upper_median(peers.iter().filter_map(slow_us))?;
+            Some(self.log.typical_us?.0 >= SLOW_US.max(others_us.saturating_mul(SLOW_FACTOR)))
+        };
+        let store_hangs_us = match self.store_is_full {
+            true => FULL_STORE_HANGS_US,
+            false => STORE_HANGS_US,
+        };
+        match () {
+            () if hangs(|vitals| vitals.log, LOG_HANGS_US) => Some(Ailment::LogHangs),
+            () if hangs(|vitals| vitals.store, store_hangs_us) => Some(Ailment::StoreHangs),
+            () if self.disk_is_low => Some(Ailment::DiskIsFull),
+            () if is_slow() == Some(true) => Some(Ailment::LogIsSlow),
+            () => None,
+        }
+    }
+}
+
+/// More than half of the values are no larger.
+fn upper_median(values: impl Iterator<Item = u64>) -> Option<u64> {
+    let mut values: Vec<u64> = values.collect();
+    values.sort_unstable();
+    values.get(values.len() / 2).copied()
+}
+
+/// Makes an ailment of symptoms that last, so that a node does not change its mind all the time.
+#[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
+pub struct Diagnosis {
+    pub ailment: Option<Ailment>,
+    /// The result of the last examination, and for how many in a row there has been a symptom, or none.
+    pub symptom: Option<Ailment>,
+    times: u32,
+}
+
+impl Diagnosis {
+    /// Adds the result of an examination.
+    pub fn add(&mut self, symptom: Option<Ailment>) {
+        self.times = match symptom.is_some() == self.symptom.is_some() {
+            true => self.times.saturating_add(1),
+            false => 1,
+        };
+        self.symptom = symptom;
+        match (symptom, self.ailment) {
+            (Some(symptom), _) if self.times >= symptom.examinations().0 => self.ailment = Some(symptom),
+            (None, Some(ailment)) if self.times >= ailment.examinations().1 => self.ailment = None,
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each write of the log takes `typical_ms`, and the present one has taken `waiting_ms`.
+    fn log(typical_ms: u64, waiting_ms: u64) -> Vitals {
+        Vitals {
+            log: times(typical_ms, waiting_ms),
+            ..Vitals::default()
+        }
+    }
+
+    fn times(typical_ms: u64, waiting_ms: u64) -> WriteTimes {
+        WriteTimes {
+            waiting_us: waiting_ms * 1000,
+            longest_us: typical_ms.max(waiting_ms) * 1000,
+            typical_us: Some((typical_ms * 1000, typical_ms * 1000)),
+        }
+    }
+
+    #[test]
+    fn a_log_is_sick_only_if_most_others_are_much_faster() {
+        let (fast, slow) = (log(1, 0), log(100, 0));
+        for (own, peers, symptom) in [
+            (log(1, 799), &[fast, fast][..], None),
+            (log(1, 800), &[fast, fast], Some(Ailment::LogHangs)),
+            (log(1, 800), &[], Some(Ailment::LogHangs)),
+            (log(1, 1999), &[fast, log(1, 500)], None),
+            (log(1, 2000), &[fast, log(1, 500)], Some(Ailment::LogHangs)),
+            (log(8, 0), &[fast, fast], Some(Ailment::LogIsSlow)),
+            (log(7, 0), &[fast, fast], None),
+            (log(3, 0), &[log(0, 0), log(0, 0)], None),
+            (log(4, 0), &[log(0, 0), log(0, 0)], Some(Ailment::LogIsSlow)),
+            (slow, &[fast, slow], None),
+            (slow, &[slow, fast, fast, fast], Some(Ailment::LogIsSlow)),
+            (slow, &[Vitals::default()], None),
+            (slow, &[], None),
+        ] {
+            assert_eq!(own.symptom(peers), symptom, "{own:?} among {peers:?}");
+        }
+    }
+
+    #[test]
+    fn a_store_hangs_sooner_if_clients_wait_for_it() {
+        let store = |waiting_ms, store_is_full| Vitals {
+            store: times(1, waiting_ms),
+            store_is_full,
+            ..Vitals::default()
+        };
+        let hangs = |own: Vitals, peer| own.symptom(&[peer]) == Some(Ailment::StoreHangs);
+        let idle = store(0, false);
+        assert!(hangs(store(1200, true), idle) && !hangs(store(1199, true), idle));
+        assert!(hangs(store(10_000, false), idle) && !hangs(store(9999, false), idle));
+        assert!(!hangs(store(3000, true), store(1000, false)), "all are busy");
+    }
+
+    #[test]
+    fn a_full_disk_needs_no_comparison() {
+        let full = Vitals {
+            disk_is_low: true,
+            ..Vitals::default()
+        };
+        assert_eq!(full.symptom(&[full, full]), Some(Ailment::DiskIsFull));
+    }
+
+    #[test]
+    fn an_ailment_begins_and_ends_after_several_examinations() {
+        for (ailment, begins, ends) in [
+            (Ailment::LogHangs, 2, 25),
+            (Ailment::LogIsSlow, 5, 25),
+            (Ailment::DiskIsFull, 1, 1),
+        ] {
+            let mut diagnosis = Diagnosis::default();
+            (0..100).for_each(|_| diagnosis.add(None));
+            let mut changes_after = |symptom| {
+                (1..100).find(|_| {
+                    diagnosis.add(symptom);
+                    diagnosis.ailment == symptom
+                })
+            };
+            assert_eq!(changes_after(Some(ailment)), Some(begins));
+            assert_eq!(changes_after(None), Some(ends));
+        }
+    }
+
+    #[test]
+    fn each_ailment_has_its_own_name_and_text() {
+        let names = Ailment::ALL.iter().map(|ailment| ailment.name());
+        assert!(names.eq(["log_hangs", "store_hangs", "disk_is_full", "log_is_slow"]));
+        assert_eq!(Ailment::StoreHangs.to_string(), "its store hangs");
+    }
+}
