@@ -1,0 +1,274 @@
+"""Makes one of three real nodes sick, in many ways. The others must serve, and nothing may get lost.
+
+Usage: sick.py KATAKV [CASE ...]. It needs the package `redis`, and a C compiler. It prints times, and judges none.
+"""
+
+import fcntl
+import os
+import shutil
+import signal
+import socket
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from cluster import NODES, ROUTER, check, run, until
+from ward import PARTITIONS, REDIS_PORT, Link, Ward, key
+
+DAY = 86_400
+
+
+def leads_nothing(ward: Ward, ailment: str) -> None:
+    until("n0 leads nothing", lambda: all(leader in ("n1", "n2") for leader, _ in ward.leaders()))
+    check(ward.ailment(0) == ailment and ward.probe(0, "/readyz") == 503, f"n0 reports {ailment}")
+    check(ward.probe(1, "/readyz") == 200 and ward.probe(1, "/stopz") == 503, "n1 is ready, and must not stop")
+
+
+def log_hangs(ward: Ward) -> str:
+    ward.start_all()
+    until("n1 may stop", lambda: ward.probe(1, "/stopz") == 200)
+    ward.give(0, "hang", "/wal/")
+    served = ward.until_service()
+    leads_nothing(ward, "log_hangs")
+    check("is sick" in ward.ask("transfer-leadership", "p0", "--to", 0, code=5).stderr, "it gets no partition")
+    ward.cure(0, "hang")
+    until("n0 is fit again", lambda: ward.probe(0, "/readyz") == 200)
+    return served
+
+
+def store_hangs(ward: Ward) -> str:
+    ward.start_all()
+    ward.give(0, "hang", "/store")
+    longest, connection = 0.0, ward.redis()
+    for number in range(80):
+        began = time.monotonic()
+        connection.set(key(0, str(number)), os.urandom(512 << 10))
+        longest = max(longest, time.monotonic() - began)
+    ward.until_service()
+    leads_nothing(ward, "store_hangs")
+    until("n0 is not alive", lambda: ward.probe(0, "/livez") == 503)
+    return f"the longest write took {longest:.1f} s"
+
+
+def p99_ms(ward: Ward, seconds: float) -> float:
+    """Of a write and the read after it."""
+    times, connection, keys = list[float](), ward.redis(), [key(partition, "k") for partition in PARTITIONS]
+    end = time.monotonic() + seconds
+    while (began := time.monotonic()) < end:
+        connection.incr(keys[len(times) % len(keys)])
+        connection.get(keys[len(times) % len(keys)])
+        times.append(time.monotonic() - began)
+    return sorted(times)[len(times) * 99 // 100] * 1000
+
+
+def log_is_slow(ward: Ward) -> str:
+    ward.start_all()
+    normal = p99_ms(ward, 2)
+    ward.give(0, "slow", 30_000)
+    began = time.monotonic()
+    until("n0 leads nothing", lambda: p99_ms(ward, 0.5) and all(of[0] in ("n1", "n2") for of in ward.leaders()))
+    took, later = time.monotonic() - began, p99_ms(ward, 2)
+    leads_nothing(ward, "log_is_slow")
+    return f"others lead after {took:.1f} s; p99 is then {later / normal:.2f} of the normal {normal:.1f} ms"
+
+
+def all_logs_are_slow(ward: Ward) -> str:
+    ward.start_all()
+    p99_ms(ward, 1)
+    for node in NODES:
+        ward.give(node, "slow", 100_000)
+    p99_ms(ward, 4)
+    check(all(ward.ailment(node) is None for node in NODES), "no node is sick")
+    return "no node is sick"
+
+
+def log_fails(ward: Ward) -> str:
+    ward.start_all()
+    ward.give(0, "fail")
+    served = ward.until_service()
+    check(ward.processes[0].wait() == 1, "n0 has ended")
+    return served
+
+
+def disk_is_full(ward: Ward) -> str:
+    ward.config.write_text(ward.config.read_text() + "[timing]\nbalance_after_ms = 200\n")
+    ward.start_node(0, "--disk-reserve-mib", max(600, shutil.disk_usage(ward.folder).free * 3 // 2 >> 20))
+    ward.start_all(leader=None)
+    served = ward.until_service()
+    for _ in range(20):
+        time.sleep(0.1)
+        ward.until_service()
+    leads_nothing(ward, "disk_is_full")
+    return served
+
+
+def process_stands_still(ward: Ward) -> str:
+    ward.start_all()
+    ward.processes[0].send_signal(signal.SIGSTOP)
+    return ward.until_service()
+
+
+def peers_are_unreachable(ward: Ward) -> str:
+    links = [Link(ward.host, 7100 + node) for node in NODES]
+    for node in NODES:
+        through = [(node == 0) != (peer == 0) for peer in NODES]
+        addresses = [links[peer].address if through[peer] else ward.address(7100 + peer) for peer in NODES]
+        ward.start_node(node, *[word for address in addresses for word in ("--node", address)])
+    ward.start_all(leader=1)
+    ward.until_service()
+    for link in links:
+        link.is_cut.set()
+    return ward.until_service()
+
+
+def clock_is_wrong(ward: Ward) -> str:
+    ward.start_all()
+    ward.redis().set("session", "x", ex=3600)
+    for seconds in (DAY, -DAY):
+        ward.give(0, "clock", seconds)
+        until("n0 notices it", lambda: "clock is wrong" in ward.log(0).read_text())
+        ward.redis().set("lock", "x", px=1500)
+        ward.redis().set("other session", "x", ex=3600)
+        until("the lock ends", lambda: ward.redis().get("lock") is None)
+    ward.cure(0, "clock")
+    left = [ward.redis().ttl(name) for name in ("session", "other session")]
+    check(all(3000 < seconds <= 3600 for seconds in left), f"{left} is about an hour")
+    return ward.until_service()
+
+
+def all_clocks_were_wrong(ward: Ward) -> str:
+    for node in NODES:
+        ward.give(node, "clock", DAY)
+    ward.start_all()
+    ward.ask("put", "{a}earlier", "x", "--ttl", "1h")
+    for node in NODES:
+        ward.cure(node, "clock")
+
+    def lock_ends() -> bool:
+        """Not before the nodes have compared their clocks again."""
+        ward.ask("put", "{a}lock", "x", "--ttl", "100ms")
+        time.sleep(0.5)
+        return ward.ask("get", "{a}lock", "--linearizable", code=None).returncode == 3
+
+    until("a lock ends", lock_ends)
+    ward.ask("get", "{a}earlier", "--linearizable")
+    return "a later lock ends in time"
+
+
+def table_is_damaged(ward: Ward) -> str:
+    ward.start_all(leader=None)
+    mark = b"a value that nobody reads"
+    for number, value in enumerate([os.urandom(50_000), mark + os.urandom(50_000), os.urandom(50_000)]):
+        ward.redis().set(key(0, str(number)), value)
+    tables = ward.folder / "node0/store/tables"
+    until("n0 has it in a table", lambda: any(mark in table.read_bytes() for table in tables.iterdir()))
+    ward.stop(0)
+    for table in tables.iterdir():
+        table.write_bytes(table.read_bytes().replace(mark, mark.upper()))
+    ward.start_all()
+    ward.ask("backup", ward.folder / "backup", code=None)
+    until("n0 ends", lambda: ward.processes[0].poll() is not None)
+    check(ward.processes[0].poll() == 7, "n0 says that it is damaged")
+    return ward.until_service()
+
+
+def write_ruins_its_blocks(ward: Ward) -> str:
+    ward.start_all(leader=1)
+    ward.stop(2, signal.SIGKILL)
+    keys, connection = [key(0, str(number)) for number in range(30)], ward.redis()
+    for name in keys:
+        connection.set(name, "x")
+    ward.give(0, "ruin")
+    ward.ask("put", key(0, "in flight"), "x", "--timeout-ms", 200, code=None)
+    ward.processes[0].wait()
+    for node in (0, 1):
+        ward.stop(node, signal.SIGKILL)
+    ward.cure(0, "ruin")
+    for node in (0, 2):
+        ward.start_node(node)
+    ward.settle()
+    for name in keys:
+        ward.ask("get", name, "--linearizable")
+    return f"{len(keys)} of {len(keys)} writes are there"
+
+
+def log_is_not_read(ward: Ward) -> str:
+    _, output = os.pipe()
+    os.write(output, bytes(fcntl.fcntl(output, fcntl.F_GETPIPE_SZ)))
+    ward.start(0, "--record", ward.folder / "record", output=output)
+    ward.start(ROUTER, "--redis", ward.address(REDIS_PORT), output=output)
+    ward.start_all()
+    # The pipe is full, and each of these costs a line.
+    for port in [7100, 7100 + ROUTER] * 10:
+        with socket.create_connection((ward.host, port)) as stranger:
+            stranger.sendall(b"GET / HTTP/1.1\r\n\r\n")
+    served = ward.until_service()
+    for process in (0, ROUTER):
+        stopped = ward.processes[process]
+        ward.stop(process)
+        check(stopped.returncode == 0, "it stops in good order")
+    return served
+
+
+def signals(ward: Ward) -> str:
+    ward.start_all()
+    for number in (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2):
+        ward.processes[0].send_signal(number)
+    until("n0 has seen them", lambda: ward.log(0).read_text().count("ignoring a signal") == 3)
+    ward.give(0, "hang", "/")
+    ward.until_service()
+    began = time.monotonic()
+    ward.stop(0)
+    return f"with a hung disk it ends {time.monotonic() - began:.0f} s after SIGTERM"
+
+
+def keys_are_deleted(ward: Ward) -> str:
+    ward.start_all(leader=None)
+    store, connection = ward.folder / "node0/store", ward.redis()
+
+    def mib() -> int:
+        return int(run("du", "-sm", store, code=None).stdout.split()[0])
+
+    for number in range(64):
+        connection.set(str(number), os.urandom(1 << 19))
+    until("the store has most of it", lambda: mib() >= 16)
+    for number in range(0, 64, 2):
+        connection.delete(str(number))
+        connection.pexpire(str(number + 1), 50)
+    began = time.monotonic()
+    until("the store is small", lambda: mib() <= 1)
+    return f"an idle node has its space back after {time.monotonic() - began:.0f} s"
+
+
+CASES: list[Callable[[Ward], str]] = [
+    log_hangs,
+    store_hangs,
+    log_is_slow,
+    all_logs_are_slow,
+    log_fails,
+    disk_is_full,
+    process_stands_still,
+    peers_are_unreachable,
+    clock_is_wrong,
+    all_clocks_were_wrong,
+    table_is_damaged,
+    write_ruins_its_blocks,
+    log_is_not_read,
+    signals,
+    keys_are_deleted,
+]
+
+
+def main(katakv: str, *names: str) -> None:
+    known = {case.__name__: case for case in CASES}
+    check(set(names) <= set(known), f"each case is one of {', '.join(known)}")
+    for name in names or known:
+        with tempfile.TemporaryDirectory() as folder, Ward(Path(folder), Path(katakv).resolve()) as ward:
+            print(f"{name:<24}", end=" ", flush=True)
+            print(known[name](ward), flush=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,127 @@
+"""A cluster of real processes whose nodes can be given faults, and the questions that each case asks."""
+
+import binascii
+import itertools
+import os
+import socket
+import threading
+import time
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import redis
+from cluster import NODES, ROUTER, Cluster, run, until
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+REDIS_PORT = 7300
+PARTITIONS = range(10)
+SLOTS = 16384
+
+
+def key(partition: int, name: str) -> str:
+    """A key of a partition: its hash tag has a slot in the middle of those of the partition."""
+    tags = (str(number) for number in itertools.count())
+    tag = next(tag for tag in tags if binascii.crc_hqx(tag.encode(), 0) % SLOTS * 30 // SLOTS == 3 * partition + 1)
+    return f"{{{tag}}}{name}"
+
+
+class Ward(Cluster):
+    def __init__(self, folder: Path, katakv: Path, settings: str = "") -> None:
+        super().__init__(folder, katakv, settings)
+        self.library = folder / "faults.so"
+        run("cc", "-shared", "-fPIC", "-O1", Path(__file__).with_name("faults.c"), "-o", self.library)
+
+    def start_node(self, node: int, *more: object) -> None:
+        faults = self.folder / f"faults{node}"
+        faults.mkdir(exist_ok=True)
+        self.start(node, *more, environment={**os.environ, "LD_PRELOAD": str(self.library), "FAULTS": str(faults)})
+
+    def start_all(self, leader: int | None = 0) -> None:
+        """Starts what does not run yet, and gives all partitions to one node."""
+        for node in NODES:
+            if node not in self.processes:
+                self.start_node(node)
+        if ROUTER not in self.processes:
+            self.start(ROUTER, "--redis", self.address(REDIS_PORT))
+        self.settle()
+        if leader is not None:
+            for partition in PARTITIONS:
+                self.lead(partition, leader)
+
+    def lead(self, partition: int, node: int) -> None:
+        words = ("transfer-leadership", f"p{partition}", "--to", node)
+        until(f"n{node} leads p{partition}", lambda: self.ask(*words, code=None).returncode == 0)
+
+    def give(self, node: int, fault: str, text: object = "") -> None:
+        """Switches a fault of `faults.c` on."""
+        folder = self.folder / f"faults{node}"
+        folder.mkdir(exist_ok=True)
+        (folder / "next").write_text(str(text))
+        (folder / "next").rename(folder / fault)
+
+    def cure(self, node: int, fault: str) -> None:
+        (self.folder / f"faults{node}" / fault).unlink()
+
+    def redis(self) -> Any:
+        """A new connection to the router, which repeats nothing."""
+        return redis.Redis(self.host, REDIS_PORT, socket_timeout=60, retry=Retry(NoBackoff(), 0))
+
+    def probe(self, node: int, route: str) -> int:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        try:
+            return int(opener.open(f"http://{self.address(7200 + node)}{route}", timeout=60).status)
+        except urllib.error.HTTPError as error:
+            return error.code
+
+    def leaders(self) -> list[tuple[str, int]]:
+        return [(partition["leader"], partition["epoch"]) for partition in self.status()["partitions"]]
+
+    def ailment(self, node: int) -> object:
+        return self.status()["nodes"][node]["ailment"]
+
+    def until_service(self) -> str:
+        """Waits until each partition has taken an increment, and a new session has read it. No command may fail."""
+        began = time.monotonic()
+
+        def serve(partition: int) -> None:
+            counter = key(partition, "counter")
+            value = self.redis().incr(counter)
+            until("a new session reads it", lambda: int(self.redis().get(counter) or 0) == value)
+
+        with ThreadPoolExecutor(len(PARTITIONS)) as threads:
+            list(threads.map(serve, PARTITIONS))
+        return f"serves after {time.monotonic() - began:.1f} s"
+
+
+class Link:
+    """Forwards connections to an address, until it is cut."""
+
+    def __init__(self, host: str, port: int) -> None:
+        self.to, self.is_cut = (host, port), threading.Event()
+        self.listener = socket.create_server((host, 0))
+        self.address = f"{host}:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        while True:
+            near = self.listener.accept()[0]
+            try:
+                far = socket.create_connection(self.to)
+            except OSError:
+                near.close()
+                continue
+            for ends in ((near, far), (far, near)):
+                threading.Thread(target=self.forward, args=ends, daemon=True).start()
+
+    def forward(self, source: socket.socket, target: socket.socket) -> None:
+        try:
+            while data := source.recv(1 << 16):
+                if not self.is_cut.is_set():
+                    target.sendall(data)
+            target.shutdown(socket.SHUT_WR)
+        except OSError:
+            pass
