@@ -78,8 +78,8 @@ pub(crate) const HEALTH_KNOWN_FOR: Duration = Duration::from_secs(1);
 
 /// How often it examines itself, and asks its peers how they are.
 pub(crate) const EXAMINED_EVERY: Duration = Duration::from_millis(200);
-/// After how long without a leader a replica may be far behind. An election is over sooner.
-pub(crate) const CURRENT_WITHOUT_LEADER_FOR: Duration = Duration::from_secs(1);
+/// After how long without a leader, or without applying what is committed, a replica is far behind. An election is over sooner.
+pub(crate) const CURRENT_FOR: Duration = Duration::from_secs(1);
 /// How many events a worker handles in one iteration.
 pub(crate) const EVENTS_PER_ITERATION_MAX: usize = 4096;
 /// How often a node measures the free space on its disk while it writes. Between two measurements it writes

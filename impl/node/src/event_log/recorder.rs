@@ -81,6 +81,10 @@ impl Recorder {
                 _ => driver.stores().dump(partition).map_err(ServeError::Store)?,
             };
             let quarantine = replica.store().quarantined(EntryId::ZERO, usize::MAX, usize::MAX);
+            // A failed read looks like an empty quarantine.
+            if let Some(failure) = driver.stores().failure() {
+                return Err(ServeError::Store(failure));
+            }
             let replica = replica.to_mem(MemStore::new(applied, data, quarantine), SnapshotData::clone);
             recorder.put(&Event::<Input, _>::Recovered { partition, replica });
         }

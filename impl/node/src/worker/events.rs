@@ -78,6 +78,8 @@ impl Worker {
         frame: PeerFrame,
         connection: &ConnectionHandle,
     ) -> Result<(), ServeError> {
+        let applied = self.driver.node(frame.partition).applied().index;
+        self.leaders.lags[usize::from(frame.partition.0)].hear(&frame.message, applied);
         let must_drop = |frame: &PeerFrame| {
             let epoch = self.driver.node(frame.partition).epoch();
             self.disk_space.must_drop(&frame.message, epoch)
@@ -195,7 +197,8 @@ impl Worker {
     fn is_current(&self, partition: Partition) -> bool {
         let node = self.driver.node(partition);
         let is_in_touch = node.leader().is_some() || self.leaders.had_one_lately(partition);
-        is_in_touch && !self.health.leaves_work_to(&node.config().peers)
+        let lags = self.leaders.lags[usize::from(partition.0)].is_far(node.applied().index);
+        is_in_touch && (node.serving() || !lags) && !self.health.leaves_work_to(&node.config().peers)
     }
 
     /// Takes a new snapshot here, because its epoch history is in the log. Its pages are read elsewhere.

@@ -15,6 +15,7 @@
 //! `start.rs` starts the workers. `timers.rs` are the replicas' timers, `ttl.rs` expires keys, and
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
+//! `lag.rs` knows whether a follower is far behind.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
 //! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
 //! partitions, and `backpressure.rs` slows down clients that the node cannot keep up with.
@@ -27,6 +28,7 @@ pub(crate) mod deferred;
 mod effects;
 mod events;
 mod idle;
+mod lag;
 mod leaders;
 mod repeated_acks;
 mod scans;

@@ -9,12 +9,15 @@ use super::error::WalError;
 use super::format::{HEADER_BYTES, Header, IDENTITY_AT, Identity, Lsn, Record, SEGMENT_AT, VERSION_AT};
 use crate::disk::{Mode, disk};
 
-/// The headers of all segments, in order and each after its version, and the number of the last segment if it has no header. From the
+/// The format of a segment, and its header.
+type Versioned = (u32, Header);
+
+/// The headers of all segments, in order, and the number of the last segment if it has no header. From the
 /// first segment that is not purged on, no number is missing.
 pub(super) fn read_all(
     directory: &Directory,
     identity: Identity,
-) -> Result<(Vec<(u32, Header)>, Option<u64>), WalError> {
+) -> Result<(Vec<Versioned>, Option<u64>), WalError> {
     let numbers = directory.segments()?;
     let first = numbers.first().copied().unwrap_or(1);
     let missing = |number| WalError::MissingSegment {

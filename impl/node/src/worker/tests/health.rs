@@ -52,6 +52,6 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
         !single.is_read_refused(P, ONLY_IF_CURRENT),
         "an election is short"
     );
-    advance(bounds::CURRENT_WITHOUT_LEADER_FOR).await;
+    advance(bounds::CURRENT_FOR).await;
     assert!(single.is_read_refused(P, ONLY_IF_CURRENT | 200) && !single.is_read_refused(P, 200));
 }
