@@ -36,7 +36,9 @@ pub enum EventError {
     Unexpected { did: String, expected: Option<String> },
     #[error("it did not execute {0}")]
     Undone(String),
-    #[error("it received a message that its peer never sent")]
+    #[error(
+        "it received a message that its peer never sent. If the peer has started once more, that event log is missing"
+    )]
     NeverSent,
     /// The peer sent it only as a consequence of receiving it.
     #[error("it received a message that its peer sent only later")]

@@ -150,6 +150,11 @@ pub fn validate_with(dir: &Path, known_faults: KnownFaults<'_>) -> Result<Report
         let waiting: Vec<(usize, Envelope)> = nodes.iter().enumerate().filter_map(is_waiting).collect();
         let mut lost = Vec::new();
         for (_, envelope) in &waiting {
+            let sender = nodes.get(usize::from(envelope.from.0));
+            if sender.is_none_or(|sender| sender.reader.is_absent()) {
+                let file = dir.join(format!("{}-00000001.events", envelope.from));
+                return Err(EventLogError::Missing { file }.into());
+            }
             lost.extend((!cluster.is_recorded(envelope)?).then_some(*envelope));
         }
         // How many events ago its sender had a gap in which it may have sent this.

@@ -356,6 +356,21 @@ fn a_file_is_missing() {
 }
 
 #[test]
+fn a_node_without_a_record_is_named_and_no_other_is_blamed() {
+    // The third one sends nothing.
+    for node in [0, 1] {
+        let (data_dir, mut event_logs) = (tempfile::tempdir().unwrap(), event_logs().clone());
+        event_logs.0[node].clear();
+        event_logs.save(data_dir.path());
+        let error = validate(data_dir.path()).unwrap_err().to_string();
+        assert!(
+            error.contains(&format!("n{node}-00000001.events: missing")),
+            "{error}"
+        );
+    }
+}
+
+#[test]
 fn a_byte_of_a_file_is_changed() {
     let data_dir = tempfile::tempdir().unwrap();
     event_logs().save(data_dir.path());

@@ -42,15 +42,60 @@ pub fn read(file: &mut impl Read, bytes_max: u32) -> Result<Option<Vec<u8>>, Blo
     let mut bytes = Vec::new();
     file.take(length.into()).read_to_end(&mut bytes)?;
     match bytes.len() == length as usize {
+        false if has_a_whole_block(&bytes, crc) => Err(BlockError::Damaged),
         false => Err(BlockError::Truncated),
         true if crc32c::crc32c(&bytes) != crc => Err(BlockError::Damaged),
         true => Ok(Some(bytes)),
     }
 }
 
+/// Whether the `rest` of a file is more than the beginning of one block with this checksum: it begins with all of that
+/// block, or it ends with another one. Then the length before it is wrong, and the file was not cut off there.
+fn has_a_whole_block(rest: &[u8], crc: u32) -> bool {
+    let mut of_beginnings = rest.chunks(1).scan(0, |so_far, byte| {
+        *so_far = crc32c::crc32c_append(*so_far, byte);
+        Some(*so_far)
+    });
+    let is_block = |end: &[u8]| match end.split_first_chunk::<8>() {
+        Some((&[a, b, c, d, e, f, g, h], bytes @ [_, ..])) => {
+            u32::from_le_bytes([a, b, c, d]) as usize == bytes.len()
+                && u32::from_le_bytes([e, f, g, h]) == crc32c::crc32c(bytes)
+        }
+        _ => false,
+    };
+    of_beginnings.any(|of_beginning| of_beginning == crc) || (0..rest.len()).any(|at| is_block(&rest[at..]))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_wrong_header_is_damage_and_only_a_short_file_is_cut_off() {
+        let mut file = Vec::new();
+        write(&mut file, b"first").unwrap();
+        let second = file.len();
+        write(&mut file, b"second").unwrap();
+        for (block, bit) in [0, second]
+            .into_iter()
+            .flat_map(|block| (0..64).map(move |bit| (block, bit)))
+        {
+            let mut file = file[block..].to_vec();
+            file[bit / 8] ^= 1 << (bit % 8);
+            assert!(
+                matches!(read(&mut &file[..], u32::MAX), Err(BlockError::Damaged)),
+                "bit {bit}"
+            );
+        }
+        for end in 1..second {
+            assert!(
+                matches!(read(&mut &file[..end], u32::MAX), Err(BlockError::Truncated)),
+                "{end}"
+            );
+        }
+        file[..8].fill(0xff);
+        assert!(matches!(read(&mut &file[..], u32::MAX), Err(BlockError::Damaged)));
+    }
 
     #[test]
     fn a_block_is_read_if_it_is_whole_and_not_too_long() {

@@ -105,9 +105,9 @@ impl EventReader {
         self.closed.extend(closed);
     }
 
-    /// Whether the node has no event logs. Ask before the first one is opened.
+    /// Whether the node has no event logs.
     pub fn is_absent(&self) -> bool {
-        self.files.is_empty()
+        self.files.is_empty() && self.open.is_none() && self.closed.is_empty()
     }
 
     pub fn is_over(&self) -> bool {

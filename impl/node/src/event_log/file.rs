@@ -53,8 +53,8 @@ pub enum EventLogError {
         event: usize,
         source: DecodeError,
     },
-    /// A file is missing between others of the same node.
-    #[error("{}: missing, though there are later ones", file.display())]
+    /// A file is missing between others of the same node, or a node has none.
+    #[error("{}: missing, though other event logs need it. Put those of all nodes into one directory", file.display())]
     Missing { file: PathBuf },
 }
 
