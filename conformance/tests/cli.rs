@@ -61,9 +61,9 @@ fn another_process_gets_the_same_bytes_from_a_seed() {
 }
 
 #[test]
-fn an_unknown_scope_is_an_error_that_lists_the_scopes() {
+fn an_unknown_scope_is_an_error_with_a_suggestion() {
     for command in ["replay", "check"] {
-        let (code, _, err) = run(&[command, "no-such-scope"]);
+        let (code, _, err) = run(&[command, "take-over"]);
         assert_eq!(code, 2);
         assert!(err.contains("takeover"), "{err}");
     }
@@ -160,4 +160,29 @@ fn a_file_without_a_matrix_is_an_error_at_once() {
         assert!(err.contains(hint) && out.is_empty(), "{out}{err}");
     }
     assert!(!page.exists());
+}
+
+#[test]
+fn a_counterexample_is_replayed_with_its_mistake_and_without() {
+    let dir = tempfile::tempdir().unwrap();
+    let trace = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../specs/traces/mutants/vote-not-persisted.trace"
+    );
+    let mut replay = program();
+    replay.args(["replay", "--traces", trace, "--junit", "replay.xml"]);
+    let (code, out, err) = output(replay.current_dir(dir.path()));
+    assert_eq!(code, 1, "{out}{err}");
+    for said in [
+        "take all 11 steps",
+        "n0 and n2 both lead",
+        "Sound nodes part from it at step ",
+    ] {
+        assert!(out.contains(said), "{said}: {out}");
+    }
+    let junit = std::fs::read_to_string(dir.path().join("replay.xml")).unwrap();
+    assert!(
+        junit.contains("name=\"replay\"><failure message=\"DIVERGED"),
+        "{junit}"
+    );
 }

@@ -1,11 +1,13 @@
 //! Every trace of the scope `takeover` as a test of its own: `cargo test -p katakv-conformance --test traces
-//! takeover/0042`.
+//! takeover/0042`. So is every file in `specs/traces/saved`.
 
 use katakv_conformance::replay::harness::Harness;
-use katakv_conformance::replay::traces::Suite;
+use katakv_conformance::replay::traces::{Suite, load};
 use katakv_conformance::temporary_in_memory;
 use katakv_model::Trace;
+use katakv_model::trace::file;
 use libtest_mimic::{Arguments, Failed, Trial};
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 use tempfile::TempDir;
@@ -31,6 +33,24 @@ fn replay(pool: &Pool, number: usize, trace: &Trace) -> Result<(), Failed> {
     Ok(())
 }
 
+/// Real nodes take the steps of each trace in the file, and no property is violated at its end. With a mutant they make
+/// its mistake, and one is.
+fn saved(file: &Path) -> Result<(), Failed> {
+    let data_dir = temporary_in_memory()?;
+    for (number, trace) in load(file)?.iter().enumerate() {
+        let violations = trace.violations(&trace.system()?)?;
+        if violations.is_empty() == trace.mutant.is_some() {
+            return Err(format!(
+                "with the mutant {:?}, these are violated: {violations:?}",
+                trace.mutant
+            )
+            .into());
+        }
+        Harness::with_mistakes(data_dir.path().to_owned()).replay(number, trace)?;
+    }
+    Ok(())
+}
+
 fn main() -> ExitCode {
     let pool = Arc::new(Pool::default());
     let suite = Suite::named("takeover").expect("it can be replayed");
@@ -40,5 +60,13 @@ fn main() -> ExitCode {
             replay(&pool, number, &trace)
         })
     });
-    libtest_mimic::run(&Arguments::from_args(), tests.collect()).exit_code()
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../specs/traces/saved");
+    let files = file::files(&folder)
+        .expect("the folder exists")
+        .into_iter()
+        .map(|file| {
+            let name = format!("saved/{}", file.file_name().unwrap_or_default().display());
+            Trial::test(name, move || saved(&file))
+        });
+    libtest_mimic::run(&Arguments::from_args(), tests.chain(files).collect()).exit_code()
 }

@@ -5,7 +5,8 @@ use crate::seeded_bugs::layers::Layer;
 use crate::simulate::plan::{Part, Seed};
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
-use katakv_model::{Scope, scopes};
+use katakv_model::Scope;
+use katakv_model::scopes::{self, ScopeError};
 use std::ffi::OsString;
 use std::path::PathBuf;
 
@@ -26,8 +27,9 @@ pub const REPLAYED: [&str; 7] = [
 pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 
 const EXAMPLES: &str = "\
-Without a command, the main job: check, mutants, replay, simulate, failover and lifecycle, then a verdict. It takes
-under a minute on two cores, and says what it has left out. With --all it takes no sample: about four minutes.
+Without a command, the main job: the three promises on the actors, check, mutants, replay, simulate, failover and
+lifecycle, then a verdict. It takes about a minute on two cores, and says what it has left out. With --all it
+takes no sample: about four minutes.
 
 Examples:
   katakv-conformance                      the main job
@@ -35,6 +37,7 @@ Examples:
   katakv-conformance --all                all of it, as in CI
   katakv-conformance report page          the main job, and page/index.html with tables and counterexamples
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
+  katakv-conformance replay --traces FILE a counterexample or another trace, on real nodes
   katakv-conformance simulate             whole clusters with faults, each from one seed
   katakv-conformance validate DIR         check what `katakv serve --record DIR` has recorded
   katakv-conformance failover --kills 5   kill -9 the leader of three real processes, five times
@@ -52,6 +55,9 @@ pub struct Args {
     pub job: JobFlags,
     #[command(subcommand)]
     pub command: Option<Command>,
+    /// Also write the result to FILE as JUnit XML.
+    #[arg(long, value_name = "FILE", global = true)]
+    pub junit: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -62,6 +68,9 @@ pub struct JobFlags {
     /// Print the tables of every part, and not only of one that fails.
     #[arg(long, short)]
     pub verbose: bool,
+    /// Print only the verdict, as JSON.
+    #[arg(long, conflicts_with = "verbose")]
+    pub json: bool,
 }
 
 /// What commands with real nodes share.
@@ -78,10 +87,13 @@ pub struct Output {
 /// Which traces are replayed.
 #[derive(Debug, clap::Args)]
 pub struct TraceSelection {
-    /// Replay every edge of these scopes.
+    /// Replay every edge of these scopes: names, or TOML files.
     #[arg(value_name = "SCOPE", value_parser = scope, default_values = REPLAYED)]
     pub scopes: Vec<Scope>,
-    /// Replay the traces in FILE, which `generate` has written.
+    /// Other bounds for them, such as writes=2,crashes=0.
+    #[arg(long, value_name = "KEY=VALUE,...", conflicts_with = "traces")]
+    pub with: Vec<String>,
+    /// Replay the traces in FILE, as text or JSON, or those in a folder. A mutant's is replayed with its mistake, too.
     #[arg(long, value_name = "FILE", conflicts_with = "scopes")]
     pub traces: Option<PathBuf>,
     /// Replay only trace N, counted from 0.
@@ -153,9 +165,16 @@ Examples:
         /// A set (quick, standard, full, deep) or scopes by name.
         #[arg(value_name = "SET|SCOPE", value_parser = set_or_scope, default_value = "quick")]
         what: Vec<String>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
     },
     /// Break the protocol in every known way: a property must catch each mutant.
-    Mutants,
+    Mutants {
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
     /// Write traces that cover every edge of a scope's state graph, one trace a line.
     Generate {
         /// The scope. `katakv-model scopes` lists them.
@@ -319,19 +338,10 @@ fn svg(name: &str) -> Result<PathBuf, &'static str> {
     }
 }
 
-fn scope(name: &str) -> Result<Scope, String> {
-    scopes::find(name).ok_or_else(|| {
-        let names: Vec<&str> = scopes::all().iter().map(|scope| scope.name).collect();
-        format!("there is no scope {name:?}; there are: {}", names.join(", "))
-    })
+fn scope(name: &str) -> Result<Scope, ScopeError> {
+    scopes::chosen(name, "")
 }
 
-fn set_or_scope(name: &str) -> Result<String, String> {
-    match scopes::named(&[name.to_owned()]) {
-        Ok(_) => Ok(name.to_owned()),
-        Err(_) => Err(format!(
-            "there is no {name:?}; there are: {}",
-            scopes::names().join(", ")
-        )),
-    }
+fn set_or_scope(name: &str) -> Result<String, ScopeError> {
+    scopes::all_chosen(&[name.to_owned()], "").map(|_| name.to_owned())
 }

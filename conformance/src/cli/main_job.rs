@@ -9,9 +9,11 @@ use crate::data_dir::DataDir;
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::matrix::Matrix;
 use anyhow::Context;
-use katakv_model::process::terminal::say;
+use katakv_model::process::terminal::{note, say};
 use katakv_model::report::{PartResult, Report};
+use katakv_model::show::junit::{self, Case};
 use katakv_model::{Scope, ScopeSet, scopes};
+use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -32,6 +34,10 @@ const MATRIX: &str = "matrix";
 struct MainJob {
     /// Whether the parts that hold print their tables, too.
     verbose: bool,
+    /// Whether stdout gets only the verdict, as JSON.
+    json: bool,
+    /// What each part has found, for programs.
+    details: Vec<(Value, Case)>,
     report: Report,
     took: Vec<Duration>,
 }
@@ -45,23 +51,26 @@ impl MainJob {
         left_out: Option<String>,
         run: impl FnOnce(&mut Report) -> anyhow::Result<Part>,
     ) {
+        let say = |text: &str| if self.json { note(text) } else { say(text) };
         match self.verbose {
-            true => say(format_args!("\n== {name}: {title}\n")),
-            false => say(format_args!("== {name}: {title}")),
+            true => say(&format!("\n== {name}: {title}\n")),
+            false => say(&format!("== {name}: {title}")),
         }
         let started = Instant::now();
-        let (holds, summary) = match run(&mut self.report) {
-            Ok(part) => {
-                if self.verbose || !part.holds {
-                    say(part.text.trim_end());
-                }
-                (part.holds, part.summary)
-            }
-            Err(error) => {
-                say(format_args!("{error:#}"));
-                (false, format!("could not run: {error}"))
-            }
-        };
+        let part = run(&mut self.report).unwrap_or_else(|error| Part {
+            text: format!("{error:#}"),
+            summary: format!("could not run: {error}"),
+            holds: false,
+            json: Value::Null,
+        });
+        if self.verbose || !part.holds {
+            say(part.text.trim_end());
+        }
+        let case = part.case(name);
+        let Part {
+            holds, summary, json, ..
+        } = part;
+        self.details.push((json, case));
         self.took.push(started.elapsed());
         self.report.parts.push(PartResult {
             name,
@@ -69,6 +78,35 @@ impl MainJob {
             summary,
             left_out,
         });
+    }
+
+    /// Prints the verdict, writes the files, and returns whether all parts hold.
+    fn finish(self, page_dir: Option<&Path>, junit: Option<&Path>) -> anyhow::Result<bool> {
+        let (parts, (details, cases)) = (
+            &self.report.parts,
+            self.details.into_iter().unzip::<_, _, Vec<_>, Vec<_>>(),
+        );
+        let holds = parts.iter().all(|part| part.holds);
+        if self.json {
+            let parts = parts.iter().zip(details).zip(&self.took).map(|((part, details), took)| {
+                let (seconds, PartResult { name, holds, summary, left_out }) = (took.as_secs_f64(), part);
+                json!({"name": name, "holds": holds, "summary": summary, "left_out": left_out, "seconds": seconds, "details": details})
+            });
+            say(format_args!(
+                "{:#}",
+                json!({"holds": holds, "parts": Vec::from_iter(parts)})
+            ));
+        } else {
+            say(format_args!("\n== verdict\n\n{}", verdict(parts, &self.took)));
+        }
+        junit::write(junit, "katakv-conformance", &cases).map_err(anyhow::Error::msg)?;
+        if let Some(dir) = page_dir {
+            let written = self.report.write(dir);
+            written.with_context(|| format!("cannot write {}", dir.display()))?;
+            let tell = if self.json { note } else { say };
+            tell(format!("The report is {}", dir.join("index.html").display()));
+        }
+        Ok(holds)
     }
 
     /// Adds an earlier run of the seeded bugs. It may have tried only some of them.
@@ -83,8 +121,13 @@ impl MainJob {
 
 /// Runs every part, and returns whether all hold. Writes the report page
 /// to `page_dir`, with an earlier matrix of seeded bugs if there is one.
-pub fn run(flags: JobFlags, page_dir: Option<&Path>, matrix: Option<&Matrix>) -> anyhow::Result<bool> {
-    let JobFlags { all, verbose } = flags;
+pub fn run(
+    flags: JobFlags,
+    page_dir: Option<&Path>,
+    matrix: Option<&Matrix>,
+    junit: Option<&Path>,
+) -> anyhow::Result<bool> {
+    let JobFlags { all, verbose, json } = flags;
     if let Some(dir) = page_dir {
         // Now, and not after minutes.
         fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
@@ -92,8 +135,12 @@ pub fn run(flags: JobFlags, page_dir: Option<&Path>, matrix: Option<&Matrix>) ->
     let (memory, disk) = (DataDir::in_memory(None)?, DataDir::new(None)?);
     let mut job = MainJob {
         verbose,
+        json,
         ..MainJob::default()
     };
+    for promise in &model::PROMISES {
+        job.run(promise.name, promise.says, None, |_| Ok(promise.check()));
+    }
     let (set, larger) = match all {
         true => (ScopeSet::Standard, None),
         false => (ScopeSet::Quick, Some(larger_scopes())),
@@ -124,6 +171,7 @@ pub fn run(flags: JobFlags, page_dir: Option<&Path>, matrix: Option<&Matrix>) ->
     job.run("replay", &title, other_traces, |report| {
         let selection = TraceSelection {
             scopes: found(&REPLAYED),
+            with: Vec::new(),
             traces: None,
             trace: None,
             shard: (!all).then(|| Shard::first(REPLAYED_ONE_OF)),
@@ -144,16 +192,11 @@ pub fn run(flags: JobFlags, page_dir: Option<&Path>, matrix: Option<&Matrix>) ->
         Ok(part)
     });
     let on_step: fn(&str) = if verbose { recorded::print_step } else { |_| {} };
-    job.run(
-        "failover",
-        "three processes; the leader is killed",
-        None,
-        |report| {
-            let part = recorded::failover(&disk.path().join("failover"), KILLS, on_step)?;
-            report.texts.push(("Failovers".to_owned(), part.text.clone()));
-            Ok(part)
-        },
-    );
+    job.run("kills", "three processes; the leader is killed", None, |report| {
+        let part = recorded::failover(&disk.path().join("failover"), KILLS, on_step)?;
+        report.texts.push(("Failovers".to_owned(), part.text.clone()));
+        Ok(part)
+    });
     job.run(
         "lifecycle",
         "load, kills, a lost disk, a rolling restart; the recording is validated",
@@ -169,15 +212,7 @@ pub fn run(flags: JobFlags, page_dir: Option<&Path>, matrix: Option<&Matrix>) ->
         job.add(matrix);
     }
 
-    let MainJob { report, took, .. } = job;
-    say(format_args!("\n== verdict\n\n{}", verdict(&report.parts, &took)));
-    if let Some(dir) = page_dir {
-        report
-            .write(dir)
-            .with_context(|| format!("cannot write {}", dir.display()))?;
-        say(format_args!("The report is {}", dir.join("index.html").display()));
-    }
-    Ok(report.parts.iter().all(|part| part.holds))
+    job.finish(page_dir, junit)
 }
 
 /// The scopes that only `--all` checks.
@@ -196,7 +231,7 @@ fn verdict(parts: &[PartResult], took: &[Duration]) -> String {
     for (part, took) in parts.iter().zip(took) {
         let (name, verdict, seconds, summary) =
             (part.name, part.verdict(), took.as_secs_f64(), &part.summary);
-        text += &format!("{name:<9} {verdict:<14} {seconds:>6.1} s  {summary}\n");
+        text += &format!("{name:<16} {verdict:<14} {seconds:>6.1} s  {summary}\n");
     }
     for (runs_matrix, rest) in [(false, "--all"), (true, MATRIX)] {
         let left_out: String = parts
@@ -240,7 +275,7 @@ mod tests {
         let everything = of(&[whole(), whole()]);
         assert!(everything.ends_with("\nEverything holds."), "{everything}");
         let short = of(&[some(), whole()]);
-        assert!(short.starts_with("check     no failure "), "{short}");
+        assert!(short.starts_with("check            no failure "), "{short}");
         assert!(short.contains("Not run:\n  check     "), "{short}");
         assert!(short.contains("larger scopes: epochs, client"), "{short}");
         assert!(short.ends_with("\nEverything that was run holds."), "{short}");
@@ -251,7 +286,7 @@ mod tests {
                 ..whole()
             },
         ]);
-        assert!(failed.contains("mutants   DOES NOT HOLD"), "{failed}");
+        assert!(failed.contains("mutants          DOES NOT HOLD"), "{failed}");
         assert!(failed.ends_with("see above."), "{failed}");
     }
 
@@ -282,7 +317,7 @@ mod tests {
             rows: vec![row],
         });
         let text = verdict(&job.report.parts, &job.took);
-        assert!(text.starts_with("matrix    no failure "), "{text}");
+        assert!(text.starts_with("matrix           no failure "), "{text}");
         assert!(text.contains(&ALL[1].name), "{text}");
         assert!(
             text.contains("`cargo run --release -- matrix` runs these"),

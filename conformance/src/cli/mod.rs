@@ -5,7 +5,7 @@
 //! | `args.rs` | commands, flags and their help |
 //! | `part.rs` | what every check returns: text, a summary, JSON, and whether it holds |
 //! | `main_job.rs` | all checks, the verdict, and the report page |
-//! | `model.rs` | `check` and `mutants`, which need the model alone |
+//! | `model.rs` | the three promises, `check` and `mutants`, which need the model alone |
 //! | `replay.rs` | `generate` and `replay` |
 //! | `simulate.rs` | `simulate`: whole clusters, each from one seed |
 //! | `recorded.rs` | `failover`, `lifecycle` and `validate`, which validate what nodes have recorded |
@@ -36,16 +36,19 @@ use clap::{CommandFactory, Parser};
 use katakv_model::process::terminal::{note, say};
 use katakv_model::report::Report;
 use katakv_model::scopes;
+use katakv_model::show::junit;
 use recorded::print_step;
+use std::path::Path;
 use std::process::ExitCode;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
     let args = Args::parse();
     former::hint();
+    let junit = args.junit.as_deref();
     exit_code(match args.command {
-        None => main_job::run(args.job, None, None),
-        Some(command) => run(command),
+        None => main_job::run(args.job, None, None, junit),
+        Some(command) => run(command, junit),
     })
 }
 
@@ -63,8 +66,13 @@ pub fn exit_code(result: anyhow::Result<bool>) -> ExitCode {
 }
 
 /// Returns whether everything holds.
-fn run(command: Command) -> anyhow::Result<bool> {
+fn run(command: Command, junit: Option<&Path>) -> anyhow::Result<bool> {
     let report = &mut Report::default();
+    let name = std::env::args_os()
+        .nth(1)
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned();
     let (part, json) = match command {
         Command::Report {
             directory,
@@ -77,19 +85,13 @@ fn run(command: Command) -> anyhow::Result<bool> {
             if let Some(text) = with_matrix {
                 matrix = Some(wrong_code::matrix(&text)?);
             }
-            return main_job::run(job, Some(&directory), matrix.as_ref());
+            return main_job::run(job, Some(&directory), matrix.as_ref(), junit);
         }
         Command::Node { json } => return serde_json::from_str::<NodeProcess>(&json)?.run().map(|()| true),
         Command::Katakv { args } => return Err(former::katakv(&args)),
         Command::All => {
-            return main_job::run(
-                JobFlags {
-                    all: true,
-                    verbose: true,
-                },
-                None,
-                None,
-            );
+            let (all, verbose, json) = (true, true, false);
+            return main_job::run(JobFlags { all, verbose, json }, None, None, junit);
         }
         Command::Completions { shell } => {
             let mut script = Vec::new();
@@ -110,11 +112,8 @@ fn run(command: Command) -> anyhow::Result<bool> {
             }
             return Ok(true);
         }
-        Command::Check { what } => {
-            let scopes = scopes::named(&what).expect("clap has checked the names");
-            (model::check(&scopes, report, true), false)
-        }
-        Command::Mutants => (model::mutants(&scopes::all(), report), false),
+        Command::Check { what, json } => (model::check(&scopes::all_chosen(&what, "")?, report, !json), json),
+        Command::Mutants { json } => (model::mutants(&scopes::all(), report), json),
         Command::Generate { scope, output } => (replay::generate(scope, &output)?, false),
         Command::Replay {
             selection,
@@ -143,6 +142,9 @@ fn run(command: Command) -> anyhow::Result<bool> {
                 output.json,
             )
         }
+        Command::Mutate { .. } | Command::Matrix { .. } if junit.is_some() => {
+            anyhow::bail!("`matrix` and `mutate` have no --junit: use `matrix --json`")
+        }
         Command::Mutate { .. } => return wrong_code::pass_on(),
         Command::Matrix { only, shard, .. } => {
             // A mistyped name is an error before anything is built.
@@ -150,5 +152,11 @@ fn run(command: Command) -> anyhow::Result<bool> {
             return wrong_code::pass_on();
         }
     };
-    Ok(part.print(json))
+    let cases = match report.checked.is_empty() {
+        true => vec![part.case(&name)],
+        false => junit::of_check(&report.checked),
+    };
+    let holds = part.print(json);
+    junit::write(junit, &name, &cases).map_err(anyhow::Error::msg)?;
+    Ok(holds)
 }

@@ -5,12 +5,13 @@ use katakv_model::process::terminal::{ParallelProgress, say};
 use katakv_model::report::Report;
 use katakv_model::search::check::{ScopeReport, SearchOptions};
 use katakv_model::search::matrix::Matrix;
-use katakv_model::search::mutant_search;
-use katakv_model::show::{live_check, table};
-use katakv_model::{Scope, mutants, mutants::Mutant};
-use serde_json::Value;
+use katakv_model::search::verdicts::{self, PropertyVerdict};
+use katakv_model::search::{check, mutant_search};
+use katakv_model::show::{json, live_check, table};
+use katakv_model::{Scope, mutants, mutants::Mutant, scopes};
+use serde_json::json;
 
-/// Checks `scopes` exhaustively. Prints the line of a scope as soon as it is done, if it fails or with `verbose`.
+/// Checks `scopes` exhaustively. Prints the line of a scope as soon as it is done, with `verbose`.
 pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
     if verbose {
         say(table::scope_titles());
@@ -20,7 +21,7 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
         SearchOptions::with_threads(threads()),
         |scope, stage| report.sample(scope, stage),
         |report| {
-            if verbose || !report.passes() {
+            if verbose {
                 say(table::scope(report));
             }
         },
@@ -28,16 +29,114 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
     let unique: usize = reports.iter().map(|report| report.unique).sum();
     let exhausted = reports.iter().filter(|report| report.exhausted).count();
     let part = Part {
-        text: table::scopes_summary(&reports),
+        text: text(&reports, verbose),
         summary: format!(
-            "{exhausted} of {} scopes exhausted, {unique} unique states",
-            reports.len()
+            "{exhausted} of {} scopes exhausted, {unique} unique states; {}",
+            reports.len(),
+            verdicts::counted(&reports)
         ),
         holds: reports.iter().all(ScopeReport::passes),
-        json: Value::Null,
+        json: json::check_report(&reports),
     };
     report.checked = reports;
     part
+}
+
+/// The scopes that fail, unless they are printed already; the verdict on each property; and the counterexamples.
+fn text(reports: &[ScopeReport], are_printed: bool) -> String {
+    let failed = reports.iter().filter(|report| !are_printed && !report.passes());
+    let failed: String = failed.map(|report| table::scope(report) + "\n").collect();
+    let paths = reports
+        .iter()
+        .filter_map(|report| report.counterexample.as_ref()?.with_violations().ok());
+    let paths: String = paths
+        .map(|path| format!("\nA path to the violation:\n{path}"))
+        .collect();
+    failed + &table::scopes_summary(reports) + &paths
+}
+
+/// One of the things that the project promises.
+pub struct Promise {
+    pub name: &'static str,
+    pub says: &'static str,
+    /// It has a failover, and a client that reads.
+    scope: &'static str,
+    /// What must occur there.
+    shows: &'static [&'static str],
+    /// The properties that say it. Each must be exercised.
+    properties: &'static [&'static str],
+}
+
+const FAILOVER: &str = "a later epoch's leader serves";
+const READ: &str = "the client reads after its write";
+
+pub const PROMISES: [Promise; 3] = [
+    Promise {
+        name: "replication",
+        says: "the replicas apply one log, and an acknowledged write is on as many disks as was asked",
+        scope: "client with client={writes=[All],reads=1},crashes=0",
+        shows: &[FAILOVER, READ, "acknowledged at all", "logs diverge"],
+        properties: &[
+            "log matching",
+            "state machine safety",
+            "quorum acknowledgements durable",
+        ],
+    },
+    Promise {
+        name: "failover",
+        says: "an epoch has one leader, and it has every write that was acknowledged at quorum",
+        scope: "client with client={writes=[Quorum],reads=1}",
+        shows: &[
+            FAILOVER,
+            READ,
+            "a serving leader crashes",
+            "a quorum write outlives its leader",
+        ],
+        properties: &[
+            "election safety",
+            "leader completeness",
+            "quorum acknowledgements durable",
+        ],
+    },
+    Promise {
+        name: "read-your-writes",
+        says: "a client reads its write at every replica, or gets LOST",
+        scope: "client with crashes=0",
+        shows: &[FAILOVER, READ, "the client gets LOST"],
+        properties: &[
+            "client reads its writes",
+            "read your writes",
+            "monotonic reads",
+            "no silent loss",
+        ],
+    },
+];
+
+impl Promise {
+    /// Checks it exhaustively, on the Stateright actors.
+    pub fn check(&self) -> Part {
+        let scope = Scope {
+            shows: self.shows,
+            ..scopes::find(self.scope).expect("it is a scope")
+        };
+        let options = SearchOptions {
+            actors: true,
+            ..SearchOptions::with_threads(threads())
+        };
+        let reports = [check::run(scope, options, |_| {})];
+        let [report] = &reports;
+        let holds = |name: &&str| PropertyVerdict::of(name, &reports) == PropertyVerdict::Holds;
+        let script = scope.client.expect("it has a client");
+        Part {
+            text: text(&reports, false),
+            summary: format!(
+                "{} states of the actors: epochs {}, crashes {}, a write at {:?}, reads {}",
+                report.unique, scope.epochs, scope.crashes, script.writes[0], script.reads
+            ),
+            holds: report.passes() && self.properties.iter().all(holds),
+            json: json::check_report(&reports),
+        }
+    }
 }
 
 /// Searches for a counterexample to every mutant whose scope is among `scopes`.
@@ -52,7 +151,7 @@ pub fn mutants(scopes: &[Scope], report: &mut Report) -> Part {
         text: matrix.render(),
         summary: format!("{} of {} killed", matrix.killed(), chosen.len()),
         holds: matrix.holds(),
-        json: Value::Null,
+        json: json!(matrix),
     }
 }
 

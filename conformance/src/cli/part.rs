@@ -2,6 +2,8 @@
 
 use crate::seeded_bugs::matrix::Matrix;
 use katakv_model::process::terminal::say;
+use katakv_model::search::check::Verdict;
+use katakv_model::show::junit::Case;
 use serde_json::{Value, json};
 
 /// The result of one check.
@@ -25,6 +27,19 @@ impl Part {
             say(self.text.trim_end());
         }
         self.holds
+    }
+
+    /// The result as one test.
+    pub fn case(&self, name: &str) -> Case {
+        Case {
+            name: name.to_owned(),
+            verdict: if self.holds {
+                Verdict::Holds
+            } else {
+                Verdict::Fails
+            },
+            text: format!("{}\n{}", self.summary, self.text),
+        }
     }
 
     pub fn of_matrix(matrix: &Matrix) -> anyhow::Result<Part> {

@@ -1,19 +1,23 @@
 //! `generate` and `replay`.
 
-use super::args::TraceSelection;
+use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
 use super::part::Part;
-use crate::replay::harness::{self, Coverage};
+use crate::replay::harness::{self, Coverage, Harness};
 use crate::replay::shrink::shrink;
-use crate::replay::traces::{Suite, load, save};
-use anyhow::ensure;
+use crate::replay::traces::{Suite, ensure_replayable, load, save};
+use anyhow::{Context, ensure};
 use katakv_model::process::terminal::ParallelProgress;
 use katakv_model::report::{Edges, Report};
-use katakv_model::{Scope, scopes};
+use katakv_model::{Scope, Trace, scopes};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use tabular::{Table, row};
+
+/// So many traces come from `generate`, and not from a person.
+const GENERATED_MIN: usize = 500;
 
 /// Writes traces that cover every edge of `scope`.
 pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
@@ -40,17 +44,18 @@ pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
 pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
     let from_file = selection.traces.as_deref().map(load).transpose()?;
     let scopes = match &from_file {
-        Some(traces) => {
-            let is_used = |scope: &Scope| traces.iter().any(|trace| trace.scope == scope.name);
-            scopes::all().into_iter().filter(is_used).collect()
+        Some(traces) => counted_scopes(traces)?,
+        None => {
+            let with = |scope| scopes::with(scope, &selection.with.join(","));
+            selection.scopes.into_iter().map(with).collect::<Result<_, _>>()?
         }
-        None => selection.scopes,
     };
     let mut suites = Vec::new();
     for scope in scopes {
         suites.push((scope.name, Suite::of(scope)?));
     }
-    let is_whole = from_file.is_none() && selection.trace.is_none() && selection.shard.is_none();
+    let is_from_file = from_file.is_some();
+    let is_whole = !is_from_file && selection.trace.is_none() && selection.shard.is_none();
     let mut traces = from_file.unwrap_or_else(|| {
         let traces = suites
             .iter_mut()
@@ -68,6 +73,10 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     if let Some(shard) = selection.shard {
         traces = shard.of(traces)?;
     }
+    let counterexamples = match is_from_file {
+        true => counterexamples(&traces, &data_dir.join("mistakes"))?,
+        false => String::new(),
+    };
     let started = Instant::now();
     let progress = ParallelProgress::new(traces.len(), "traces");
     // A node often waits for its own threads. Then another cluster has the core.
@@ -84,7 +93,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
             let drawn = page.map_or(String::new(), |page| format!(", drawn in {}", page.display()));
             return Ok(Part {
                 text: format!(
-                    "{found}\n\nThe shortest trace, in {}{drawn}:\n{shortest}",
+                    "{counterexamples}{found}\n\nThe shortest trace, in {}{drawn}:\n{shortest}",
                     file.display()
                 ),
                 summary: format!("DIVERGED in trace {}, step {}", divergence.trace, divergence.step),
@@ -93,7 +102,67 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
             });
         }
     };
-    Ok(result(&suites, &coverage, started.elapsed(), is_whole, report))
+    let mut part = result(&suites, &coverage, started.elapsed(), is_whole, report);
+    part.text.insert_str(0, &counterexamples);
+    Ok(part)
+}
+
+/// The scopes of `traces` whose edges are counted. That needs the whole graph, which may be too large for a few traces.
+fn counted_scopes(traces: &[Trace]) -> anyhow::Result<Vec<Scope>> {
+    let mut by_scope: BTreeMap<&str, usize> = BTreeMap::new();
+    for trace in traces {
+        *by_scope.entry(&trace.scope).or_default() += 1;
+    }
+    let mut counted = Vec::new();
+    for (name, traces) in by_scope {
+        let scope =
+            scopes::find(name).with_context(|| format!("a trace names the unknown scope {name:?}"))?;
+        ensure_replayable(&scope)?;
+        counted.extend((REPLAYED.contains(&name) || traces >= GENERATED_MIN).then_some(scope));
+    }
+    Ok(counted)
+}
+
+/// For each trace of a mutant: what real nodes do with its mistake, and where sound ones part from it. For other
+/// traces: what is violated at their end.
+fn counterexamples(traces: &[Trace], data_dir: &Path) -> anyhow::Result<String> {
+    let mut text = String::new();
+    for (number, trace) in traces.iter().enumerate().filter(|_| traces.len() < GENERATED_MIN) {
+        // The replay names a step that is not possible.
+        let violations = trace.violations(&trace.system()?).unwrap_or_default();
+        let violations: String = violations
+            .iter()
+            .map(|violation| format!("\n  {violation}"))
+            .collect();
+        let Some(mutant) = &trace.mutant else {
+            text.extend(
+                (!violations.is_empty()).then(|| format!("Trace {number} ends badly:{violations}\n")),
+            );
+            continue;
+        };
+        let Err(parted) = Harness::new(data_dir.to_owned()).replay(number, trace) else {
+            text += &format!(
+                "Sound nodes take the same steps: {mutant} is wrong in nothing that a replay asks.\n"
+            );
+            continue;
+        };
+        let steps = trace.steps.len();
+        text += &match Harness::with_mistakes(data_dir.to_owned()).replay(number, trace) {
+            Ok(()) => format!(
+                "Real nodes with the mistake {mutant} take all {steps} steps as the model does.{violations}\n"
+            ),
+            Err(left) => format!(
+                "Real nodes cannot be given all of the mistake {mutant}. They leave the trace at step {}: {}\n",
+                left.step,
+                left.mismatch.to_string().lines().next().unwrap_or_default()
+            ),
+        };
+        text += &format!(
+            "Sound nodes part from it at step {}: {}.\n\n",
+            parted.step, parted.action
+        );
+    }
+    Ok(text)
 }
 
 fn result(
@@ -128,10 +197,15 @@ fn result(
     let rows = classes
         .chain([("in all".to_owned(), in_model, replayed)])
         .chain(in_scopes);
-    let mut text = format!("{:<30} {:>9} {:>9}\n", "edges", "in model", "replayed");
+    let mut table = Table::new("{:<}  {:>}  {:>}").with_row(row!("edges", "in model", "replayed"));
     for (name, in_model, replayed) in rows {
-        text += &format!("{name:<30} {in_model:>9} {replayed:>9}\n");
+        table.add_row(row!(name, in_model, replayed));
     }
+    let mut text = if suites.is_empty() {
+        String::new()
+    } else {
+        table.to_string()
+    };
     let Coverage { traces, steps, .. } = coverage;
     let seconds = took.as_secs_f64();
     text +=

@@ -126,6 +126,8 @@ pub struct Harness {
     system: Option<(Trace, System)>,
     cluster: Option<RealCluster>,
     coverage: Coverage,
+    /// Whether the nodes make the mistake of the trace's mutant, too.
+    has_mistakes: bool,
     /// Reused from step to step.
     enabled: Vec<Action>,
 }
@@ -137,7 +139,16 @@ impl Harness {
             system: None,
             cluster: None,
             coverage: Coverage::default(),
+            has_mistakes: false,
             enabled: Vec::new(),
+        }
+    }
+
+    /// The same, and the nodes make the mistake of each trace's mutant.
+    pub fn with_mistakes(data_dir: PathBuf) -> Harness {
+        Harness {
+            has_mistakes: true,
+            ..Harness::new(data_dir)
         }
     }
 
@@ -162,7 +173,13 @@ impl Harness {
         let mut state = system.empty();
         enabled.clear();
         system.enabled(&state, enabled);
-        cluster.compare_enabled(enabled).map_err(at_start)?;
+        // Once a mistake has done its harm, real nodes refuse messages that the model would still deliver.
+        let is_wrong = self.has_mistakes && trace.mutant.is_some();
+        let unless_wrong = |mismatch| if is_wrong { Ok(()) } else { Err(mismatch) };
+        cluster
+            .compare_enabled(enabled)
+            .or_else(unless_wrong)
+            .map_err(at_start)?;
         for (taken, action) in prelude.iter().chain(&trace.steps).enumerate() {
             let diverged = |mismatch| diverged((taken + 1).saturating_sub(prelude.len()), action, mismatch);
             // A trace may come from anywhere, so the step need not be possible.
@@ -184,7 +201,10 @@ impl Harness {
             state = transition.state;
             enabled.clear();
             system.enabled(&state, enabled);
-            cluster.compare_enabled(enabled).map_err(diverged)?;
+            cluster
+                .compare_enabled(enabled)
+                .or_else(unless_wrong)
+                .map_err(diverged)?;
         }
         let steps = prelude.len() + trace.steps.len();
         self.coverage.times.push((steps, started.elapsed()));
@@ -208,8 +228,13 @@ impl Harness {
         }
         // The old nodes close before their directory goes.
         self.cluster = None;
-        let scope = self.system.as_ref().expect("it was just made").1.scope;
-        self.cluster = Some(RealCluster::new(&self.data_dir.join("nodes"), scope)?);
+        let (_, system) = self.system.as_ref().expect("it was just made");
+        let cluster = self
+            .cluster
+            .insert(RealCluster::new(&self.data_dir.join("nodes"), system.scope)?);
+        if self.has_mistakes {
+            cluster.build_in(system.rules);
+        }
         Ok(())
     }
 }

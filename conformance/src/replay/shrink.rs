@@ -115,15 +115,11 @@ impl ShrunkTrace {
 /// The steps as sentences, then the difference.
 impl fmt::Display for ShrunkTrace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let system = self.trace.system();
-        let steps = system.and_then(|system| self.trace.describe(&system));
-        f.write_str(&steps.unwrap_or_default())?;
-        match &self.divergence {
-            Some(divergence) => writeln!(f, "      here they diverge: {}", divergence.mismatch),
-            None => writeln!(
-                f,
-                "      replayed again, it does not diverge: the bug is not deterministic"
-            ),
-        }
+        f.write_str(&self.trace.with_violations().unwrap_or_default())?;
+        let remark = match &self.divergence {
+            Some(divergence) => format!("here they diverge: {}", divergence.mismatch),
+            None => "replayed again, it does not diverge: the bug is not deterministic".to_owned(),
+        };
+        remark.lines().try_for_each(|line| writeln!(f, "    # {line}"))
     }
 }

@@ -3,12 +3,13 @@
 use crate::replay::edge_class::EdgeClass;
 use crate::replay::graph::Graph;
 use crate::replay::shrink;
-use anyhow::{Context, ensure};
+use anyhow::{Context, anyhow, ensure};
 use katakv_core::Sound;
+use katakv_model::trace::file::ReadError;
 use katakv_model::{Disks, Scope, System, Trace, scopes};
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufRead, BufReader, BufWriter, Write};
+use std::io::{BufWriter, Write};
 use std::path::Path;
 use std::str::FromStr;
 
@@ -21,11 +22,7 @@ pub struct Suite {
 
 impl Suite {
     pub fn of(scope: Scope) -> anyhow::Result<Suite> {
-        ensure!(
-            is_replayable(&scope),
-            "scope `{}` cannot be replayed: its disks sync at once, or its client is an actor",
-            scope.name
-        );
+        ensure_replayable(&scope)?;
         let graph = Graph::walk(&System::new(scope, &Sound), |_, _, _| {});
         let mut edges = BTreeMap::new();
         for edge in graph.edges.iter().flatten() {
@@ -55,11 +52,10 @@ impl Suite {
 pub fn of_specification(specs: &Path, is_chosen: fn(&Scope) -> bool) -> anyhow::Result<Vec<Trace>> {
     let mut traces = Vec::new();
     for folder in ["mutants", "witnesses"] {
-        let dir = specs.join("traces").join(folder);
-        for entry in fs::read_dir(&dir).with_context(|| format!("cannot read {}", dir.display()))? {
+        for trace in load(&specs.join("traces").join(folder))? {
             let sound = Trace {
                 mutant: None,
-                ..Trace::from_text(&fs::read_to_string(entry?.path())?)?
+                ..trace
             };
             if scopes::find(&sound.scope).is_some_and(|scope| is_chosen(&scope)) {
                 traces.extend(shrink::possible(&sound));
@@ -74,6 +70,17 @@ pub fn is_replayable(scope: &Scope) -> bool {
     scope.disks == Disks::Deferred && scope.client.is_none()
 }
 
+/// The same as an error.
+pub fn ensure_replayable(scope: &Scope) -> anyhow::Result<()> {
+    ensure!(
+        is_replayable(scope),
+        "scope `{}` cannot be replayed: its disks sync at once, or its client is an actor. Ask the model again with \
+         `--with disks=deferred`, or in a scope without a `client`",
+        scope.name
+    );
+    Ok(())
+}
+
 /// Writes traces to `file`, one a line.
 pub fn save(traces: &[Trace], file: &Path) -> anyhow::Result<()> {
     let cannot = || format!("cannot write {}", file.display());
@@ -85,21 +92,14 @@ pub fn save(traces: &[Trace], file: &Path) -> anyhow::Result<()> {
     out.flush().with_context(cannot)
 }
 
-/// Reads traces, one a line.
+/// Reads the traces of a file or a folder, as text or as JSON.
 pub fn load(file: &Path) -> anyhow::Result<Vec<Trace>> {
-    let cannot = || {
-        format!(
-            "cannot read {}; `katakv-conformance generate` writes traces",
-            file.display()
-        )
-    };
-    let lines = BufReader::new(fs::File::open(file).with_context(cannot)?).lines();
-    let parse = |(number, line): (usize, std::io::Result<String>)| {
-        let line = line?;
-        let trace = serde_json::from_str(&line).or_else(|_| Trace::from_json(&serde_json::from_str(&line)?));
-        trace.with_context(|| format!("{}:{number}: not a trace", file.display()))
-    };
-    let traces: Vec<Trace> = (1..).zip(lines).map(parse).collect::<anyhow::Result<_>>()?;
+    let traces = Trace::read(file).map_err(|error| match error {
+        ReadError::Io(..) => {
+            anyhow!("{error}; `katakv-conformance generate` and `katakv-model find` write traces")
+        }
+        _ => error.into(),
+    })?;
     ensure!(
         !traces.is_empty(),
         "{} has no traces: nothing would be checked",

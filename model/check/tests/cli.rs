@@ -20,7 +20,7 @@ fn run(args: &[&str], code: i32) -> String {
 fn check_prints_a_table() {
     let table = run(&["check", "tiny"], 0);
     assert!(
-        table.contains("exhausted, all hold") && table.contains("election safety"),
+        table.contains(" properties hold, ") && table.contains("election safety"),
         "{table}"
     );
 }
@@ -53,10 +53,10 @@ fn mutants_prints_counterexamples() {
     let lines: Vec<&str> = text.lines().collect();
     assert!(lines[0].starts_with("acknowledge-before-sync: "), "{text}");
     assert_eq!(
-        lines[1],
+        lines[3],
         "   1. a client writes at n0, to be acknowledged at level leader"
     );
-    assert!(lines[2].starts_with("      After this, “"), "{text}");
+    assert!(lines[4].starts_with("      After this, “"), "{text}");
 }
 
 /// One copy of a committed write is soon seen to be too few. It takes a failover until a leader lacks it.
@@ -79,19 +79,19 @@ fn mutants_prints_the_path_to_a_named_property() {
 #[test]
 fn wrong_usage_ends_with_two_and_a_hint() {
     for (args, hint) in [
-        (&["check", "nonsense"][..], "tiny"),
+        (&["check", "tyni"][..], "did you mean \"tiny\"?"),
         (&["check", "--nonsense"], "--help"),
         (&["nonsense"], "--help"),
-        (&["mutants", "nonsense"], "vote-not-persisted"),
+        (&["mutants", "vote-not-persistd"], "vote-not-persisted"),
         (
-            &["mutants", "no-owner-check", "--until", "nonsense"],
+            &["mutants", "no-owner-check", "--until", "election"],
             "election safety",
         ),
         (&["mutants", "--until", "log matching"], "MUTANT"),
         (&["explore"], "<SCOPE>"),
-        (&["explore", "nonsense"], "tiny"),
-        (&["explore", "tiny", "--mutant", "nonsense"], "vote-not-persisted"),
-        (&["explore", "--trace", "Cargo.toml"], "names no scope"),
+        (&["explore", "nonsense"], "`katakv-model scopes` lists them"),
+        (&["explore", "tiny", "--mutant", "not-persisted"], "did you mean"),
+        (&["explore", "--trace", "src/main.rs"], "names no scope"),
         (&["diagram", "nonsense", "-o", "x.svg"], "no file"),
         (&["diagram", "tiny", "-o", "x.svg"], "--witness"),
         (
@@ -99,7 +99,7 @@ fn wrong_usage_ends_with_two_and_a_hint() {
             "a leader serves",
         ),
         (&["diagram", "no-token-check", "-o", "x.png"], ".html"),
-        (&["diagram", "Cargo.toml", "-o", "x.svg"], "names no scope"),
+        (&["diagram", "src/main.rs", "-o", "x.svg"], "names no scope"),
         (
             &["diagram", "no-token-check", "--trace", "1", "-o", "x.svg"],
             "only one trace",

@@ -73,6 +73,7 @@ fn report(scope: Scope, seen: Seen) -> ScopeReport {
         exhausted: true,
         walks: None,
         violated: Vec::new(),
+        exercised: Vec::new(),
         missing: Vec::new(),
         shown: Vec::new(),
         recovery: None,

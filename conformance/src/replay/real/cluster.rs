@@ -9,11 +9,12 @@ use katakv_client::wire::NodeFrame;
 use katakv_codec as codec;
 use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, REPLICAS, Record, Reply,
-    Request, RequestBody, RequestId, Snapshot, SnapshotData, Timer,
+    Request, RequestBody, RequestId, Snapshot, SnapshotData, Timer, fate, session_read,
 };
-use katakv_model::{Action, Loss, Msg, Scope, State, System, Transition};
+use katakv_model::{Action, DynRules, Loss, Msg, Scope, State, System, Transition};
 use katakv_node::driver::{OutgoingSnapshot, Output};
 use std::collections::BTreeSet;
+use std::fmt::Debug;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -46,6 +47,13 @@ impl RealCluster {
             enabled_steps: EnabledSteps::new(scope),
             has_lost_disk: false,
         })
+    }
+
+    /// From now on the nodes make this mutant's mistake.
+    pub fn build_in(&mut self, mistake: &'static DynRules) {
+        for node in &mut self.nodes {
+            node.mistake = Some(mistake);
+        }
     }
 
     /// Continues with the next partition. `false` if no unused one is left.
@@ -108,7 +116,7 @@ impl RealCluster {
             }
         };
         self.enabled_steps.step_taken(action, &effects);
-        same_effects(id, &expected.effects, &effects)?;
+        same_effects(id, &expected.effects[..], &effects[..])?;
         for (id, node) in (0..).map(NodeId).zip(&mut self.nodes) {
             compare(node, partition, &expected.state, id)?;
         }
@@ -164,6 +172,19 @@ impl RealCluster {
             system.rules.step(&mut replica, input.clone(), &mut expected);
             let effects = self.input(node, input.clone())?;
             same_effects(node, &expected, &effects)?;
+            // A mutant may answer otherwise than its own step does.
+            let (log, applied) = (replica.log(), replica.applied());
+            for at in acks.iter().map(|ack| ack.at) {
+                let model = (
+                    system.rules.session_read(log, applied, at),
+                    system.rules.fate(log, applied, at),
+                );
+                same_effects(
+                    node,
+                    &model,
+                    &(session_read(log, applied, at), fate(log, applied, at)),
+                )?;
+            }
         }
         Ok(())
     }
@@ -236,7 +257,7 @@ impl RealCluster {
     }
 }
 
-fn same_effects(node: NodeId, model: &[Effect], real: &[Effect]) -> Result<(), Mismatch> {
+fn same_effects<T: PartialEq + Debug + ?Sized>(node: NodeId, model: &T, real: &T) -> Result<(), Mismatch> {
     if model == real {
         return Ok(());
     }

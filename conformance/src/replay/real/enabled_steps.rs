@@ -161,7 +161,7 @@ impl EnabledSteps {
                 steps.push(Action::Expire { node });
             }
             // One at a time: the next disk is lost only after the first replica is rebuilt.
-            if left.losses.0 > 0 && all_voters {
+            if left.losses.0 > 0 && (all_voters || left.losses_at_once) {
                 let is_possible = |loss: &&Loss| match loss {
                     Loss::Disk => true,
                     Loss::Record => real.records.durable().0 > 1,

@@ -18,6 +18,7 @@ mod cluster;
 mod crash;
 mod enabled_steps;
 mod mismatch;
+mod mistake;
 mod network;
 mod node;
 mod records;

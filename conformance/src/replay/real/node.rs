@@ -1,6 +1,7 @@
 //! One real node: the driver of production, its log and its stores, in a directory of its own.
 
 use super::crash::{CrashPoint, Tail};
+use super::mistake::with_mistake;
 use super::records::Records;
 use katakv_client::placement::Placement;
 use katakv_client::wire::ClusterId;
@@ -9,7 +10,7 @@ use katakv_core::{
     Entry, EntryId, Epoch, Input, Limits, MemLog, MemStore, Message, Node, NodeId, PARTITIONS, Partition,
     Promise, SnapshotData, Store, StoreData, Timer,
 };
-use katakv_model::StoreAfterCrash;
+use katakv_model::{DynRules, StoreAfterCrash};
 use katakv_node::driver::{Driver, DriverConfig, HandleError, OpenError, Output};
 use katakv_storage::store::{StoreError, Stores};
 use katakv_storage::wal::{Lsn, Wal, WalConfig, WalError};
@@ -43,6 +44,8 @@ pub struct RealNode {
     config: DriverConfig,
     /// `None` only during a crash.
     open: Option<(Driver, Wal)>,
+    /// The mutant whose mistake it makes, as far as that is in a step of the protocol.
+    pub mistake: Option<&'static DynRules>,
     /// Those of the current partition.
     pub records: Records,
     /// The armed timer of each partition.
@@ -81,6 +84,7 @@ impl RealNode {
                 },
             },
             open: None,
+            mistake: None,
             records: Records::default(),
             timers: [None; PARTITIONS as usize],
             cached: BTreeMap::new(),
@@ -115,9 +119,17 @@ impl RealNode {
             }
             _ => {}
         }
+        let mistake = self
+            .mistake
+            .map(|rules| self.state(partition).map(|before| (rules, before)));
         let (driver, wal) = self.open.as_mut().expect(OPEN);
         let mut outputs = Vec::new();
-        driver.handle(partition, input, &mut outputs)?;
+        match mistake.transpose()? {
+            Some((rules, before)) => {
+                driver.handle_by(partition, input, &mut outputs, with_mistake(rules, before))?
+            }
+            None => driver.handle(partition, input, &mut outputs)?,
+        }
         for output in &outputs {
             match output {
                 Output::Append { partition, record } => self.records.append(wal.append(partition.0, record)?),

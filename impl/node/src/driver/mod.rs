@@ -117,6 +117,20 @@ impl Driver {
         input: Input,
         outputs: &mut Vec<Output>,
     ) -> Result<(), HandleError> {
+        self.handle_by(partition, input, outputs, |node, input, effects| {
+            step(&Sound, node, input, effects)
+        })
+    }
+
+    /// As [`Driver::handle`], with another function in place of the protocol. The conformance suite builds a mistake in so.
+    #[doc(hidden)]
+    pub fn handle_by(
+        &mut self,
+        partition: Partition,
+        input: Input,
+        outputs: &mut Vec<Output>,
+        step: impl FnOnce(&mut Replica, Input, &mut Vec<Effect>),
+    ) -> Result<(), HandleError> {
         let node = self.nodes.get_mut(&partition).expect(OWN);
         if let Input::Receive { from, message } = &input {
             if let Message::Snapshot { snapshot, .. } = message
@@ -129,7 +143,7 @@ impl Driver {
                 return Err(error);
             }
         }
-        step(&Sound, node, input, &mut self.effects);
+        step(node, input, &mut self.effects);
         self.discard_snapshots(partition);
         // To the protocol a failed read looks like a missing key. So no effect of this step may leave.
         if let Some(failure) = self.stores.failure() {

@@ -23,7 +23,7 @@ mod network;
 mod process;
 
 use crate::properties::witnesses;
-use crate::search::stateright_model::{SystemModel, every_property, picture};
+use crate::search::stateright_model::{SystemModel, listed, picture};
 use crate::transitions::action::Action;
 use crate::transitions::perform::Transition;
 use crate::transitions::step::Step;
@@ -222,7 +222,7 @@ impl Model for Actors {
     }
 
     fn properties(&self) -> Vec<Property<Actors>> {
-        vec![every_property()]
+        listed(self)
     }
 
     fn format_action(&self, action: &Action) -> String {

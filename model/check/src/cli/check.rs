@@ -1,15 +1,17 @@
 //! `check`.
 
-use super::{interrupt, no_such};
-use katakv_model::process::terminal::{note, say};
-use katakv_model::scopes;
+use super::scope_args::{Limits, With};
+use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, find, interrupt};
+use katakv_model::process::terminal::say;
 use katakv_model::search::check::{ScopeReport, SearchOptions, Verdict};
 use katakv_model::search::coverage;
+use katakv_model::search::question::{Answer, Question};
+use katakv_model::show::junit::{self, Case};
 use katakv_model::show::{json, live_check, table};
+use katakv_model::{Scope, Trace};
+use serde_json::json;
+use std::path::PathBuf;
 use std::process::ExitCode;
-
-/// Nothing was found, but not every state was seen.
-const NOT_EXHAUSTED: u8 = 3;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -17,29 +19,37 @@ Examples:
   katakv-model check                                  the quick scopes: a minute on two cores
   katakv-model check standard                         what CI checks: some minutes
   katakv-model check tiny votes --coverage            two scopes, and which branches, messages and faults they cover
+  katakv-model check tiny --with writes=2,crashes=1   other bounds
+  katakv-model check mine.toml                        a scope of your own; `scopes --keys` prints one to start from
+  katakv-model check tiny --always 'n0.applied <= n0.commit'
+                                                      also a property of your own; `find --help` has the variables
   katakv-model check --actors                         the quick scopes as Stateright actors: twice as long
   katakv-model check full --seconds 60                every exhaustive scope, a minute each at most
   katakv-model check storm --seconds 600 --seed 7     random walks through a large scope; exit code 3
 
 Exit codes:
-  0    every property holds in every state
+  0    no property is violated in any state; the table says which were not exercised
   1    a property is violated, or a witness is missing
   2    wrong usage
   3    nothing was found, but not every state was seen
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
-    /// What to check: a set (quick, standard, full, deep) or scopes by name.
+    /// What to check: a set (quick, standard, full, deep) or scopes by name, or TOML files.
     #[arg(value_name = "SET|SCOPE", default_value = "quick")]
     what: Vec<String>,
+    #[command(flatten)]
+    with: With,
+    /// A property of your own: an expression that must be true in every state.
+    #[arg(long, value_name = "EXPRESSION")]
+    always: Vec<String>,
     /// Search the Stateright actors instead of the faster model. Both have the same states and properties.
     #[arg(long)]
     actors: bool,
     /// Threads to search with. Scopes of the sets quick and standard are searched side by side, and share them.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
     threads: u8,
-    /// Seconds for each scope at most, instead of the scope's own limit.
-    #[arg(long)]
-    seconds: Option<u64>,
+    #[command(flatten)]
+    limits: Limits,
     /// The seed of the random walks through deep scopes.
     #[arg(long, default_value_t = 0)]
     seed: u64,
@@ -53,22 +63,36 @@ pub(crate) struct Args {
     /// Print the result as JSON.
     #[arg(long, conflicts_with = "coverage")]
     json: bool,
+    /// Also write the result to FILE as JUnit XML.
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
 }
 
-pub(crate) fn run(args: &Args) -> ExitCode {
-    let scopes = match scopes::named(&args.what) {
-        Ok(scopes) => scopes,
-        Err(unknown) => return no_such("set or scope", unknown, &scopes::names()),
-    };
+pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    let scopes = Vec::from_iter(
+        args.with
+            .scopes(&args.what)?
+            .into_iter()
+            .map(|scope| args.limits.on(scope)),
+    );
+    let own: Result<Vec<_>, _> = args.always.iter().map(|text| Question::against(text)).collect();
+    let own = own.map_err(|problem| error(USAGE, problem))?;
     let options = SearchOptions {
         threads: usize::from(args.threads),
         actors: args.actors,
         seed: args.seed,
         from: args.from,
         coverage: args.coverage,
-        seconds_max: args.seconds,
+        seconds_max: None,
     };
     interrupt::ends_early();
+    // First, since an expression may turn out to be wrong.
+    let mut own_cases = Vec::new();
+    for (text, question) in args.always.iter().zip(&own) {
+        for scope in &scopes {
+            own_cases.push(own_property(text, question, *scope)?);
+        }
+    }
     let print_line = |line: String| {
         if !args.json {
             say(line);
@@ -81,35 +105,67 @@ pub(crate) fn run(args: &Args) -> ExitCode {
         |_, _| {},
         |report| print_line(table::scope(report)),
     );
+    let verdicts = reports.iter().map(ScopeReport::verdict);
+    let worst = verdicts.chain(own_cases.iter().map(|case| case.verdict)).max();
+    let worst = worst.unwrap_or(Verdict::Holds);
     if args.json {
-        let run = json::check_report(&reports);
-        say(serde_json::to_string_pretty(&run).expect("names and numbers are JSON"));
+        let mut run = json::check_report(&reports);
+        let own = |case: &Case| json!({"name": case.name, "verdict": json::verdict_text(case.verdict), "text": case.text});
+        run["always"] = own_cases.iter().map(own).collect();
+        run["verdict"] = json::verdict_text(worst).into();
+        say(format_args!("{run:#}"));
     } else {
-        print(&reports);
+        print(&reports, &own_cases);
     }
+    let cases = Vec::from_iter(junit::of_check(&reports).into_iter().chain(own_cases));
+    junit::write(args.junit.as_deref(), "check", &cases).map_err(|problem| error(FAILURE, problem))?;
     if let Some(code) = interrupt::code() {
-        return code;
+        return Ok(code);
     }
     if args.coverage {
         say(format_args!("\n{}", coverage::render(&reports).trim_end()));
         if coverage::is_whole(&reports) == Some(false) {
-            return ExitCode::FAILURE;
+            return Ok(ExitCode::FAILURE);
         }
     }
-    match reports.iter().map(ScopeReport::verdict).max() {
-        None | Some(Verdict::Holds) => ExitCode::SUCCESS,
-        Some(Verdict::Fails) => ExitCode::FAILURE,
-        Some(Verdict::NotExhausted) => ExitCode::from(NOT_EXHAUSTED),
-    }
+    Ok(match worst {
+        Verdict::Holds => ExitCode::SUCCESS,
+        Verdict::Fails => ExitCode::FAILURE,
+        Verdict::NotExhausted => ExitCode::from(NOT_EXHAUSTED),
+    })
 }
 
-fn print(reports: &[ScopeReport]) {
+fn own_property(expression: &str, question: &Question, scope: Scope) -> Result<Case, ExitCode> {
+    let (verdict, text) = match find::ask(question, scope, None)? {
+        Answer::Unreachable(unique) => (
+            Verdict::Holds,
+            format!("true in all {} states", table::grouped(unique)),
+        ),
+        Answer::NotExhausted(so_far) => (Verdict::NotExhausted, format!("not exhausted: {so_far}")),
+        Answer::Found(steps) => (
+            Verdict::Fails,
+            format!("VIOLATED\n{}", text_of(&Trace::new(scope.name, None, steps))),
+        ),
+    };
+    let name = format!("`{expression}` in {}", scope.name);
+    Ok(Case { name, verdict, text })
+}
+
+fn text_of(trace: &Trace) -> String {
+    let text = trace
+        .with_violations()
+        .expect("the search has just taken these steps");
+    text.trim_end().to_owned()
+}
+
+/// The paths come last, so that the output is a file of traces.
+fn print(reports: &[ScopeReport], own_cases: &[Case]) {
     say(table::scopes_summary(reports).trim_end());
+    let (failed, others): (Vec<&Case>, _) = own_cases.iter().partition(|case| case.verdict == Verdict::Fails);
+    for case in others.into_iter().chain(failed) {
+        say(format_args!("\n{}: {}", case.name, case.text));
+    }
     for trace in reports.iter().filter_map(|report| report.counterexample.as_ref()) {
-        say(format_args!("\nA path to the violation in {}:", trace.scope));
-        match trace.system().and_then(|system| trace.describe(&system)) {
-            Ok(text) => say(text.trim_end()),
-            Err(error) => note(format_args!("error: {error}")),
-        }
+        say(format_args!("\nA path to the violation:\n{}", text_of(trace)));
     }
 }

@@ -1,10 +1,10 @@
 //! `diagram`.
 
-use super::{FAILURE, USAGE, error};
-use katakv_model::diagram::{self, TraceSteps};
+use super::output::Output;
+use super::scope_args::With;
+use super::{USAGE, error};
 use katakv_model::process::terminal::say;
 use katakv_model::show::trace_source;
-use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
@@ -13,6 +13,7 @@ Examples:
   katakv-model diagram early-vote-request -o early.svg             the shortest counterexample of a mutant
   katakv-model diagram tiny --witness \"a leader serves\" -o a.html  the shortest trace to a witness
   katakv-model diagram storm --walk 7 --steps 100 -o walk.html     a random walk
+  katakv-model diagram lost.trace -o lost.itf.json                 a trace for the tools of Quint and Apalache
   katakv-model diagram traces.jsonl --trace 17 -o 17.html          one trace of a file
 
 Exit codes:
@@ -22,6 +23,8 @@ Exit codes:
 pub(crate) struct Args {
     /// A mutant, a scope, or a file with traces.
     trace: String,
+    #[command(flatten)]
+    with: With,
     /// In a scope: the witness that the trace leads to.
     #[arg(long, value_name = "NAME")]
     witness: Option<String>,
@@ -42,41 +45,23 @@ pub(crate) struct Args {
         conflicts_with = "walk"
     )]
     number: usize,
-    /// The file to write: .svg for the picture, .html for a page with the whole state of each step.
-    #[arg(long, short, value_name = "FILE", value_parser = drawable)]
-    output: PathBuf,
+    /// The file to write: .svg for the picture, .html for a page with the whole state of each step; .trace, .json or
+    /// .itf.json for the trace itself.
+    #[arg(long, short, value_name = "FILE", value_parser = Output::parse)]
+    output: Output,
 }
 
-fn drawable(name: &str) -> Result<PathBuf, &'static str> {
-    let path = PathBuf::from(name);
-    match is_page(&path) || path.extension().is_some_and(|extension| extension == "svg") {
-        true => Ok(path),
-        false => Err("the name must end in .svg or .html"),
-    }
-}
-
-fn is_page(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "html")
-}
-
-pub(crate) fn run(args: &Args) -> ExitCode {
+pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    let name = match args.with.is_given() {
+        true => args.with.scope(&args.trace)?.name,
+        false => &args.trace,
+    };
     let found = match args.walk {
-        Some(number) => trace_source::walk(&args.trace, args.seed, number, args.steps),
-        None => trace_source::find(&args.trace, args.witness.as_deref(), args.number),
+        Some(number) => trace_source::walk(name, args.seed, number, args.steps),
+        None => trace_source::find(name, args.witness.as_deref(), args.number),
     };
-    let trace = match found {
-        Ok(trace) => trace,
-        Err(problem) => return error(USAGE, problem),
-    };
-    let drawn = TraceSteps::of(&trace).map(|steps| match is_page(&args.output) {
-        true => diagram::page(&steps),
-        false => diagram::picture(&steps),
-    });
-    let output = args.output.display();
-    match drawn.map(|drawn| std::fs::write(&args.output, drawn)) {
-        Ok(Ok(())) => say(format_args!("{output}: {} steps", trace.steps.len())),
-        Ok(Err(problem)) => return error(FAILURE, format_args!("cannot write {output}: {problem}")),
-        Err(problem) => return error(FAILURE, problem),
-    }
-    ExitCode::SUCCESS
+    let trace = found.map_err(|problem| error(USAGE, problem))?;
+    args.output.write(&trace)?;
+    say(format_args!("{}: {} steps", args.output.name, trace.steps.len()));
+    Ok(ExitCode::SUCCESS)
 }

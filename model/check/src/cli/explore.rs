@@ -1,17 +1,21 @@
 //! `explore`.
 
-use super::{FAILURE, USAGE, each, error, interrupt};
-use katakv_model::mutants::{self, Mutant};
+use super::scope_args::With;
+use super::{FAILURE, USAGE, error, interrupt};
 use katakv_model::process::terminal::{ParallelProgress, say};
 use katakv_model::search::shortest;
 use katakv_model::show::{explore, trace_source};
 use katakv_model::{ScopeSet, System, Trace, scopes};
 use std::process::ExitCode;
 
+pub(super) const PORT: u16 = 3000;
+pub(super) const STATES: usize = 500_000;
+
 #[derive(clap::Args)]
 #[command(after_help = "\
 Click an action to take it. The page shows which properties hold in the state that follows. \"Run to completion\"
-starts Stateright's search; before that, the list of properties on the left says nothing.
+starts Stateright's search; before that, the list of properties on the left says nothing. \"Save this path\" gives a file
+that every command reads.
 
 Examples:
   katakv-model explore tiny                           from the beginning; every possible action is a link
@@ -24,15 +28,17 @@ Exit codes:
   2    wrong usage, or no such trace
   130  ended with Ctrl-C, which is the normal way to end it")]
 pub(crate) struct Args {
-    /// The scope.
+    /// The scope: a name, or a TOML file.
     #[arg(required_unless_present_any = ["trace", "mutant"])]
     scope: Option<String>,
+    #[command(flatten)]
+    with: With,
     /// Run under this wrong protocol, and open at the end of its shortest counterexample. Without a scope,
     /// use the mutant's own.
     #[arg(long)]
     mutant: Option<String>,
-    /// Open at the end of the trace in this file: JSON, one trace a line, or text.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["scope", "mutant"])]
+    /// Open at the end of the trace in this file: text or JSON.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["scope", "mutant", "with"])]
     trace: Option<String>,
     /// Which trace of the file, counted from 0.
     #[arg(long, value_name = "N", default_value_t = 0, requires = "trace")]
@@ -41,23 +47,31 @@ pub(crate) struct Args {
     #[arg(long)]
     actors: bool,
     /// The port on the loopback interface.
-    #[arg(long, default_value_t = 3000)]
+    #[arg(long, default_value_t = PORT)]
     port: u16,
     /// "Run to completion" ends after so many states. It keeps its queue in memory.
-    #[arg(long, value_name = "N", default_value_t = 500_000)]
+    #[arg(long, value_name = "N", default_value_t = STATES)]
     states: usize,
 }
 
-pub(crate) fn run(args: &Args) -> ExitCode {
-    let (trace, about) = match target(args) {
-        Ok(target) => target,
-        Err(code) => return code,
-    };
+pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    let (trace, about) = target(args)?;
     interrupt::ends_with("the Explorer is stopped");
-    let served = explore::serve(&trace, args.actors, args.port, args.states, |address| {
+    serve(&trace, &about, args.actors, args.port, args.states)
+}
+
+/// Serves until the process ends.
+pub(super) fn serve(
+    trace: &Trace,
+    about: &str,
+    actors: bool,
+    port: u16,
+    states: usize,
+) -> Result<ExitCode, ExitCode> {
+    let served = explore::serve(trace, actors, port, states, |address| {
         say(format_args!("Open {address}\n{about}"));
         if scopes::find(&trace.scope).is_some_and(|scope| scope.set != ScopeSet::Quick) {
-            let (scope, states) = (&trace.scope, args.states);
+            let scope = &trace.scope;
             say(format_args!(
                 "\"Run to completion\" ends after {states} states, and the scope {scope} may have more. `check \
                  {scope}` searches it completely."
@@ -65,10 +79,8 @@ pub(crate) fn run(args: &Args) -> ExitCode {
         }
         say("End it with Ctrl-C.");
     });
-    match served {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(problem) => error(FAILURE, problem),
-    }
+    served.map_err(|problem| error(FAILURE, problem))?;
+    Ok(ExitCode::SUCCESS)
 }
 
 /// The path to the state on which the Explorer opens, and a sentence about it; or the exit code.
@@ -79,14 +91,9 @@ fn target(args: &Args) -> Result<(Trace, String), ExitCode> {
         let about = format!("It shows the end of a trace of {} steps.", trace.steps.len());
         return Ok((trace, about));
     }
-    let all = || mutants::ALL.iter().collect();
-    let mutant: Option<&'static Mutant> = match &args.mutant {
-        Some(name) => Some(each("mutant", std::slice::from_ref(name), all, |mutant| mutant.name)?[0]),
-        None => None,
-    };
-    let own = mutant.map(|mutant| mutant.scope.to_owned());
-    let named = args.scope.clone().or(own);
-    let scope = each("scope", named.as_slice(), scopes::all, |scope| scope.name)?[0];
+    let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
+    let named = args.scope.as_deref().or(mutant.map(|mutant| mutant.scope));
+    let scope = args.with.scope(named.expect("clap asks for one of them"))?;
     let beginning = Trace::new(scope.name, args.mutant.as_deref(), Vec::new());
     let Some(mutant) = mutant else {
         let about = "It opens at the start. Every possible action is a link.";
@@ -95,7 +102,9 @@ fn target(args: &Args) -> Result<(Trace, String), ExitCode> {
     // In a large scope this takes a while.
     let progress = ParallelProgress::new(shortest::UNIQUE_MAX, "states at most, for a counterexample");
     let system = System::new(scope, mutant.rules);
-    let counterexample = shortest::counterexample(&system, Some(mutant.name), |unique| progress.show(unique));
+    let golden = trace_source::golden_counterexample(mutant).filter(|trace| trace.scope == scope.name);
+    let search = || shortest::counterexample(&system, Some(mutant.name), |unique| progress.show(unique));
+    let counterexample = golden.or_else(search);
     progress.clear();
     let (name, description) = (mutant.name, mutant.description);
     Ok(match counterexample {

@@ -4,7 +4,7 @@ use katakv_model::diagram::wrap;
 use katakv_model::mutants::{self, Killer};
 use katakv_model::process::terminal::say;
 use katakv_model::properties::witnesses;
-use katakv_model::{ScopeSet, properties, scopes};
+use katakv_model::{Scope, ScopeSet, properties, scopes};
 use std::process::ExitCode;
 
 pub(crate) fn scopes() -> ExitCode {
@@ -13,6 +13,22 @@ pub(crate) fn scopes() -> ExitCode {
         for scope in scopes::all().into_iter().filter(|scope| scope.set == set) {
             item(scope.name, &[scope.description, &scope.bounds()]);
         }
+    }
+    ExitCode::SUCCESS
+}
+
+pub(crate) fn keys() -> ExitCode {
+    say(
+        "# A scope as a file. Name the scope that it `extends`, and keep only the keys in which it differs.\n\
+         # `losses` is a count and the kinds, as in [1, [\"Disk\", \"Record\", { Latest = 1 }]].\n\
+         # A `client` is as in { writes = [\"Leader\"], reads = 2 }.\n\
+         extends = \"base\"",
+    );
+    for (key, value) in Scope::BASE.fields() {
+        say(format_args!(
+            "{key} = {}",
+            value.to_string().replace("null", "\"none\"")
+        ));
     }
     ExitCode::SUCCESS
 }

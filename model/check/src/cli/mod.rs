@@ -7,19 +7,26 @@ mod check;
 mod completions;
 mod diagram;
 mod explore;
+mod find;
 mod golden;
 mod interrupt;
 mod list;
 mod mutants;
+mod output;
 mod report;
+mod scope_args;
 
 use clap::{Parser, Subcommand};
+use katakv_model::mutants::Mutant;
 use katakv_model::process::terminal::note;
+use katakv_model::show::suggest;
 use std::fmt::Display;
 use std::process::ExitCode;
 
 const FAILURE: u8 = 1;
 const USAGE: u8 = 2;
+/// Nothing was found, but not every state was seen.
+const NOT_EXHAUSTED: u8 = 3;
 
 /// Model checker of KataKV's replication protocol.
 ///
@@ -34,6 +41,8 @@ Examples:
   katakv-model check                                  check the quick scopes
   katakv-model check full                             check all scopes that can be exhausted
   katakv-model check deep --seconds 60 --seed 7       random walks: they find mistakes, and prove nothing
+  katakv-model check tiny --with writes=2,crashes=1   a scope with your own bounds
+  katakv-model find tiny 'n0.commit < n1.commit'      the shortest path to where this is true
   katakv-model mutants                                check that every wrong protocol is caught
   katakv-model mutants no-owner-check --trace         print how one of them fails, step by step
   katakv-model diagram no-owner-check -o lost.html    the same as a page, with the whole state of each step
@@ -49,6 +58,8 @@ pub(crate) struct Args {
 enum Command {
     /// Search scopes, and print which properties hold.
     Check(check::Args),
+    /// Find the shortest path to a state that you describe, or show that there is none.
+    Find(find::Args),
     /// Search counterexamples of wrong protocols. Each must violate a property, or never show a witness.
     Mutants(mutants::Args),
     /// Draw a trace: as a picture, or as a page with the whole state of each step.
@@ -60,7 +71,11 @@ enum Command {
     /// Serve Stateright's Explorer for a scope, a mutant or a trace.
     Explore(explore::Args),
     /// List the scopes: what each is for, and its bounds.
-    Scopes,
+    Scopes {
+        /// List the keys of `--with` and of scope files instead, as a file to start from.
+        #[arg(long)]
+        keys: bool,
+    },
     /// List the properties, their witnesses, and the mutants.
     Properties,
     /// Print a script that completes the command in a shell.
@@ -68,39 +83,32 @@ enum Command {
 }
 
 pub(crate) fn run(args: Args) -> ExitCode {
-    match args.command {
+    let ended = match args.command {
         Command::Check(args) => check::run(&args),
+        Command::Find(args) => find::run(&args),
         Command::Mutants(args) => mutants::run(&args),
         Command::Diagram(args) => diagram::run(&args),
-        Command::Golden(args) => golden::run(&args),
-        Command::Report(args) => report::run(&args),
+        Command::Golden(args) => Ok(golden::run(&args)),
+        Command::Report(args) => Ok(report::run(&args)),
         Command::Explore(args) => explore::run(&args),
-        Command::Scopes => list::scopes(),
-        Command::Properties => list::properties(),
-        Command::Completions(args) => completions::run(&args),
-    }
+        Command::Scopes { keys: false } => Ok(list::scopes()),
+        Command::Scopes { keys: true } => Ok(list::keys()),
+        Command::Properties => Ok(list::properties()),
+        Command::Completions(args) => Ok(completions::run(&args)),
+    };
+    ended.unwrap_or_else(|early| early)
 }
 
-/// The items with these names, or all items if there are no names. An unknown name is an error.
-fn each<T>(
-    what: &str,
-    names: &[String],
-    all: impl Fn() -> Vec<T>,
-    name_of: impl Fn(&T) -> &'static str,
-) -> Result<Vec<T>, ExitCode> {
-    let mut items = all();
-    let known: Vec<&str> = items.iter().map(&name_of).collect();
-    if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
-        return Err(no_such(what, unknown, &known));
-    }
-    items.retain(|item| names.is_empty() || names.iter().any(|name| name == name_of(item)));
-    Ok(items)
+fn mutant(name: &str) -> Result<&'static Mutant, ExitCode> {
+    let known = || Vec::from_iter(katakv_model::mutants::ALL.iter().map(|mutant| mutant.name));
+    katakv_model::mutants::find(name).ok_or_else(|| no_such("mutant", name, &known()))
 }
 
+/// A mutant or a property.
 fn no_such(what: &str, unknown: &str, known: &[&str]) -> ExitCode {
     error(
         USAGE,
-        format_args!("unknown {what} {unknown:?}; known: {}", known.join(", ")),
+        suggest::unknown(what, unknown, known, "`katakv-model properties`"),
     )
 }
 

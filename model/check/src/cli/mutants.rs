@@ -1,13 +1,17 @@
 //! `mutants`.
 
-use super::{each, interrupt, no_such, success};
+use super::scope_args::With;
+use super::{FAILURE, error, interrupt, no_such, success};
 use katakv_model::mutants::{self, Killer, Mutant};
 use katakv_model::process::terminal::{ParallelProgress, say};
+use katakv_model::search::check::Verdict;
 use katakv_model::search::matrix::Matrix;
 use katakv_model::search::mutant_search::{self, MutantResult};
 use katakv_model::search::recoverability;
-use katakv_model::{ReplayError, Trace, properties};
+use katakv_model::show::junit::{self, Case};
+use katakv_model::{ReplayError, properties};
 use std::fmt::Write;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
@@ -27,6 +31,14 @@ pub(crate) struct Args {
     /// The mutants to search; all of them by default.
     #[arg(value_name = "MUTANT")]
     mutants: Vec<String>,
+    /// Search this scope, a name or a TOML file, instead of each mutant's own.
+    #[arg(long)]
+    scope: Option<String>,
+    #[command(flatten)]
+    with: With,
+    /// Also write the result to FILE as JUnit XML.
+    #[arg(long, value_name = "FILE", conflicts_with = "until")]
+    junit: Option<PathBuf>,
     /// Print the matrix of mutants and properties as JSON.
     #[arg(long, conflicts_with = "trace")]
     json: bool,
@@ -40,14 +52,27 @@ pub(crate) struct Args {
     until: Option<String>,
 }
 
-pub(crate) fn run(args: &Args) -> ExitCode {
-    let all = || mutants::ALL.iter().collect();
-    let mutants = match each("mutant", &args.mutants, all, |mutant| mutant.name) {
-        Ok(mutants) => mutants,
-        Err(code) => return code,
+/// The mutants that were asked for, each with the scope to search.
+fn chosen(args: &Args) -> Result<Vec<&'static Mutant>, ExitCode> {
+    args.mutants
+        .iter()
+        .try_for_each(|name| super::mutant(name).map(drop))?;
+    let is_named =
+        |mutant: &&Mutant| args.mutants.is_empty() || args.mutants.iter().any(|name| name == mutant.name);
+    let in_its_scope = |mutant: &'static Mutant| {
+        let scope = args
+            .with
+            .scope(args.scope.as_deref().unwrap_or(mutant.scope))?
+            .name;
+        Ok(&*Box::leak(Box::new(Mutant { scope, ..*mutant })))
     };
+    mutants::ALL.iter().filter(is_named).map(in_its_scope).collect()
+}
+
+pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    let mutants = chosen(args)?;
     if let Some(name) = &args.until {
-        return until(&mutants, name);
+        return Ok(until(&mutants, name));
     }
     interrupt::ends_early();
     let results = search_mutants(&mutants);
@@ -63,7 +88,17 @@ pub(crate) fn run(args: &Args) -> ExitCode {
         parts.extend(traces.map(|text| text.expect("the search has just taken these steps")));
     }
     say(parts.join("\n").trim_end());
-    interrupt::code().unwrap_or_else(|| success(matrix.holds()))
+    let cases = Vec::from_iter(results.iter().map(|result| Case {
+        name: result.mutant.name.to_owned(),
+        verdict: if result.as_expected() {
+            Verdict::Holds
+        } else {
+            Verdict::Fails
+        },
+        text: counterexample(result).unwrap_or_default(),
+    }));
+    junit::write(args.junit.as_deref(), "mutants", &cases).map_err(|problem| error(FAILURE, problem))?;
+    Ok(interrupt::code().unwrap_or_else(|| success(matrix.holds())))
 }
 
 /// Prints the shortest path on which each of the mutants violates the property called `name`.
@@ -77,7 +112,9 @@ fn until(mutants: &[&'static Mutant], name: &str) -> ExitCode {
         say(title(mutant));
         match mutant_search::trace_until(mutant, property) {
             Some(trace) => {
-                let text = steps_and_violations(&trace).expect("the search has just taken these steps");
+                let text = trace
+                    .with_violations()
+                    .expect("the search has just taken these steps");
                 say(text.trim_end());
             }
             None => {
@@ -109,7 +146,7 @@ fn counterexample(result: &MutantResult) -> Result<String, ReplayError> {
     } = result;
     let mut text = title(mutant) + "\n";
     if let Some(trace) = &result.trace {
-        text += &steps_and_violations(trace)?;
+        text += &trace.with_violations()?;
     }
     let mut reasons = Vec::new();
     if killed_by.contains(&recoverability::NAME) {
@@ -126,7 +163,7 @@ fn counterexample(result: &MutantResult) -> Result<String, ReplayError> {
     }
     if !result.as_expected() {
         let killer = mutant.killed_by.name();
-        reasons.push(format!("NOT AS EXPECTED: “{killer}” should catch it."));
+        reasons.push(format!("# NOT AS EXPECTED: “{killer}” should catch it."));
     }
     for reason in reasons {
         // Writing to a string cannot fail.
@@ -137,14 +174,4 @@ fn counterexample(result: &MutantResult) -> Result<String, ReplayError> {
 
 fn title(mutant: &Mutant) -> String {
     format!("{}: {}.", mutant.name, mutant.description)
-}
-
-/// The steps of a trace, and which properties are violated after the last one.
-fn steps_and_violations(trace: &Trace) -> Result<String, ReplayError> {
-    let system = trace.system()?;
-    let mut text = trace.describe(&system)?;
-    for violation in trace.violations(&system)? {
-        text += &format!("      After this, {violation}\n");
-    }
-    Ok(text)
 }

@@ -1,7 +1,7 @@
 //! `report`.
 
 use super::mutants::search_mutants;
-use super::{FAILURE, error, interrupt, no_such, success};
+use super::{FAILURE, USAGE, error, interrupt, success};
 use katakv_model::mutants::{self, Mutant};
 use katakv_model::process::terminal::say;
 use katakv_model::report::{PartResult, Report};
@@ -39,9 +39,9 @@ pub(crate) fn run(args: &Args) -> ExitCode {
     } else {
         &args.what
     };
-    let scopes = match scopes::named(what) {
+    let scopes = match scopes::all_chosen(what, "") {
         Ok(scopes) => scopes,
-        Err(unknown) => return no_such("set or scope", unknown, &scopes::names()),
+        Err(problem) => return error(USAGE, problem),
     };
     let cannot_write = |problem: std::io::Error| {
         let directory = args.directory.display();

@@ -73,6 +73,15 @@ pub(super) fn of(step: &Step<'_>) -> Vec<Change> {
     changes.0
 }
 
+/// Marks the step in which a mutant first departs from the sound protocol.
+pub(super) fn mistake() -> Change {
+    Change {
+        kind: Kind::Fault,
+        label: "the mistake".to_owned(),
+        details: ": the sound protocol does something else here".to_owned(),
+    }
+}
+
 fn faults(changes: &mut Changes, action: &Action, before: &Replica, after: &Replica) {
     let mut fault = |label, details| changes.add(Kind::Fault, label, details);
     match action {

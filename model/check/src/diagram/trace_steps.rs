@@ -10,9 +10,10 @@ use crate::transitions::action::Action;
 use crate::transitions::step::Step;
 use crate::transitions::system::System;
 use crate::world::client::CLIENT;
+use crate::world::ledger::Ack;
 use crate::world::state::State;
 use crate::{mutants, properties};
-use katakv_core::{NodeId, Role};
+use katakv_core::{NodeId, Role, SessionRead, Sound, Store};
 use serde::Serialize;
 
 /// A trace, prepared for drawing.
@@ -93,7 +94,7 @@ pub(crate) fn build_steps(
 ) -> TraceSteps {
     let mut sent_messages = SentMessages::new(system.scope.network);
     let mut violated_before = 0;
-    let mut steps = Vec::new();
+    let (mut steps, departs) = (Vec::new(), departure(system, states, actions));
     for (number, state) in states.iter().enumerate() {
         let violated = properties::violated(system, state);
         let mut step = DrawnStep {
@@ -120,6 +121,12 @@ pub(crate) fn build_steps(
             step.node = Some(action.node());
             step.description = action.describe(before);
             step.changes = changes::of(&taken);
+            if departs == Some(number) {
+                step.changes.insert(0, changes::mistake());
+            }
+        }
+        if !step.violations.is_empty() {
+            step.violations.extend(sessions(system, state, violated));
         }
         steps.push(step);
     }
@@ -137,6 +144,59 @@ pub(crate) fn build_steps(
         steps,
         sent_messages,
     }
+}
+
+/// The number of the first step in which the sound protocol would do something else.
+fn departure(system: &System, states: &[State], actions: &[Action]) -> Option<usize> {
+    let sound = System::new(system.scope, &Sound);
+    let outcome = |system: &System, before, action| {
+        let transition = system.perform(before, action)?;
+        Some((transition.state.replicas, transition.effects))
+    };
+    let mut steps = (1..).zip(states.iter().zip(actions));
+    let departs = steps
+        .find(|(_, (before, action))| outcome(system, before, action) != outcome(&sound, before, action));
+    departs.map(|(number, _)| number)
+}
+
+/// If a property of sessions is violated: what each session would get from each replica.
+fn sessions(system: &System, state: &State, violated: u64) -> Vec<String> {
+    let of_sessions = [
+        "read your writes",
+        "no silent loss",
+        "compaction keeps the epoch history",
+    ];
+    if !properties::names(violated)
+        .iter()
+        .any(|name| of_sessions.contains(name))
+    {
+        return Vec::new();
+    }
+    let session = |ack: &Ack| {
+        let answers = state.replicas.each_ref().map(|replica| {
+            let node = replica.node();
+            let words = |answer| match (answer, node.store().get(system.key())) {
+                (SessionRead::Answer, Some(found)) => String::from_utf8_lossy(&found.value).into_owned(),
+                (SessionRead::Answer, None) => "no value".to_owned(),
+                (SessionRead::NotCaughtUp, _) => "NotCaughtUp".to_owned(),
+                (SessionRead::Lost(_), _) => "LOST".to_owned(),
+            };
+            let given = words(system.rules.session_read(node.log(), node.applied(), ack.at));
+            match words(katakv_core::session_read(node.log(), node.applied(), ack.at)) {
+                right if right == given => format!("{} answers {given}", node.id()),
+                right => format!(
+                    "{} answers {given}, which is WRONG: it must be {right}",
+                    node.id()
+                ),
+            }
+        });
+        format!(
+            "The session that wrote v{} reads: {}.",
+            ack.write,
+            answers.join("; ")
+        )
+    };
+    state.ledger.acks.iter().map(session).collect()
 }
 
 fn initial_text(state: &State) -> String {

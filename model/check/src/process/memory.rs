@@ -2,8 +2,16 @@
 
 /// Resident memory in MiB, or 0 where the system does not report it.
 pub(crate) fn resident_mib() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find(|line| line.starts_with("VmRSS:"));
-    let kib = line.and_then(|line| line.split_whitespace().nth(1)?.parse::<u64>().ok());
-    kib.unwrap_or(0) / 1024
+    mib("/proc/self/status", "VmRSS:").unwrap_or(0)
+}
+
+/// How many MiB the machine has left, if the system reports it.
+pub fn free_mib() -> Option<u64> {
+    mib("/proc/meminfo", "MemAvailable:")
+}
+
+fn mib(file: &str, key: &str) -> Option<u64> {
+    let text = std::fs::read_to_string(file).ok()?;
+    let kib = text.lines().find_map(|line| line.strip_prefix(key))?;
+    Some(kib.split_whitespace().next()?.parse::<u64>().ok()? / 1024)
 }

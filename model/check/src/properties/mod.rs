@@ -6,6 +6,7 @@
 //! | `oracle.rs` | a second, naive implementation of applying a log, to compare the protocol's with |
 //! | `queries.rs` | what properties and witnesses ask of a state |
 //! | `cache.rs` | where every property is known to hold |
+//! | `subjects.rs` | what each property is about: without it, the property is not exercised |
 //! | `witnesses/` | what must happen somewhere, so that no property holds only because nothing happens |
 
 mod applied_as_specified;
@@ -50,6 +51,7 @@ mod sick_leader_steps_down;
 mod stale_reads_report_lag;
 mod state_machine_safety;
 mod steps;
+pub(crate) mod subjects;
 mod transaction_outcomes_final;
 mod transfer_target_caught_up;
 pub mod witnesses;

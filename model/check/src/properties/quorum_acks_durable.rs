@@ -63,7 +63,9 @@ fn copies_promised(system: &System, state: &State, ack: &Ack) -> usize {
         (state.ledger.is_rebuilding(node.id()) && !follows_promotion(system, state, replica, ack))
             || (state.ledger.has_gone_back(node.id()) && !has_recovered && lacks_it())
     };
-    copies - state.replicas.iter().filter(is_excused).count()
+    // Disks that are lost together get one excuse. So such a scope shows what the promise does not cover.
+    let excused_max = if system.scope.losses_at_once { 1 } else { REPLICAS };
+    copies - state.replicas.iter().filter(is_excused).take(excused_max).count()
 }
 
 /// Whether the write comes after the entry that promotes this learner. Then its lost disk did not have it.

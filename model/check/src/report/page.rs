@@ -9,6 +9,7 @@ use crate::search::check::Verdict;
 use crate::search::coverage;
 use crate::search::matrix::Matrix;
 use crate::search::mutant_search::MutantResult;
+use crate::search::verdicts::{self, PropertyVerdict};
 use crate::show::table::grouped;
 
 /// The whole page.
@@ -74,7 +75,7 @@ fn scopes(report: &Report) -> String {
             .iter()
             .filter(|sample| sample.scope == checked.scope.name);
         let verdict = match checked.verdict() {
-            Verdict::Holds => classed("good", "all hold"),
+            Verdict::Holds => classed("good", &verdicts::counted(std::slice::from_ref(checked))),
             Verdict::NotExhausted => classed("open", "not exhausted"),
             Verdict::Fails => classed("bad", "fails"),
         };
@@ -103,14 +104,13 @@ fn scopes(report: &Report) -> String {
 
 fn properties(report: &Report) -> String {
     let rows = properties::ALL.iter().map(|property| {
-        let mut checked = report.checked.iter();
-        let violated = checked.find(|checked| checked.violated.contains(&property.name));
-        let open = report.checked.iter().find(|checked| !checked.exhausted);
-        let verdict = match (violated, open) {
-            (Some(checked), _) => classed("bad", &format!("violated in {}", checked.scope.name)),
-            (None, Some(checked)) => classed("open", &format!("not exhausted: {}", checked.scope.name)),
-            (None, None) => classed("good", "holds"),
+        let verdict = PropertyVerdict::of(property.name, &report.checked);
+        let class = match verdict {
+            PropertyVerdict::Violated(_) => "bad",
+            PropertyVerdict::NotExhausted(_) | PropertyVerdict::NotExercised => "open",
+            PropertyVerdict::Holds => "good",
         };
+        let verdict = classed(class, &verdict.to_string());
         let (description, source) = (escape(property.description), escape(property.source));
         let details = format!("<td>{description} <span class=\"aside\">({source})</span></td>");
         format!("{}{verdict}{details}", cell(property.name))

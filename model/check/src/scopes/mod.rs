@@ -1,157 +1,52 @@
-//! The scopes: bounded worlds that a search goes through, one a file, in three sets.
+//! The scopes: bounded worlds that a search goes through. Each is a TOML file beside this one, as a user's own would be.
 
-mod bounded;
-mod catchup;
-mod client;
-mod client_evicted;
-mod client_writes;
-mod clocks;
-mod compaction;
-mod compaction_crash;
-mod duplicating;
-mod epochs;
-mod expiry;
-mod expiry_crash;
-mod expiry_snapshot;
-mod failover;
-mod fate;
-mod heartbeats;
-mod increments;
-mod increments_crash;
-mod main;
-mod overtaken;
-mod pipeline;
-mod pre_vote;
-mod push;
-mod quarantine;
-mod quarantine_snapshot;
-mod quorum;
-mod quorum_disks;
-mod read_crash;
-mod read_maintenance;
-mod read_rounds;
-mod reader;
-mod reads;
-mod rebuild;
-mod rebuild_crash;
-mod rebuild_damage;
-mod rebuild_maintenance;
-mod rebuild_quorum;
-mod rebuild_reads;
-mod rebuild_snapshot;
-mod rebuild_twice;
-mod recall;
-mod recall_snapshot;
-mod recall_unanswered;
-mod refusals;
-mod restored;
-mod restored_later;
-mod restored_twice;
-mod retried_conflict;
-mod retried_crash;
-mod retried_duplicating;
-mod retried_rebuild;
-mod retried_refusals;
-mod retried_restored;
-mod retried_snapshot;
-mod retried_transfer;
-mod retries;
-mod router;
-mod sick_leader;
-mod snapshot;
-mod storm;
-mod streams;
-mod succession;
-mod takeover;
-mod three_epochs;
-mod tiny;
-mod transactions;
-mod transfer;
-mod transfers_and_elections;
-mod versions;
-mod votes;
+mod bounds;
+mod file;
 
-use crate::transitions::action::{Loss, StoreAfterCrash};
-use crate::world::client::Script;
-use crate::world::network::NetworkKind;
-use crate::world::scope::{Disks, Scope, Start, Stop};
+pub use bounds::ScopeError;
+
+use crate::show::suggest;
+use crate::world::scope::Scope;
 use crate::world::scope_set::ScopeSet;
-use katakv_core::{AckLevel, Limits};
+use std::path::Path;
+use std::sync::LazyLock;
 
-/// Every scope.
+macro_rules! files {
+    ($($name:literal)*) => { [$(($name, include_str!(concat!($name, ".toml")))),*] };
+}
+
+/// A scope comes after the one that it extends.
+const FILES: &[(&str, &str)] = &files! {
+    "tiny" "takeover" "epochs" "votes" "succession" "client" "client-writes" "reader" "push" "failover"
+    "pipeline" "duplicating" "overtaken" "heartbeats" "catchup" "main" "three-epochs" "bounded" "storm"
+    "streams" "pre-vote" "quorum" "quorum-disks" "compaction" "compaction-crash" "snapshot" "transactions"
+    "versions" "fate" "reads" "read-rounds" "read-maintenance" "read-crash" "transfer"
+    "transfers-and-elections" "sick-leader" "quarantine" "quarantine-snapshot" "refusals" "rebuild"
+    "rebuild-crash" "rebuild-reads" "rebuild-twice" "rebuild-snapshot" "rebuild-damage" "rebuild-quorum"
+    "rebuild-maintenance" "restored" "restored-later" "restored-twice" "recall" "recall-snapshot"
+    "recall-unanswered" "retries" "client-evicted" "retried-conflict" "retried-crash" "retried-duplicating"
+    "retried-rebuild" "retried-restored" "retried-transfer" "increments" "increments-crash" "retried-snapshot"
+    "retried-refusals" "router" "expiry" "clocks" "expiry-crash" "expiry-snapshot"
+};
+
+static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {
+    let mut all: Vec<Scope> = Vec::new();
+    for (name, text) in FILES {
+        let earlier = |name: &str| Ok(among(&all, name).expect("it comes earlier"));
+        let scope = file::parse(text, earlier).unwrap_or_else(|error| panic!("{name}.toml: {error}"));
+        all.push(Scope { name, ..scope });
+    }
+    all
+});
+
+fn among(scopes: &[Scope], name: &str) -> Option<Scope> {
+    let mut scopes = scopes.iter().chain([&Scope::BASE]);
+    scopes.find(|scope| scope.name == name).copied()
+}
+
+/// Every scope that is built in.
 pub fn all() -> Vec<Scope> {
-    vec![
-        tiny::SCOPE,
-        takeover::SCOPE,
-        epochs::SCOPE,
-        votes::SCOPE,
-        succession::SCOPE,
-        client::SCOPE,
-        client_writes::SCOPE,
-        reader::SCOPE,
-        push::SCOPE,
-        failover::SCOPE,
-        pipeline::SCOPE,
-        duplicating::SCOPE,
-        overtaken::SCOPE,
-        heartbeats::SCOPE,
-        catchup::SCOPE,
-        main::SCOPE,
-        three_epochs::SCOPE,
-        bounded::SCOPE,
-        storm::SCOPE,
-        streams::SCOPE,
-        pre_vote::SCOPE,
-        quorum::SCOPE,
-        quorum_disks::SCOPE,
-        compaction::SCOPE,
-        compaction_crash::SCOPE,
-        snapshot::SCOPE,
-        transactions::SCOPE,
-        versions::SCOPE,
-        fate::SCOPE,
-        reads::SCOPE,
-        read_rounds::SCOPE,
-        read_maintenance::SCOPE,
-        read_crash::SCOPE,
-        transfer::SCOPE,
-        transfers_and_elections::SCOPE,
-        sick_leader::SCOPE,
-        quarantine::SCOPE,
-        quarantine_snapshot::SCOPE,
-        refusals::SCOPE,
-        rebuild::SCOPE,
-        rebuild_crash::SCOPE,
-        rebuild_reads::SCOPE,
-        rebuild_twice::SCOPE,
-        rebuild_snapshot::SCOPE,
-        rebuild_damage::SCOPE,
-        rebuild_quorum::SCOPE,
-        rebuild_maintenance::SCOPE,
-        restored::SCOPE,
-        restored_later::SCOPE,
-        restored_twice::SCOPE,
-        recall::SCOPE,
-        recall_snapshot::SCOPE,
-        recall_unanswered::SCOPE,
-        retries::SCOPE,
-        client_evicted::SCOPE,
-        retried_conflict::SCOPE,
-        retried_crash::SCOPE,
-        retried_duplicating::SCOPE,
-        retried_rebuild::SCOPE,
-        retried_restored::SCOPE,
-        retried_transfer::SCOPE,
-        increments::SCOPE,
-        increments_crash::SCOPE,
-        retried_snapshot::SCOPE,
-        retried_refusals::SCOPE,
-        router::SCOPE,
-        expiry::SCOPE,
-        clocks::SCOPE,
-        expiry_crash::SCOPE,
-        expiry_snapshot::SCOPE,
-    ]
+    ALL.clone()
 }
 
 /// The scopes that are checked when `set` is asked for.
@@ -160,12 +55,14 @@ pub fn of(set: ScopeSet) -> Vec<Scope> {
     all().into_iter().filter(includes).collect()
 }
 
+fn set(name: &str) -> Option<ScopeSet> {
+    ScopeSet::ALL.into_iter().find(|set| set.name() == name)
+}
+
 /// The scopes with these names, in the order of [`all`]. A name is that of a scope or of a set. Returns the
 /// first unknown name if there is one.
 pub fn named(names: &[String]) -> Result<Vec<Scope>, &str> {
-    let set = |name: &str| ScopeSet::ALL.into_iter().find(|set| set.name() == name);
-    let is_unknown = |name: &&String| set(name).is_none() && find(name).is_none();
-    if let Some(unknown) = names.iter().find(is_unknown) {
+    if let Some(unknown) = names.iter().find(|name| !is_built_in(name)) {
         return Err(unknown);
     }
     let means = |name: &String, scope: &Scope| {
@@ -175,13 +72,61 @@ pub fn named(names: &[String]) -> Result<Vec<Scope>, &str> {
     Ok(all().into_iter().filter(is_named).collect())
 }
 
+fn is_built_in(name: &str) -> bool {
+    names().contains(&name)
+}
+
 /// Every name that [`named`] knows.
 pub fn names() -> Vec<&'static str> {
     let sets = ScopeSet::ALL.into_iter().map(ScopeSet::name);
-    sets.chain(all().iter().map(|scope| scope.name)).collect()
+    sets.chain(ALL.iter().map(|scope| scope.name)).collect()
 }
 
-/// The scope called `name`.
+/// The scope called `name`. A scope with other bounds has them in its name, as in `main with crashes=2,writes=3`.
+/// So a trace carries its scope with it.
 pub fn find(name: &str) -> Option<Scope> {
-    all().into_iter().find(|scope| scope.name == name)
+    by_name(name).ok()
+}
+
+pub(crate) fn by_name(name: &str) -> Result<Scope, ScopeError> {
+    let (root, bounds) = name.split_once(bounds::WITH).unwrap_or((name, ""));
+    let unknown = || ScopeError(suggest::unknown("scope", root, &names(), "`katakv-model scopes`"));
+    with(among(&ALL, root.trim()).ok_or_else(unknown)?, bounds)
+}
+
+/// The scope with other `bounds`, such as `writes=3,levels=[leader,all]`.
+pub fn with(scope: Scope, bounds: &str) -> Result<Scope, ScopeError> {
+    if bounds.trim().is_empty() {
+        return Ok(scope);
+    }
+    let changed = bounds::set(scope, bounds::parse(bounds)?)?;
+    Ok(bounds::renamed(
+        file::without_claims(changed, &scope),
+        &root(&scope),
+    ))
+}
+
+/// The built-in scope that this one comes from.
+fn root(scope: &Scope) -> Scope {
+    let name = scope.name.split(bounds::WITH).next().unwrap_or_default();
+    among(&ALL, name).unwrap_or(Scope::BASE)
+}
+
+/// The scope that a user has named, or written into a file, with other `bounds` if there are any.
+pub fn chosen(name_or_file: &str, bounds: &str) -> Result<Scope, ScopeError> {
+    let path = Path::new(name_or_file);
+    let is_file = !is_built_in(name_or_file) && (path.exists() || name_or_file.ends_with(".toml"));
+    if !is_file {
+        return with(by_name(name_or_file)?, bounds);
+    }
+    let scope = file::read(path).map_err(|error| ScopeError(format!("{name_or_file}: {error}")))?;
+    with(bounds::renamed(scope, &root(&scope)), bounds)
+}
+
+/// The same for several, which may also be sets. Those that are built in come first.
+pub fn all_chosen(names: &[String], bounds: &str) -> Result<Vec<Scope>, ScopeError> {
+    let (built_in, own): (Vec<String>, _) = names.iter().cloned().partition(|name| is_built_in(name));
+    let built_in = named(&built_in).expect("they are built in").into_iter();
+    let own = own.iter().map(|name| chosen(name, bounds));
+    built_in.map(|scope| with(scope, bounds)).chain(own).collect()
 }

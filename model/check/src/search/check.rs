@@ -7,7 +7,7 @@ pub use crate::search::stateright_model::SystemModel;
 use crate::actors::Actors;
 use crate::process::{interrupt, memory};
 use crate::properties;
-use crate::properties::witnesses;
+use crate::properties::{subjects, witnesses};
 use crate::search::coverage;
 use crate::search::progress::POLL;
 use crate::search::random_walks::{self, Walks};
@@ -47,6 +47,8 @@ pub struct ScopeReport {
     pub walks: Option<Walks>,
     /// The properties that are violated somewhere.
     pub violated: Vec<&'static str>,
+    /// The properties whose subject has occurred. The others say nothing in this scope.
+    pub exercised: Vec<&'static str>,
     /// The witnesses that the scope must show and did not.
     pub missing: Vec<&'static str>,
     /// The witnesses that were looked for and seen.
@@ -261,6 +263,7 @@ fn report(system: &System, started: Instant) -> ScopeReport {
         exhausted: false,
         walks: None,
         violated: properties::names(system.observed.violated.bits() as u64),
+        exercised: subjects::properties(system.observed.subjects.bits()),
         missing: must_show.filter(|name| !shown.contains(name)).collect(),
         shown,
         recovery: None,

@@ -57,7 +57,11 @@ impl MutantResult {
 
 /// The mutant's scope under its rules.
 pub fn system(mutant: &Mutant) -> System {
-    let scope = scopes::find(mutant.scope).expect("a mutant names a scope that exists");
+    let mut scope = scopes::find(mutant.scope).expect("a mutant names a scope that exists");
+    if let (Killer::Witness(name), []) = (&mutant.killed_by, scope.shows) {
+        // A scope with other bounds names no witnesses.
+        scope.shows = vec![*name].leak();
+    }
     System::new(scope, mutant.rules)
 }
 

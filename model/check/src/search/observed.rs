@@ -11,6 +11,8 @@ pub(crate) struct Observed {
     pub(crate) violated: AtomicBits,
     /// The witnesses that were seen.
     pub(crate) witnessed: AtomicBits,
+    /// The subjects of properties that have occurred.
+    pub(crate) subjects: AtomicBits,
     /// How many unique states were expanded: asked for their actions.
     pub(crate) expanded: AtomicUsize,
     /// Set when the search gives up. It expands no state any more.
@@ -38,6 +40,18 @@ pub(crate) struct AtomicBits([AtomicU64; 2]);
 impl AtomicBits {
     pub(crate) fn set(&self, place: usize) {
         self.0[place / 64].fetch_or(1 << (place % 64), Ordering::Relaxed);
+    }
+
+    /// Adds those of the `wanted` places that are missing, and of which `is_it` holds.
+    pub(crate) fn set_where(&self, wanted: u128, is_it: impl Fn(usize) -> bool) {
+        let mut missing = wanted & !self.bits();
+        while missing != 0 {
+            let place = missing.trailing_zeros() as usize;
+            missing &= missing - 1;
+            if is_it(place) {
+                self.set(place);
+            }
+        }
     }
 
     pub(crate) fn bits(&self) -> u128 {

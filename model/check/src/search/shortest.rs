@@ -173,7 +173,7 @@ pub(crate) struct Visit<'a> {
 
 impl Visit<'_> {
     /// The shortest path that ends with this very step.
-    fn path(&self) -> Vec<Action> {
+    pub(crate) fn path(&self) -> Vec<Action> {
         let Some((from, step)) = &self.step else {
             return Vec::new();
         };

@@ -65,7 +65,7 @@ impl Model for System {
     }
 
     fn properties(&self) -> Vec<Property<System>> {
-        vec![every_property()]
+        listed(self)
     }
 
     fn format_action(&self, action: &Action) -> String {
@@ -77,15 +77,46 @@ impl Model for System {
     }
 }
 
-/// One property that holds where all do. `Observed` knows which of them was violated, and the Explorer's
-/// banner evaluates each by name.
-///
-/// With many properties, a search is slower, and the Explorer much more so: for each possible action and each
-/// property, Stateright's Explorer replays the paths of everything that the search has found.
-pub(crate) fn every_property<M: SystemModel>() -> Property<M> {
-    Property::always("every property holds", |model: &M, state| {
-        properties::observe(model.system(), M::view(state)) == 0
-    })
+/// The properties as Stateright gets them. A search gets one that holds where all do, which is faster: `Observed` knows
+/// which of them was violated. The Explorer gets those of its scope by name, and one for the rest. For each possible
+/// action and each property it replays the paths of everything that its search has found, so all of them would be slow.
+pub(crate) fn listed<M: SystemModel>(model: &M) -> Vec<Property<M>> {
+    // Stateright takes functions, not closures.
+    macro_rules! one_for_each {
+        ($($place:literal)*) => { [$((|model, state| holds_at(model, state, $place)) as fn(&M, &M::State) -> bool),*] };
+    }
+    let Some(banner) = &model.system().explorer_banner else {
+        let holds = |model: &M, state: &M::State| properties::observe(model.system(), M::view(state)) == 0;
+        return vec![Property::always("every property holds", holds)];
+    };
+    let conditions: [_; NAMED_MAX] = one_for_each!(0 1 2 3 4 5);
+    let named = banner.properties.iter().zip(conditions);
+    let rest = Property::always("every other property", |model: &M, state| {
+        let named = model
+            .system()
+            .explorer_banner
+            .iter()
+            .flat_map(|banner| &banner.properties);
+        let is_named = |name| named.clone().any(|named| *named == name);
+        violated(model, state).into_iter().all(is_named)
+    });
+    named
+        .map(|(name, holds)| Property::always(name, holds))
+        .chain([rest])
+        .collect()
+}
+
+/// How many properties the Explorer lists by name.
+pub(crate) const NAMED_MAX: usize = 6;
+
+fn violated<M: SystemModel>(model: &M, state: &M::State) -> Vec<&'static str> {
+    properties::names(properties::violated(model.system(), M::view(state)))
+}
+
+/// Whether the property holds that the Explorer lists at this place.
+fn holds_at<M: SystemModel>(model: &M, state: &M::State, place: usize) -> bool {
+    let banner = model.system().explorer_banner.as_ref();
+    banner.is_none_or(|banner| !violated(model, state).contains(&banner.properties[place]))
 }
 
 /// What the Explorer shows above the last state of a path: any markup may stand where it expects a picture.

@@ -8,6 +8,7 @@
 use crate::diagram::{self, escape};
 use crate::properties;
 use crate::show::table::grouped;
+use crate::trace::Trace;
 use crate::transitions::action::Action;
 use crate::transitions::system::System;
 use crate::world::state::State;
@@ -19,6 +20,9 @@ pub(crate) struct Banner {
     pub(crate) title: String,
     /// The mutant's mistake, or the scope's description.
     pub(crate) about: String,
+    pub(crate) mutant: Option<&'static str>,
+    /// The properties that Stateright lists by name.
+    pub(crate) properties: Vec<&'static str>,
     /// A search in the Explorer ends after so many states.
     pub(crate) states_max: usize,
 }
@@ -45,11 +49,18 @@ impl Banner {
             }
         }
         let violated = properties::violated(system, last);
-        let hold = properties::ALL.len() - violated.count_ones() as usize;
-        let which = if violated == 0 { "All" } else { "The other" };
+        let which = if violated == 0 { "No" } else { "No other" };
+        let path = Trace::new(system.scope.name, self.mutant, actions.to_vec()).with_violations();
+        let path: String = path
+            .unwrap_or_default()
+            .bytes()
+            .map(|byte| format!("%{byte:02x}"))
+            .collect();
         let _ = write!(
             page,
-            "<p class=\"kept\">{which} {hold} properties hold in this state: they were evaluated here.</p>\
+            "<p class=\"kept\">{which} property is violated in this state: all were evaluated here.</p>\
+             <p><a class=\"save\" download=\"path.trace\" href=\"data:text/plain;charset=utf-8,{path}\">Save this \
+             path</a>, for <code>katakv-conformance replay --traces path.trace</code>.</p>\
              <p class=\"search\" data-states-max=\"{}\"></p>\
              <p class=\"aside\">On the left is what Stateright's search has found. A tick there says nothing \
              about this state. The search begins with \u{201c}Run to completion\u{201d} and is cut off after {} \
@@ -63,9 +74,11 @@ impl Banner {
     }
 }
 
-/// The controls that it hides are for Stateright's marks on single states.
+/// The controls that it hides are for Stateright's marks on single states. Stateright's path has two items before the
+/// first step; they get no number, so that steps have the same numbers everywhere.
 const STYLE: &str = "\
     .main-flex-left .heading-with-controls label{display:none}\
+    .path-list{counter-reset:list-item -2}.path-list li:nth-child(-n+2){list-style:none}\
     .banner{font:14px/1.45 system-ui,sans-serif;white-space:normal;max-width:80ch;padding:2px 8px 8px}\
     .banner h3{margin:4px 0;font-size:16px}.banner p{margin:4px 0}\
     .banner .broken{background:#fdecea;color:#8f1a13;border:1px solid #c0271f;border-radius:6px;\

@@ -2,14 +2,30 @@
 
 use crate::actors::Actors;
 use crate::mutants::{self, Mutant};
+use crate::properties::{self, witnesses};
 use crate::search::check::SystemModel;
+use crate::search::stateright_model::NAMED_MAX;
 use crate::show::banner::Banner;
 use crate::trace::Trace;
-use crate::world::scope::Scope;
+use crate::transitions::system::System;
+use crate::world::state::State;
 use stateright::Path;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
-fn banner(scope: &Scope, mutant: Option<&Mutant>, states_max: usize) -> Banner {
+/// The properties that the end of the trace violates, and then those whose witnesses the scope shows.
+fn properties_of(system: &System, last: &State) -> Vec<&'static str> {
+    let mut names = properties::names(properties::violated(system, last));
+    for witness in witnesses::all().filter(|witness| system.scope.shows.contains(&witness.name)) {
+        if !names.contains(&witness.of) {
+            names.push(witness.of);
+        }
+    }
+    names.truncate(NAMED_MAX);
+    names
+}
+
+fn banner(system: &System, last: &State, mutant: Option<&Mutant>, states_max: usize) -> Banner {
+    let scope = &system.scope;
     let (title, about) = match mutant {
         Some(mutant) => (
             format!("{}, a protocol that is wrong on purpose", mutant.name),
@@ -25,6 +41,8 @@ fn banner(scope: &Scope, mutant: Option<&Mutant>, states_max: usize) -> Banner {
     Banner {
         title,
         about,
+        mutant: mutant.map(|mutant| mutant.name),
+        properties: properties_of(system, last),
         states_max,
     }
 }
@@ -57,7 +75,8 @@ pub fn serve(
     drop(listener);
     let mut system = trace.system().map_err(|_| ExploreError::Replay)?;
     let mutant = trace.mutant.as_deref().and_then(mutants::find);
-    system.explorer_banner = Some(banner(&system.scope, mutant, states_max));
+    let states = trace.replay(&system).map_err(|_| ExploreError::Replay)?;
+    system.explorer_banner = Some(banner(&system, &states[trace.steps.len()], mutant, states_max));
     match actors {
         true => serve_model(Actors::new(system), trace, address, states_max, ready),
         false => serve_model(system, trace, address, states_max, ready),

@@ -1,6 +1,7 @@
 //! The results of `check` as JSON.
 
 use crate::search::check::{ScopeReport, Verdict};
+use crate::search::verdicts::PropertyVerdict;
 use serde_json::{Value, json};
 
 /// The worst verdict of all scopes, and the results of each.
@@ -9,7 +10,14 @@ pub fn check_report(reports: &[ScopeReport]) -> Value {
     json!({
         "verdict": verdict_text(worst.unwrap_or(Verdict::Holds)),
         "scopes": reports.iter().map(scope_report).collect::<Vec<_>>(),
+        "properties": properties(reports),
     })
+}
+
+/// The verdict on each property, by its name.
+fn properties(reports: &[ScopeReport]) -> Value {
+    let verdicts = PropertyVerdict::all(reports);
+    verdicts.map(|(name, verdict)| (name, verdict.word())).collect()
 }
 
 fn scope_report(report: &ScopeReport) -> Value {
@@ -27,6 +35,7 @@ fn scope_report(report: &ScopeReport) -> Value {
         "collision": report.collision_probability(),
         "walks": report.walks,
         "violated": report.violated,
+        "properties": properties(std::slice::from_ref(report)),
         // Witnesses that the scope must show and has not shown, and all that were seen.
         "missing": report.missing,
         "shown": report.shown,
@@ -34,7 +43,8 @@ fn scope_report(report: &ScopeReport) -> Value {
     })
 }
 
-fn verdict_text(verdict: Verdict) -> &'static str {
+/// A verdict as JSON has it.
+pub fn verdict_text(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Holds => "holds",
         Verdict::NotExhausted => "not exhausted",

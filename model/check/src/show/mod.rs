@@ -2,7 +2,8 @@
 //!
 //! | file | what it makes |
 //! |---|---|
-//! | `table.rs`, `json.rs` | the results of `check`, as tables and as JSON |
+//! | `table.rs`, `json.rs`, `junit.rs` | the results of `check`: as tables, as JSON, and for CI systems |
+//! | `suggest.rs` | the error for a mistyped name |
 //! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
 //! | `trace_source.rs` | the trace that a name, a scope or a file stands for |
 //! | `golden.rs` | the traces and pictures beside the specification |
@@ -12,6 +13,8 @@ pub(crate) mod banner;
 pub mod explore;
 pub mod golden;
 pub mod json;
+pub mod junit;
 pub mod live_check;
+pub mod suggest;
 pub mod table;
 pub mod trace_source;

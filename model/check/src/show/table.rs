@@ -1,8 +1,11 @@
 //! The tables that `katakv-model` and the conformance suite print.
 
-use crate::properties;
-use crate::search::check::ScopeReport;
+use crate::search::check::{ScopeReport, Verdict};
 use crate::search::random_walks::Walks;
+use crate::search::verdicts::{self, PropertyVerdict};
+use crate::world::network::NetworkKind;
+use crate::world::scope::{Scope, Start};
+use std::slice;
 use tabular::{Table, row};
 
 /// The titles of the columns of [`scope`].
@@ -80,7 +83,37 @@ pub fn scopes_summary(reports: &[ScopeReport]) -> String {
             report.missing.join("; ")
         );
     }
+    let is_cut_off =
+        |report: &&ScopeReport| report.verdict() == Verdict::NotExhausted && report.walks.is_none();
+    for report in reports.iter().filter(is_cut_off) {
+        text += &format!(
+            "\n{}\n",
+            too_large(&report.scope, report.unique, report.seconds, report.memory_mib)
+        );
+    }
     text
+}
+
+/// How fast a search has grown until it was stopped, and which bounds make the most states.
+pub fn too_large(scope: &Scope, unique: usize, seconds: f64, memory_mib: u64) -> String {
+    let by_growth = [
+        ("heartbeats", scope.heartbeats.into(), 0),
+        ("epochs", scope.epochs, 1),
+        ("writes", scope.writes.into(), 0),
+        ("crashes", scope.crashes.into(), 0),
+    ];
+    let lowered = by_growth.into_iter().filter(|(_, now, least)| now > least);
+    let lowered = lowered.map(|(key, now, _)| format!("{key}={}", now - 1));
+    let lowered = lowered.chain((scope.network != NetworkKind::Ordered).then(|| "network=ordered".into()));
+    let lowered = lowered.chain((scope.start == Start::Fresh).then(|| "start=leading".into()));
+    let lowered = Vec::from_iter(lowered.map(|bound| format!(", or --with {bound}")));
+    format!(
+        "{} was stopped after {seconds:.0} s at {memory_mib} MiB, and grew by {} states a second.\n\
+         Try more --seconds and --memory-mib{}.",
+        scope.name,
+        grouped((unique as f64 / seconds.max(1e-3)) as usize),
+        lowered.concat()
+    )
 }
 
 /// With how many timers the replicas recover from every state of the scope.
@@ -92,7 +125,8 @@ fn recovers(report: &ScopeReport) -> String {
     }
 }
 
-fn verdict(report: &ScopeReport) -> String {
+/// The verdict on a scope in a few words.
+pub fn verdict(report: &ScopeReport) -> String {
     if !report.violated.is_empty() {
         format!("VIOLATED: {}", report.violated.join(", "))
     } else if let Some(Walks { seed, from, to }) = report.walks {
@@ -108,23 +142,14 @@ fn verdict(report: &ScopeReport) -> String {
     } else if !report.missing.is_empty() {
         format!("exhausted, {} witnesses missing", report.missing.len())
     } else {
-        "exhausted, all hold".into()
+        format!("exhausted, {}", verdicts::counted(slice::from_ref(report)))
     }
 }
 
 fn properties_table(reports: &[ScopeReport]) -> String {
     let mut table = Table::new("{:<}  {:<}").with_row(row!("property", "verdict"));
-    let open = reports.iter().find(|report| !report.exhausted);
-    for property in properties::ALL {
-        let violated = reports
-            .iter()
-            .find(|report| report.violated.contains(&property.name));
-        let verdict = match (violated, open) {
-            (Some(report), _) => format!("VIOLATED in {}", report.scope.name),
-            (None, Some(report)) => format!("not exhausted: {}", report.scope.name),
-            (None, None) => "holds".into(),
-        };
-        table.add_row(row!(property.name, verdict));
+    for (name, verdict) in PropertyVerdict::all(reports) {
+        table.add_row(row!(name, verdict));
     }
     table.to_string()
 }
@@ -142,13 +167,12 @@ mod tests {
     use crate::search::check;
     use crate::search::recoverability::Recoverability;
     use crate::transitions::system::System;
-    use crate::world::scope::Scope;
     use katakv_core::Sound;
 
     #[test]
     fn not_all_holds_if_a_state_is_stuck() {
         let mut report = check::exhaust(System::new(Scope::BASE, &Sound), 1, |_| {});
-        assert_eq!(verdict(&report), "exhausted, all hold");
+        assert!(verdict(&report).contains("properties hold"));
         report.recovery = Some(Recoverability {
             states: report.unique,
             stuck: 1,

@@ -4,10 +4,14 @@ use crate::mutants::{self, Killer, Mutant};
 use crate::properties::witnesses;
 use crate::scopes;
 use crate::search::{mutant_search, random_walks, shortest};
+use crate::show::{golden, suggest};
 use crate::trace::Trace;
+use crate::trace::file::ReadError;
 use crate::transitions::system::System;
 use crate::world::scope::Scope;
 use katakv_core::Sound;
+use std::io;
+use std::path::Path;
 
 /// Why there is no trace.
 #[derive(Debug, thiserror::Error)]
@@ -43,9 +47,10 @@ pub enum SourceError {
 pub fn find(name: &str, witness: Option<&str>, place: usize) -> Result<Trace, SourceError> {
     if let Some(mutant) = mutants::find(name) {
         check_only(name, place)?;
-        return of_mutant(mutant).ok_or_else(|| SourceError::NotFound(name.to_owned()));
+        let trace = golden_counterexample(mutant).or_else(|| of_mutant(mutant));
+        return trace.ok_or_else(|| SourceError::NotFound(name.to_owned()));
     }
-    match (scopes::find(name), witness) {
+    match (scope(name)?, witness) {
         (Some(scope), Some(witness)) => {
             check_only(name, place)?;
             of_witness(scope, witness)
@@ -53,6 +58,24 @@ pub fn find(name: &str, witness: Option<&str>, place: usize) -> Result<Trace, So
         (Some(_), None) => Err(SourceError::NoWitness(name.to_owned())),
         (None, _) => of_file(name, place),
     }
+}
+
+/// The scope that a name or a TOML file stands for.
+fn scope(name: &str) -> Result<Option<Scope>, SourceError> {
+    if !name.ends_with(".toml") {
+        return Ok(scopes::find(name));
+    }
+    let chosen = scopes::chosen(name, "").map(Some);
+    chosen.map_err(|error| SourceError::NoTrace(name.to_owned(), error.to_string()))
+}
+
+/// The mutant's counterexample without a search, if the sources are where this was built, and it still is one.
+pub fn golden_counterexample(mutant: &Mutant) -> Option<Trace> {
+    let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs");
+    let trace = Trace::read(&specs.join(golden::of_mutant(mutant))).ok()?.pop()?;
+    let is_its_own = trace.scope == mutant.scope && trace.mutant.as_deref() == Some(mutant.name);
+    let violations = trace.violations(&trace.system().ok()?).ok()?;
+    (is_its_own && !violations.is_empty()).then_some(trace)
 }
 
 /// Where there is one trace, its number is 0.
@@ -66,7 +89,7 @@ fn check_only(name: &str, place: usize) -> Result<(), SourceError> {
 /// The first `steps_max` steps of a random walk through a scope. `seed` and `number` are those that `check`
 /// prints.
 pub fn walk(name: &str, seed: u64, number: u64, steps_max: usize) -> Result<Trace, SourceError> {
-    let scope = scopes::find(name).ok_or_else(|| SourceError::UnknownScope(name.to_owned()))?;
+    let scope = scope(name)?.ok_or_else(|| SourceError::UnknownScope(name.to_owned()))?;
     let steps = random_walks::path(&System::new(scope, &Sound), seed, number, steps_max);
     Ok(Trace::new(scope.name, None, steps))
 }
@@ -95,24 +118,24 @@ fn of_witness(scope: Scope, name: &str) -> Result<Trace, SourceError> {
 
 fn of_file(name: &str, place: usize) -> Result<Trace, SourceError> {
     let no_trace = |error: &dyn ToString| SourceError::NoTrace(name.to_owned(), error.to_string());
-    let text =
-        std::fs::read_to_string(name).map_err(|error| SourceError::Unreadable(name.to_owned(), error))?;
-    let trace = if text.trim_start().starts_with('{') {
-        // One after the other, on one line each or on several.
-        let traces = serde_json::Deserializer::from_str(&text).into_iter::<serde_json::Value>();
-        let traces: Result<Vec<Trace>, _> = traces
-            .take(place + 1)
-            .map(|json| Trace::from_json(&json?))
-            .collect();
-        let mut traces = traces.map_err(|error| no_trace(&error))?;
-        if traces.len() <= place {
-            return Err(SourceError::TooFew(traces.len()));
+    let mut traces = Trace::read(Path::new(name)).map_err(|error| match error {
+        ReadError::Io(_, error) if error.kind() == io::ErrorKind::NotFound && !name.contains(['/', '.']) => {
+            let known = Vec::from_iter(
+                mutants::ALL
+                    .iter()
+                    .map(|mutant| mutant.name)
+                    .chain(scopes::names()),
+            );
+            let hint = suggest::unknown("name", name, &known, "`katakv-model properties`");
+            SourceError::Unreadable(name.to_owned(), io::Error::new(error.kind(), hint))
         }
-        traces.swap_remove(place)
-    } else {
-        check_only(name, place)?;
-        Trace::from_text(&text).map_err(|error| no_trace(&error))?
-    };
+        ReadError::Io(_, error) => SourceError::Unreadable(name.to_owned(), error),
+        error => no_trace(&error),
+    })?;
+    if traces.len() <= place {
+        return Err(SourceError::TooFew(traces.len()));
+    }
+    let trace = traces.swap_remove(place);
     // It may name a scope that does not exist, or take steps that are not possible.
     let states = trace.system().and_then(|system| trace.replay(&system));
     states.map_err(|error| no_trace(&error))?;

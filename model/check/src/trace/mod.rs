@@ -2,6 +2,8 @@
 //!
 //! | file | what it holds |
 //! |---|---|
+//! | `file.rs` | reads traces in either form, within limits |
+//! | `itf.rs` | a trace for the tools of Quint and Apalache |
 //! | `text.rs` | a trace as text that can be replayed |
 //! | `json.rs` | a trace as JSON, also of an older release |
 //! | `records.rs` | entries, logs, records and messages as text |
@@ -9,6 +11,8 @@
 //!
 //! As JSON, traces are what the conformance suite replays, and what a counterexample is saved as.
 
+pub mod file;
+mod itf;
 mod json;
 mod leadership;
 pub(crate) mod records;

@@ -1,4 +1,4 @@
-//! Traces as text that people read and that is replayed.
+//! Traces as text that people read, edit, and replay.
 //!
 //! ```text
 //! vote requests leave before the candidate's own vote is synced
@@ -11,54 +11,191 @@
 //! Each sentence stands for the one action, of those possible at that step, that it describes. So the text
 //! and the trace cannot differ, and a trace that is no longer possible fails at a numbered sentence.
 
+use super::file::{STEPS_MAX, Unreadable};
 use super::{ReplayError, Trace};
+use crate::process::text_file;
+use crate::show::suggest;
+use crate::transitions::action::Action;
+use crate::world::state::State;
+use crate::{mutants, scopes};
 
 impl Trace {
     /// The trace as text, below some lines about it.
     pub fn to_text(&self, about: &str) -> Result<String, ReplayError> {
-        let mutant = self
-            .mutant
-            .iter()
-            .map(|mutant| format!("\nmutant: {mutant}"))
-            .collect::<String>();
         let steps = self.describe(&self.system()?)?;
-        Ok(format!(
-            "{about}\n\nscope: {}{mutant}\n\n{}\n",
-            self.scope,
-            steps.trim_end()
-        ))
+        Ok(format!("{about}\n\n{}\n{}\n", self.names(), steps.trim_end()))
     }
 
-    /// Reads such a text. Lines that are neither a name nor a numbered sentence are ignored.
-    pub fn from_text(text: &str) -> Result<Trace, ReplayError> {
-        let named = |name: &str| {
-            let value = text.lines().find_map(|line| line.strip_prefix(name));
-            value.map(|value| value.trim().to_owned())
-        };
-        let mut trace = Trace {
-            scope: named("scope:").ok_or(ReplayError::NoTrace)?,
-            mutant: named("mutant:"),
-            steps: Vec::new(),
-        };
-        let system = trace.system()?;
-        let mut state = system.initial();
-        for (place, sentence) in text.lines().filter_map(numbered).enumerate() {
-            let mut enabled = Vec::new();
-            system.enabled(&state, &mut enabled);
-            enabled.retain(|action| action.describe(&state) == sentence);
-            let [action] = &enabled[..] else {
-                return Err(ReplayError::NoMatchingAction(place + 1, sentence.to_owned()));
-            };
-            let transition = system.perform(&state, action);
-            state = transition.ok_or(ReplayError::Impossible(place + 1))?.state;
-            trace.steps.push(action.clone());
+    /// The trace as it is printed: the steps, and what is violated after them. It is read like [`Trace::to_text`].
+    pub fn with_violations(&self) -> Result<String, ReplayError> {
+        let system = self.system()?;
+        let mut text = self.names() + &self.describe(&system)?;
+        for violation in self.violations(&system)? {
+            text += &format!("      After this, {violation}\n");
         }
-        Ok(trace)
+        Ok(text)
+    }
+
+    fn names(&self) -> String {
+        let mutant = self.mutant.iter().map(|mutant| format!("mutant: {mutant}\n"));
+        format!("scope: {}\n{}", self.scope, mutant.collect::<String>())
+    }
+
+    /// Reads such a text: the first trace in it. [`Trace::read`] has errors that say more.
+    pub fn from_text(text: &str) -> Result<Trace, ReplayError> {
+        let traces = parse(&text_file::plain(text)).map_err(|unreadable| unreadable.error)?;
+        traces.into_iter().next().ok_or(ReplayError::NoTrace)
     }
 }
 
-/// The sentence of a line that begins with a number.
-fn numbered(line: &str) -> Option<&str> {
-    let (number, sentence) = line.trim_start().split_once(". ")?;
-    number.parse::<usize>().ok().map(|_| sentence.trim_end())
+/// A line that says something, and its number.
+type Numbered<'a> = (usize, Line<'a>);
+
+#[derive(Clone, Copy)]
+enum Line<'a> {
+    Scope(&'a str),
+    Mutant(&'a str),
+    Step(&'a str),
+    /// Words about the next trace, or a step without a number.
+    Words(&'a str),
+}
+
+impl Line<'_> {
+    /// `None` for an empty line, a comment, and a remark on the steps before.
+    fn of(line: &str) -> Option<Line<'_>> {
+        let line = line.split(" # ").next().unwrap_or_default().trim();
+        let remarks = ["#", "//", "```", "After this", "After the last step"];
+        if line.is_empty() || remarks.iter().any(|remark| line.starts_with(remark)) {
+            return None;
+        }
+        let (key, value) = line.split_once([':', '=']).unwrap_or_default();
+        let value = value.trim().trim_matches(['"', '\'', '`']);
+        let after_number = line.trim_start_matches(|letter: char| letter.is_ascii_digit());
+        Some(match key.trim().to_lowercase().as_str() {
+            "scope" => Line::Scope(value),
+            "mutant" => Line::Mutant(value),
+            _ if after_number != line && after_number.starts_with(['.', ')', ':']) => {
+                Line::Step(after_number[1..].trim())
+            }
+            _ => Line::Words(line),
+        })
+    }
+}
+
+/// Every trace of a text. Each begins with words about it, and names its scope.
+pub(super) fn parse(text: &str) -> Result<Vec<Trace>, Unreadable> {
+    let lines = (1..).zip(text.lines());
+    let lines = lines.filter_map(|(number, line)| Some((number, Line::of(line)?)));
+    let lines: Vec<Numbered<'_>> = lines.collect();
+    let is_scope = |place: &usize| matches!(lines[*place].1, Line::Scope(_));
+    let words_before = |place: usize| {
+        let before = lines[..place].iter().rev();
+        place
+            - before
+                .take_while(|(_, line)| matches!(line, Line::Words(_)))
+                .count()
+    };
+    let (mut traces, mut from) = (Vec::new(), 0);
+    for to in (0..lines.len()).filter(is_scope).skip(1).map(words_before) {
+        traces.push(parse_one(&lines[from..to])?);
+        from = to;
+    }
+    traces.push(parse_one(&lines[from..])?);
+    Ok(traces)
+}
+
+fn parse_one(lines: &[Numbered<'_>]) -> Result<Trace, Unreadable> {
+    let scope = lines.iter().find_map(|(number, line)| match line {
+        Line::Scope(name) => Some((*number, *name)),
+        _ => None,
+    });
+    let hint = ": a trace has a line such as `scope: main`";
+    let (scope_line, name) = scope.ok_or_else(|| Unreadable::at(1, ReplayError::NoTrace, hint))?;
+    let unknown = |why| Unreadable::instead(scope_line, ReplayError::UnknownScope(name.to_owned()), why);
+    let scope = scopes::by_name(name).map_err(unknown)?;
+    let mut trace = Trace::new(scope.name, mutant(lines)?, Vec::new());
+    let system = trace.system().expect("both names are known");
+    let mut state = system.initial();
+    for (number, line) in lines.iter().copied() {
+        let mut enabled = Vec::new();
+        system.enabled(&state, &mut enabled);
+        let (sentence, is_sure) = match line {
+            Line::Step(sentence) => (sentence, true),
+            Line::Words(words) => (words, number > scope_line),
+            Line::Scope(_) | Line::Mutant(_) => continue,
+        };
+        let step = trace.steps.len() + 1;
+        if step > STEPS_MAX {
+            return Err(Unreadable::too_long(number));
+        }
+        let performed = |action: &Action| Some((action.clone(), system.perform(&state, action)?.state));
+        match meant(sentence, &enabled, &state).and_then(performed) {
+            Some((action, next)) => {
+                trace.steps.push(action);
+                state = next;
+            }
+            None if is_sure => {
+                let possible = enabled.iter().filter_map(performed);
+                let possible = possible.map(|(action, _)| format!("\n  {}", action.describe(&state)));
+                let hint = format!("\nPossible there:{}", possible.collect::<String>());
+                let error = ReplayError::NoMatchingAction(step, sentence.to_owned());
+                return Err(Unreadable::at(number, error, &hint));
+            }
+            None => {}
+        }
+    }
+    Ok(trace)
+}
+
+/// The mutant that the lines name. A mistyped key must not drop it, and with it the violation.
+fn mutant(lines: &[Numbered<'_>]) -> Result<Option<&'static str>, Unreadable> {
+    let mut found = None;
+    for (number, line) in lines.iter().copied() {
+        let wrong =
+            |name: &str, why| Unreadable::instead(number, ReplayError::UnknownMutant(name.into()), why);
+        match line {
+            Line::Mutant("" | "none") => {}
+            Line::Mutant(name) => {
+                let known: Vec<&str> = mutants::ALL.iter().map(|mutant| mutant.name).collect();
+                let unknown = || suggest::unknown("mutant", name, &known, "`katakv-model properties`");
+                let mutant = mutants::find(name).ok_or_else(|| wrong(name, unknown()))?.name;
+                if found.replace(mutant).is_some_and(|other| other != mutant) {
+                    return Err(wrong(name, "a trace has one mutant".to_owned()));
+                }
+            }
+            Line::Words(words) => {
+                if let [_, name] = words.split_whitespace().collect::<Vec<_>>()[..]
+                    && mutants::find(name).is_some()
+                {
+                    return Err(wrong(
+                        name,
+                        format!("write `mutant: {name}`, or make it a comment with #"),
+                    ));
+                }
+            }
+            Line::Scope(_) | Line::Step(_) => {}
+        }
+    }
+    Ok(found)
+}
+
+/// The one action that a sentence describes: in full, or as the Explorer abbreviates it.
+fn meant<'a>(sentence: &str, enabled: &'a [Action], state: &State) -> Option<&'a Action> {
+    let unnumbered =
+        sentence.trim_start_matches(|letter: char| letter.is_ascii_digit() || "-*".contains(letter));
+    let typed = essence(unnumbered);
+    let is_meant = |action: &&Action| {
+        [action.describe(state), action.to_string()]
+            .iter()
+            .any(|text| essence(text) == typed)
+    };
+    let mut meant = enabled.iter().filter(is_meant);
+    meant.next().filter(|_| meant.next().is_none())
+}
+
+/// A sentence without what depends on the keyboard.
+fn essence(sentence: &str) -> String {
+    let sentence = sentence.replace("->", "→").replace("=>", "→").to_lowercase();
+    let letters = sentence.trim_end().trim_end_matches('.').chars();
+    letters.filter(|letter| !letter.is_whitespace()).collect()
 }

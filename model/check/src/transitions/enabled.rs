@@ -33,7 +33,7 @@ impl System {
             self.enabled_at_disk_and_timer(replica, &state.ledger, actions);
             self.enabled_requests(replica, &state.ledger, actions);
             self.enabled_faults(replica, &state.ledger, actions);
-            if is_whole {
+            if is_whole || self.scope.losses_at_once {
                 self.enabled_losses(replica, &state.ledger, actions);
             }
             if self.may_get_client_request(state, replica) {

@@ -4,7 +4,7 @@
 //! [`System::perform`] (`perform.rs`) takes a step. Searches, traces and the replay on real nodes use these
 //! three.
 
-use crate::properties::{PropertyCache, witnesses};
+use crate::properties::{PropertyCache, subjects, witnesses};
 use crate::search::coverage::Coverage;
 use crate::search::observed::Observed;
 use crate::show::banner::Banner;
@@ -38,6 +38,8 @@ pub struct System {
     /// The witnesses that a search looks for, as bits. Looking for all of them would take a quarter of its
     /// time.
     pub(crate) wanted_witnesses: u128,
+    /// The same for what the properties are about.
+    pub(crate) possible_subjects: u128,
     pub(crate) step_cache: StepCache,
     pub(crate) property_cache: PropertyCache,
     pub(crate) coverage: Option<&'static Coverage>,
@@ -53,20 +55,7 @@ impl System {
     /// # Panics
     /// If the scope contradicts itself.
     pub fn new(scope: Scope, rules: &'static DynRules) -> System {
-        let (has_client, is_registered) = (scope.client.is_some(), scope.start == Start::Registered);
-        assert!(
-            scope.reads == 0 || !(has_client || scope.transactions > 0),
-            "the linearizability tester knows only blind writes and reads"
-        );
-        assert!(
-            is_registered || (scope.retries == 0 && scope.registrations == 0),
-            "only idempotent writes are retried"
-        );
-        assert!(
-            scope.reads == 0 || !(is_registered || scope.deletes || scope.increments || scope.ttl.is_some()),
-            "the linearizability tester knows only puts that stay"
-        );
-        assert!(scope.router.is_none() || has_client, "a router needs a client");
+        assert_eq!(scope.contradiction(), None, "{}", scope.name);
         let client_writes = scope.client.map_or(0, |script| script.writes.len() as u8);
         let writes = scope.writes.max(client_writes) + scope.transactions;
         System {
@@ -74,6 +63,7 @@ impl System {
             rules,
             observed: Observed::default(),
             wanted_witnesses: witnesses::bits(scope.shows.iter().copied()),
+            possible_subjects: subjects::possible(&scope),
             step_cache: StepCache::default(),
             property_cache: PropertyCache::default(),
             coverage: None,

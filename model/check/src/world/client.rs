@@ -8,7 +8,7 @@ use crate::world::replica::DynRules;
 use katakv_core::{
     AckLevel, Bytes, EntryId, NodeId, Op, REPLICAS, Refusal, Reply, Request, RequestBody, RequestId,
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The client's name on the network. The replicas come before it.
 pub const CLIENT: NodeId = NodeId(REPLICAS as u8);
@@ -17,9 +17,11 @@ pub const CLIENT: NodeId = NodeId(REPLICAS as u8);
 pub(crate) const FIRST_READ: u64 = 1_000;
 
 /// What the client does: its writes, if it has any, then reads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Script {
     /// The levels of its writes. The first one writes the key that it reads, the others another key.
+    #[serde(deserialize_with = "super::scope::leaked")]
     pub writes: &'static [AckLevel],
     /// How many reads there are, those included that ask about a position in doubt.
     pub reads: u8,

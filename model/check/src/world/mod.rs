@@ -8,12 +8,14 @@
 //! | `client`, `router` | the client actor, and the router between it and the replicas |
 //! | `ledger`, `history` | what clients were answered, and how much of the scope's budgets is spent |
 //! | `scope`, `scope_set` | what bounds a search |
+//! | `facts` | a state as plain values, for questions and other tools |
 //! | `renaming` | new names for the replicas |
 //! | `digest` | hashing |
 
 pub(crate) mod client;
 pub(crate) mod digest;
 pub(crate) mod disk;
+pub mod facts;
 pub(crate) mod history;
 pub(crate) mod ledger;
 pub(crate) mod network;

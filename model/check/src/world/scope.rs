@@ -5,12 +5,12 @@ use crate::world::client::Script;
 use crate::world::network::NetworkKind;
 use crate::world::scope_set::ScopeSet;
 use katakv_core::{AckLevel, Limits};
-use serde::Serialize;
-use serde_json::Value;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::{Map, Value};
 
 /// The bounds of one search. Within them a search leaves out only what the reductions argue away
 /// (`specs/model.md`).
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Scope {
     /// Its name on the command line.
     #[serde(skip)]
@@ -19,7 +19,7 @@ pub struct Scope {
     #[serde(skip)]
     pub description: &'static str,
     /// Its set, by how long a search takes.
-    #[serde(skip)]
+    #[serde(skip, default = "quick")]
     pub set: ScopeSet,
     /// How messages travel.
     pub network: NetworkKind,
@@ -50,14 +50,17 @@ pub struct Scope {
     /// none.
     pub transactions: u8,
     /// The sizes of the batches in which writes come.
+    #[serde(deserialize_with = "leaked")]
     pub batches: &'static [u8],
     /// The levels at which writes come.
+    #[serde(deserialize_with = "leaked")]
     pub levels: &'static [AckLevel],
     /// Linearizable reads.
     pub reads: u8,
     /// Crashes, each with its restart.
     pub crashes: u8,
     /// What a crash may do to the applied store.
+    #[serde(deserialize_with = "leaked")]
     pub stores: &'static [StoreAfterCrash],
     /// Whether a restarted replica may go on before its peers have said what it had promised. Only where no disk
     /// goes back.
@@ -80,7 +83,10 @@ pub struct Scope {
     pub no_ops: bool,
     /// How many disks are lost, and in which ways. A second one is lost only when the first replica is a
     /// voter again.
+    #[serde(deserialize_with = "losses")]
     pub losses: (u8, &'static [Loss]),
+    /// Whether the next disk may be lost before that. This is beyond the promises, and shows why.
+    pub losses_at_once: bool,
     /// Retries of idempotent writes.
     pub retries: u8,
     /// Clients that register besides the one that writes.
@@ -99,12 +105,32 @@ pub struct Scope {
     #[serde(skip)]
     pub shows: &'static [&'static str],
     /// When the search gives up.
-    #[serde(skip)]
+    #[serde(skip, default = "base_stop")]
     pub stop: Stop,
 }
 
+fn quick() -> ScopeSet {
+    ScopeSet::Quick
+}
+
+fn base_stop() -> Stop {
+    Scope::BASE.stop
+}
+
+/// A scope is `Copy`, and its few lists stay until the process ends.
+pub(super) fn leaked<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    from: D,
+) -> Result<&'static [T], D::Error> {
+    Ok(Vec::deserialize(from)?.leak())
+}
+
+fn losses<'de, D: Deserializer<'de>>(from: D) -> Result<(u8, &'static [Loss]), D::Error> {
+    let (count, kinds) = <(u8, Vec<Loss>)>::deserialize(from)?;
+    Ok((count, kinds.leak()))
+}
+
 /// When records become durable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Disks {
     /// By a step of their own, oldest first. A crash keeps any prefix of the others.
     Deferred,
@@ -114,7 +140,7 @@ pub enum Disks {
 }
 
 /// Where a scope begins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Start {
     /// Three empty disks.
     Fresh,
@@ -184,6 +210,7 @@ impl Scope {
         recoverability: false,
         no_ops: false,
         losses: (0, &[]),
+        losses_at_once: false,
         retries: 0,
         registrations: 0,
         client: None,
@@ -199,14 +226,82 @@ impl Scope {
         },
     };
 
-    /// The bounds: every field that differs from [`Scope::BASE`].
-    pub fn bounds(&self) -> String {
-        let fields = |scope: &Scope| match serde_json::to_value(scope) {
+    /// Every bound, by its key.
+    pub fn fields(&self) -> Map<String, Value> {
+        match serde_json::to_value(self) {
             Ok(Value::Object(fields)) => fields,
             _ => unreachable!("a scope consists of named values"),
-        };
-        let base = fields(&Scope::BASE);
-        let changed = fields(self).into_iter();
+        }
+    }
+
+    /// Why the model cannot have these bounds, if it cannot.
+    pub(crate) fn contradiction(&self) -> Option<&'static str> {
+        let (limits, is_registered) = (self.limits, self.start == Start::Registered);
+        let script = self
+            .client
+            .map_or((0, 0), |script| (script.writes.len(), script.reads));
+        let writes = script.0.max(self.writes.into()) + usize::from(self.transactions);
+        let only_puts = !(is_registered || self.deletes || self.increments || self.ttl.is_some());
+        let sizes = [
+            limits.window,
+            limits.append_entries_max,
+            limits.append_bytes_max,
+            limits.uncommitted_max,
+            limits.clients_max,
+            limits.expired_max,
+        ];
+        let rules = [
+            (
+                self.client.is_none() || writes > 0,
+                "a `client` needs a write to read",
+            ),
+            (
+                self.reads == 0 || (self.client.is_none() && self.transactions == 0 && only_puts),
+                "`reads` go only with puts that stay: not with a client, transactions, deletes, increments, a TTL, or \
+                 start=Registered",
+            ),
+            (
+                is_registered || (self.retries == 0 && self.registrations == 0 && !self.counts),
+                "`retries`, `registrations` and `counts` need start=Registered",
+            ),
+            (
+                self.router.is_none() || self.client.is_some(),
+                "a `router` needs a `client`",
+            ),
+            (
+                script.0 == 0 || (writes == script.0 && self.writes == 0 && !is_registered),
+                "a `client` that writes is the only writer: its `writes` are a list, as in client={writes=[Quorum],reads=1}",
+            ),
+            (
+                writes <= 8 && self.reads.max(script.1) <= 8,
+                "a scope has at most 8 writes and 8 reads",
+            ),
+            ((1..=100).contains(&self.epochs), "a scope has 1 to 100 `epochs`"),
+            (!self.batches.contains(&0), "each of the `batches` has a write"),
+            (self.ttl != Some(0), "a `ttl` is at least 1, or none"),
+            (
+                !self.losses.1.contains(&Loss::Latest(0)),
+                "a disk goes back by at least one record",
+            ),
+            (
+                !(self.batches.is_empty() || self.levels.is_empty() || self.stores.is_empty()),
+                "`batches`, `levels` and `stores` are not empty",
+            ),
+            (
+                !sizes.contains(&0),
+                "`window`, and the limits of appends, uncommitted entries, clients and expired keys, are at least 1",
+            ),
+            (
+                !limits.pre_vote || self.pre_votes > 0 || self.transfers > 0 || self.start != Start::Fresh,
+                "with `pre_vote`, an election needs `pre_votes`",
+            ),
+        ];
+        rules.into_iter().find(|(holds, _)| !holds).map(|(_, why)| why)
+    }
+
+    /// The bounds: every field that differs from [`Scope::BASE`].
+    pub fn bounds(&self) -> String {
+        let (base, changed) = (Scope::BASE.fields(), self.fields().into_iter());
         let changed = changed.filter(|(name, value)| base.get(name) != Some(value));
         let bounds: Vec<String> = changed.map(|(name, value)| format!("{name}: {value}")).collect();
         bounds.join("; ").replace('"', "").replace(',', ", ")

@@ -2,6 +2,7 @@
 
 use crate::UNREADABLE;
 use crate::driver::Browser;
+use katakv_model::Trace;
 use katakv_model::show::trace_source;
 use serde_json::json;
 use std::io::{BufRead, BufReader};
@@ -60,6 +61,12 @@ fn the_explorers_address_shows_the_counterexample() {
     }
     assert_eq!(browser.value(UNREADABLE), json!([]));
     browser.keep("explorer");
+    let listed = browser.value("document.querySelector('.main-flex-left').textContent");
+    assert!(listed.to_string().contains("election safety"), "{listed}");
+    let saved =
+        browser.value("decodeURIComponent(document.querySelector('a.save').href.replace(/^[^,]*,/, ''))");
+    let saved = Trace::from_text(saved.as_str().expect("it is text"));
+    assert_eq!(saved.ok(), trace_source::find("vote-not-persisted", None, 0).ok());
     // One step back, the property still holds.
     browser.press('\u{e013}');
     browser.wait_for("document.querySelector('.banner .broken') === null");

@@ -112,12 +112,7 @@ pub(crate) fn observe_step(system: &System, step: &Step<'_>) {
 }
 
 fn observe(system: &System, is_seen: impl Fn(Seen) -> bool) {
-    let mut unseen = system.wanted_witnesses & !system.observed.witnessed.bits();
-    while unseen != 0 {
-        let place = unseen.trailing_zeros() as usize;
-        unseen &= unseen - 1;
-        if is_seen(ALL[place].seen) {
-            system.observed.witnessed.set(place);
-        }
-    }
+    let witnessed = &system.observed.witnessed;
+    witnessed.set_where(system.wanted_witnesses, |place| is_seen(ALL[place].seen));
+    super::subjects::observe(system, is_seen);
 }

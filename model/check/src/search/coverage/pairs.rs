@@ -185,6 +185,8 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         sick,
         compactions,
         losses,
+        // It is beyond the promises.
+        losses_at_once: _,
         retries: _,
         registrations,
     } = scope;

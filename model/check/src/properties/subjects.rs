@@ -1,0 +1,258 @@
+//! What each property is about. Where that never occurs the property says nothing, and is *not exercised*.
+
+use super::queries::{has_applied, leader_acks, nodes, quorum_acks};
+use super::witnesses::{self, Seen};
+use crate::transitions::action::Action;
+use crate::transitions::system::System;
+use crate::world::scope::Scope;
+use katakv_core::{Index, Log, Message, Store};
+use std::sync::LazyLock;
+
+struct Subject {
+    /// The properties that are about it.
+    of: &'static [&'static str],
+    /// A search does not look for what its scope cannot have.
+    is_possible: fn(&Scope) -> bool,
+    seen: Seen,
+}
+
+static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
+    let subject = |of, is_possible, seen| Subject {
+        of,
+        is_possible,
+        seen,
+    };
+    let witness = |name| {
+        let witness = witnesses::all().find(|witness| witness.name == name);
+        witness.expect("it is a witness").seen
+    };
+    let always: fn(&Scope) -> bool = |_| true;
+    let writes: fn(&Scope) -> bool =
+        |scope| scope.writes > 0 || scope.transactions > 0 || scope.client.is_some();
+    let failovers: fn(&Scope) -> bool = |scope| scope.epochs > 1;
+    let clients: fn(&Scope) -> bool = |scope| scope.client.is_some();
+    let pre_votes: fn(&Scope) -> bool = |scope| scope.limits.pre_vote;
+    let losses: fn(&Scope) -> bool = |scope| scope.losses.0 > 0;
+    let transfers: fn(&Scope) -> bool = |scope| scope.transfers > 0;
+    let ttls: fn(&Scope) -> bool = |scope| scope.ttl.is_some();
+    vec![
+        subject(
+            &["election safety", "leader completeness"][..],
+            always,
+            witness("a leader serves"),
+        ),
+        subject(
+            &["log matching"],
+            always,
+            Seen::InState(|_, state| {
+                nodes(state)
+                    .filter(|node| node.log().last().index > Index::ZERO)
+                    .count()
+                    > 1
+            }),
+        ),
+        subject(
+            &["state machine safety"],
+            always,
+            Seen::InState(|_, state| {
+                nodes(state)
+                    .filter(|node| node.applied().index > Index::ZERO)
+                    .count()
+                    > 1
+            }),
+        ),
+        subject(
+            &["no valid message is refused"],
+            always,
+            Seen::InStep(|step| step.delivered().is_some()),
+        ),
+        subject(
+            &["stale reads report their lag"],
+            always,
+            witness("a stale read lags"),
+        ),
+        subject(
+            &[
+                "read your writes",
+                "applied as specified",
+                "level status is correct",
+                "reported fates are correct",
+            ],
+            writes,
+            Seen::InState(|system, state| {
+                let mut acks = state.ledger.acks.iter();
+                acks.any(|ack| nodes(state).any(|node| has_applied(system, state, node, ack)))
+            }),
+        ),
+        subject(
+            &["quorum acknowledgements durable"],
+            writes,
+            Seen::InState(|_, state| quorum_acks(state).next().is_some()),
+        ),
+        subject(
+            &["a deposed leader acknowledges no lost write"],
+            failovers,
+            witness("a deposed leader acknowledges what its successor has"),
+        ),
+        subject(
+            &[
+                "leader acknowledgements durable",
+                "leader acknowledgements bounded",
+            ],
+            writes,
+            Seen::InState(|_, state| leader_acks(state).next().is_some()),
+        ),
+        subject(&["no silent loss"], failovers, witness("a session gets LOST")),
+        subject(
+            &["lost writes are in quarantine"],
+            |scope| scope.limits.quarantine,
+            witness("a lost write's operation is reported"),
+        ),
+        subject(
+            &["client reads its writes"],
+            clients,
+            witness("the client reads after its write"),
+        ),
+        subject(
+            &["monotonic reads"],
+            clients,
+            Seen::InState(|_, state| state.client.as_ref().is_some_and(|client| client.answered > 1)),
+        ),
+        subject(
+            &["publication is monotonic"],
+            |scope| scope.router.is_some(),
+            witness("a stale election result is ignored"),
+        ),
+        subject(
+            &["linearizable"],
+            |scope| scope.reads > 0,
+            Seen::InState(|_, state| {
+                state
+                    .ledger
+                    .history
+                    .as_ref()
+                    .is_some_and(|history| history.answered > 0)
+            }),
+        ),
+        subject(
+            &["a connected leader stays"],
+            pre_votes,
+            witness("a pre-vote starts while the others have a leader"),
+        ),
+        subject(
+            &["a pre-vote predicts the vote"],
+            pre_votes,
+            Seen::InStep(|step| step.sends(|message| matches!(message, Message::PreVoted { .. }))),
+        ),
+        subject(
+            &["compaction keeps the epoch history"],
+            |scope| scope.compactions > 0,
+            witness("a session whose token is compacted is answered"),
+        ),
+        subject(
+            &["transaction outcomes are final"],
+            writes,
+            Seen::InState(|_, state| !state.ledger.outcomes.is_empty()),
+        ),
+        subject(
+            &["exactly once", "no false duplicate"],
+            |scope| scope.retries > 0,
+            Seen::InState(|_, state| state.ledger.idempotent_writes.retries > 0),
+        ),
+        subject(
+            &["refusals change nothing"],
+            |scope| scope.no_ops,
+            Seen::InStep(|step| matches!(step.action, Action::NoOp { .. })),
+        ),
+        subject(
+            &["a learner never campaigns", "a learner is never counted"],
+            losses,
+            Seen::InState(|_, state| state.ledger.rebuilding != 0),
+        ),
+        subject(
+            &["a learner never votes"],
+            losses,
+            witness("a learner is asked for its vote"),
+        ),
+        subject(
+            &["a learner is promoted"],
+            losses,
+            witness("a learner passes its promotion entry"),
+        ),
+        subject(
+            &["forgotten promises never count"],
+            losses,
+            witness("a replica finds out that its disk has gone back"),
+        ),
+        subject(
+            &["a whole disk needs no rebuild"],
+            |scope| scope.limits.recall_attempts > 0,
+            witness("a restarted replica has kept its promises"),
+        ),
+        subject(
+            &["a transfer target is caught up"],
+            transfers,
+            Seen::InStep(|step| step.sends(|message| matches!(message, Message::TimeoutNow { .. }))),
+        ),
+        subject(
+            &["no write during a transfer"],
+            transfers,
+            witness("a write is refused during a transfer"),
+        ),
+        subject(
+            &["only the leader transfers leadership"],
+            transfers,
+            witness("a stale TimeoutNow is in flight"),
+        ),
+        subject(
+            &["a sick leader steps down"],
+            transfers,
+            Seen::InStep(|step| matches!(step.action, Action::StepDown { .. })),
+        ),
+        subject(
+            &["log time is monotonic"],
+            ttls,
+            Seen::InState(|_, state| nodes(state).any(|node| node.store().clock_ms() > 0)),
+        ),
+        subject(
+            &["no key expires early", "one expiry at a time"],
+            ttls,
+            witness("a key expires"),
+        ),
+    ]
+});
+
+/// The subjects that a search of `scope` looks for, as bits.
+pub(crate) fn possible(scope: &Scope) -> u128 {
+    let subjects = ALL.iter().rev();
+    subjects.fold(0, |bits, subject| {
+        bits << 1 | u128::from((subject.is_possible)(scope))
+    })
+}
+
+/// Records the subjects that occur, among those that have not so far.
+pub(super) fn observe(system: &System, is_seen: impl Fn(Seen) -> bool) {
+    let subjects = &system.observed.subjects;
+    subjects.set_where(system.possible_subjects, |place| is_seen(ALL[place].seen));
+}
+
+/// The properties that are about these subjects.
+pub(crate) fn properties(bits: u128) -> Vec<&'static str> {
+    let occurred = ALL.iter().enumerate().filter(|(place, _)| bits >> place & 1 == 1);
+    occurred.flat_map(|(_, subject)| subject.of).copied().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_property_has_one_subject() {
+        let mut with_subject = super::properties(u128::MAX);
+        let mut all: Vec<_> = crate::properties::ALL
+            .iter()
+            .map(|property| property.name)
+            .collect();
+        with_subject.sort_unstable();
+        all.sort_unstable();
+        assert_eq!(with_subject, all);
+    }
+}

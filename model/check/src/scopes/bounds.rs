@@ -1,0 +1,114 @@
+//! Bounds as text, such as `writes=3,levels=[Leader,All]`. Their keys are the fields of [`Scope`].
+
+use crate::show::suggest;
+use crate::world::scope::Scope;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+/// Between the name of a scope and its other bounds.
+pub(super) const WITH: &str = " with ";
+
+/// The longest text of bounds.
+const BYTES_MAX: usize = 2_000;
+
+/// Why there is no such scope, and what to do.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ScopeError(pub(super) String);
+
+/// Reads the text as an inline table of TOML, in which words need no quotes.
+pub(super) fn parse(text: &str) -> Result<Map<String, Value>, ScopeError> {
+    if text.len() > BYTES_MAX {
+        return Err(ScopeError(format!("bounds have at most {BYTES_MAX} bytes")));
+    }
+    let mut table = String::new();
+    for piece in text.split_inclusive(['=', ',', '[', ']', '{', '}']) {
+        let word = piece.trim_end_matches(['=', ',', '[', ']', '{', '}']);
+        let (end, word) = (&piece[word.len()..], word.trim());
+        table += &match word.starts_with(char::is_alphabetic) && !["true", "false"].contains(&word) {
+            true => format!("{word:?}{end}"),
+            false => piece.to_owned(),
+        };
+    }
+    let parsed = toml::from_str::<Map<String, Value>>(&format!("bounds = {{{table}}}"));
+    match parsed.map(|mut parsed| parsed.remove("bounds")) {
+        Ok(Some(Value::Object(bounds))) => Ok(bounds),
+        _ => Err(ScopeError(format!(
+            "cannot read the bounds {text:?}: write each once, as in `writes=3,levels=[leader,all]`"
+        ))),
+    }
+}
+
+/// The scope with these bounds, and still with its name.
+pub(super) fn set(mut scope: Scope, bounds: Map<String, Value>) -> Result<Scope, ScopeError> {
+    let mut fields = scope.fields();
+    for (key, value) in bounds {
+        let key = key.to_lowercase().replace('-', "_");
+        let Some(before) = fields.get(&key).cloned() else {
+            let keys: Vec<&str> = fields.keys().map(String::as_str).collect();
+            let listed = "`katakv-model scopes --keys`";
+            return Err(ScopeError(suggest::unknown("bound", &key, &keys, listed)));
+        };
+        let value = match (as_in_the_model(value), &before) {
+            (count @ Value::Number(_), _) if key == "losses" => match scope.losses.1 {
+                [] => json!([count, ["Disk"]]),
+                kinds => json!([count, kinds]),
+            },
+            (one @ (Value::String(_) | Value::Number(_)), Value::Array(_)) => json!([one]),
+            (value, _) => value,
+        };
+        fields.insert(key.clone(), value);
+        let wrong = |error| ScopeError(format!("{key}: {error}. It was {}", text(&before)));
+        let read = Scope::deserialize(Value::Object(fields.clone())).map_err(wrong)?;
+        scope = Scope {
+            name: scope.name,
+            description: scope.description,
+            set: scope.set,
+            shows: scope.shows,
+            stop: scope.stop,
+            ..read
+        };
+    }
+    match scope.contradiction() {
+        Some(why) => Err(ScopeError(why.to_owned())),
+        None => Ok(scope),
+    }
+}
+
+/// Words may be in any case, and `none` stands for nothing.
+fn as_in_the_model(value: Value) -> Value {
+    match value {
+        Value::String(word) if word.eq_ignore_ascii_case("none") => Value::Null,
+        Value::String(mut word) => {
+            word.make_ascii_lowercase();
+            word.get_mut(..1).map(str::make_ascii_uppercase);
+            word.into()
+        }
+        Value::Array(values) => values.into_iter().map(as_in_the_model).collect(),
+        Value::Object(fields) => {
+            let fields = fields.into_iter();
+            fields.map(|(key, value)| (key, as_in_the_model(value))).collect()
+        }
+        other => other,
+    }
+}
+
+/// A value as [`parse`] reads it.
+fn text(value: &Value) -> String {
+    let text = value.to_string().replace('"', "");
+    text.replace(':', "=").replace("null", "none")
+}
+
+/// The scope with a name from which it can be made again: that of `root`, and how it differs.
+pub(super) fn renamed(scope: Scope, root: &Scope) -> Scope {
+    let (root_fields, fields) = (root.fields(), scope.fields());
+    let changed = fields.iter().filter(|(key, value)| root_fields[*key] != **value);
+    let changed: Vec<String> = changed
+        .map(|(key, value)| format!("{key}={}", text(value)))
+        .collect();
+    let name = match changed.is_empty() {
+        true => root.name,
+        false => format!("{}{WITH}{}", root.name, changed.join(",")).leak(),
+    };
+    Scope { name, ..scope }
+}

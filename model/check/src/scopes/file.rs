@@ -1,0 +1,86 @@
+//! A scope as a TOML file: what it is for, the scope that it extends, and the bounds in which it differs.
+
+use super::bounds::{self, ScopeError};
+use crate::process::text_file;
+use crate::properties::witnesses;
+use crate::show::suggest;
+use crate::world::scope::{Scope, Stop};
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use std::path::Path;
+
+const BYTES_MAX: u64 = 64 << 10;
+
+#[derive(Deserialize)]
+struct File {
+    description: Option<String>,
+    extends: Option<String>,
+    set: Option<String>,
+    shows: Option<Vec<String>>,
+    states_max: Option<usize>,
+    seconds_max: Option<u64>,
+    memory_mib_max: Option<u64>,
+    #[serde(flatten)]
+    bounds: Map<String, Value>,
+}
+
+pub(super) fn read(path: &Path) -> Result<Scope, ScopeError> {
+    let text = text_file::read(path, |_| BYTES_MAX).map_err(|error| ScopeError(error.to_string()))?;
+    parse(&text, |name| {
+        super::by_name(name).map(|parent| without_claims(parent, &parent))
+    })
+}
+
+/// What is said of `parent` need not be true with other bounds.
+pub(super) fn without_claims(scope: Scope, parent: &Scope) -> Scope {
+    let root = super::root(parent).name;
+    Scope {
+        description: format!("The scope `{root}` with other bounds.").leak(),
+        shows: &[],
+        ..scope
+    }
+}
+
+/// The scope has the name of the one that it extends. `find` gets that name.
+pub(super) fn parse(
+    text: &str,
+    find: impl Fn(&str) -> Result<Scope, ScopeError>,
+) -> Result<Scope, ScopeError> {
+    let file: File = toml::from_str(text).map_err(|error| ScopeError(error.to_string()))?;
+    let parent = file.extends.map_or(Ok(Scope::BASE), |name| find(&name))?;
+    let no_set = || ScopeError("`set` is quick, standard, full or deep".to_owned());
+    let set = file.set.map(|name| super::set(&name).ok_or_else(no_set));
+    let shows = file.shows.map(|names| known_witnesses(&names));
+    let scope = Scope {
+        description: file.description.map_or(parent.description, |text| text.leak()),
+        set: set.unwrap_or(Ok(parent.set))?,
+        shows: shows.unwrap_or(Ok(parent.shows))?,
+        stop: Stop {
+            states_max: file.states_max.unwrap_or(parent.stop.states_max),
+            seconds_max: file.seconds_max.unwrap_or(parent.stop.seconds_max),
+            memory_mib_max: file.memory_mib_max.unwrap_or(parent.stop.memory_mib_max),
+        },
+        ..parent
+    };
+    bounds::set(scope, file.bounds)
+}
+
+fn known_witnesses(names: &[String]) -> Result<&'static [&'static str], ScopeError> {
+    let known: Vec<&'static str> = witnesses::all().map(|witness| witness.name).collect();
+    let find = |name: &String| {
+        let unknown = || {
+            ScopeError(suggest::unknown(
+                "witness",
+                name,
+                &known,
+                "`katakv-model properties`",
+            ))
+        };
+        known
+            .iter()
+            .copied()
+            .find(|known| known == name)
+            .ok_or_else(unknown)
+    };
+    Ok(names.iter().map(find).collect::<Result<Vec<_>, _>>()?.leak())
+}

@@ -1,0 +1,21 @@
+//! The error for a mistyped name.
+
+/// So few names are all listed.
+const LISTED_MAX: usize = 16;
+
+/// Says that `name` is no `what`, and which of the `known` names may be meant. The command `listed_by` has them all.
+pub fn unknown(what: &str, name: &str, known: &[&str], listed_by: &str) -> String {
+    let typed = name.to_lowercase();
+    let likeness = |known: &str| match typed.len() > 3 && known.contains(&typed) {
+        true => 0.8,
+        false => strsim::normalized_damerau_levenshtein(&typed, &known.to_lowercase()),
+    };
+    let alike = known.iter().map(|known| (likeness(known), known));
+    let nearest = alike.max_by(|one, other| one.0.total_cmp(&other.0));
+    let hint = match nearest {
+        Some((0.5.., nearest)) => format!("did you mean {nearest:?}? {listed_by} lists them"),
+        _ if known.len() <= LISTED_MAX => format!("there are: {}", known.join(", ")),
+        _ => format!("{listed_by} lists them"),
+    };
+    format!("unknown {what} {name:?}; {hint}")
+}

@@ -1,0 +1,122 @@
+//! Files of traces, in both forms. Every command reads them here.
+
+use super::{ReplayError, Trace, text};
+use crate::process::text_file::{self, Beginning};
+use serde_json::Value;
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// The most steps of one trace.
+pub const STEPS_MAX: usize = 10_000;
+
+fn bytes_max(file: Beginning) -> u64 {
+    match (file.is_json, file.has_an_end) {
+        (false, _) => 1 << 20,
+        (true, false) => 64 << 20,
+        // All edges of a large scope.
+        (true, true) => 4 << 30,
+    }
+}
+
+/// Why a file gives no traces.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReadError {
+    /// It cannot be read, is no text, or is too long.
+    #[error("cannot read {}: {}", .0.display(), .1)]
+    Io(PathBuf, io::Error),
+    /// A line cannot be understood.
+    #[error("{}:{}: not a trace: {}", .0.display(), .1.line, .1.why)]
+    Line(PathBuf, Unreadable),
+}
+
+/// A line that cannot be understood.
+#[derive(Debug)]
+pub struct Unreadable {
+    line: usize,
+    why: String,
+    pub(super) error: ReplayError,
+}
+
+impl Unreadable {
+    pub(super) fn at(line: usize, error: ReplayError, hint: &str) -> Unreadable {
+        Unreadable::instead(line, error.clone(), format_args!("{error}{hint}"))
+    }
+
+    /// `why` says it better than `error`.
+    pub(super) fn instead(line: usize, error: ReplayError, why: impl Display) -> Unreadable {
+        let why = why.to_string();
+        Unreadable { line, why, error }
+    }
+
+    pub(super) fn too_long(line: usize) -> Unreadable {
+        let hint = format!(": a trace has at most {STEPS_MAX} steps");
+        Unreadable::at(line, ReplayError::Impossible(STEPS_MAX + 1), &hint)
+    }
+}
+
+impl Trace {
+    /// The traces of a file, as text or as JSON; or those of every `.trace`, `.json` and `.jsonl` in a folder.
+    pub fn read(path: &Path) -> Result<Vec<Trace>, ReadError> {
+        let cannot_read = |error| ReadError::Io(path.to_owned(), error);
+        if path.is_dir() {
+            let files = files(path).map_err(cannot_read)?;
+            let traces: Result<Vec<_>, _> = files.iter().map(|file| Trace::read(file)).collect();
+            return Ok(traces?.concat());
+        }
+        let text = text_file::read(path, bytes_max).map_err(cannot_read)?;
+        let traces = match text_file::is_json(&text) {
+            true => parse_json(&text),
+            false if text.trim().is_empty() => Ok(Vec::new()),
+            false => text::parse(&text),
+        };
+        traces.map_err(|unreadable| ReadError::Line(path.to_owned(), unreadable))
+    }
+}
+
+/// The files of traces in a folder, by name.
+pub fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(folder)?.map(|entry| Ok(entry?.path()));
+    let mut files = entries.collect::<io::Result<Vec<_>>>()?;
+    let has_traces =
+        |ending: &std::ffi::OsStr| ["trace", "json", "jsonl"].iter().any(|known| ending == *known);
+    files.retain(|file| file.is_file() && file.extension().is_some_and(has_traces));
+    files.sort();
+    Ok(files)
+}
+
+/// One after the other, in a list, or as `check --json` prints them.
+fn parse_json(text: &str) -> Result<Vec<Trace>, Unreadable> {
+    let (mut stream, mut traces) = (serde_json::Deserializer::from_str(text).into_iter(), Vec::new());
+    loop {
+        let after = text[stream.byte_offset()..].trim_start();
+        let line = || text[..text.len() - after.len()].matches('\n').count() + 1;
+        let wrong = |line, why: &dyn Display| Unreadable::instead(line, ReplayError::NoTrace, why);
+        let Some(json): Option<serde_json::Result<Value>> = stream.next() else {
+            return Ok(traces);
+        };
+        let json = json.map_err(|error| wrong(error.line(), &error))?;
+        let each: Vec<&Value> = match (&json, &json["scopes"]) {
+            (Value::Array(list), _) => list.iter().collect(),
+            (_, Value::Array(scopes)) => {
+                let found = scopes.iter().map(|scope| &scope["counterexample"]);
+                found.filter(|found| !found.is_null()).collect()
+            }
+            _ => vec![&json],
+        };
+        for json in each {
+            if json["steps"]
+                .as_array()
+                .is_some_and(|steps| steps.len() > STEPS_MAX)
+            {
+                return Err(Unreadable::too_long(line()));
+            }
+            let mut keys = json.as_object().into_iter().flat_map(|fields| fields.keys());
+            if let Some(key) = keys.find(|key| *key != "mutant" && strsim::osa_distance(key, "mutant") <= 2) {
+                return Err(wrong(line(), &format_args!("write \"mutant\" for {key:?}")));
+            }
+            traces.push(Trace::from_json(json).map_err(|error| wrong(line(), &error))?);
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! A trace in the [Informal Trace Format](https://apalache-mc.org/docs/adr/015adr-trace.html), which the tools of Quint
+//! and Apalache read. Its variables are those of a [question](crate::search::question).
+
+use super::{ReplayError, Trace};
+use crate::world::facts;
+use serde_json::{Map, Value, json};
+
+const ACTION: &str = "mbt::actionTaken";
+
+impl Trace {
+    /// The states along the trace, each with the step that has led there.
+    pub fn to_itf(&self) -> Result<Value, ReplayError> {
+        let system = self.system()?;
+        let states = self.replay(&system)?;
+        let steps = self.steps.iter().zip(&states);
+        let steps = steps.map(|(action, before)| action.describe(before));
+        let steps = ["init".to_owned()].into_iter().chain(steps);
+        let state = |(index, (state, step))| {
+            let fact = |name: &str| {
+                (
+                    name.to_owned(),
+                    with_big_integers(facts::of(&system, state, name)),
+                )
+            };
+            let mut variables: Map<_, _> = facts::NAMES.into_iter().map(fact).collect();
+            variables.insert("#meta".to_owned(), json!({"index": index}));
+            variables.insert(ACTION.to_owned(), Value::String(step));
+            variables
+        };
+        let mutant = self.mutant.as_deref().unwrap_or("none");
+        Ok(json!({
+            "#meta": {"format": "ITF", "description": format!("scope: {}; mutant: {mutant}", self.scope)},
+            "vars": Vec::from_iter(facts::NAMES.into_iter().chain([ACTION])),
+            "states": Vec::from_iter(states.iter().zip(steps).enumerate().map(state)),
+        }))
+    }
+}
+
+fn with_big_integers(value: Value) -> Value {
+    match value {
+        Value::Number(number) => json!({"#bigint": number.to_string()}),
+        Value::Array(values) => values.into_iter().map(with_big_integers).collect(),
+        Value::Object(fields) => {
+            let fields = fields.into_iter();
+            fields
+                .map(|(key, value)| (key, with_big_integers(value)))
+                .collect()
+        }
+        other => other,
+    }
+}
