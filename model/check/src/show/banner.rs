@@ -78,7 +78,7 @@ impl Banner {
 /// first step; they get no number, so that steps have the same numbers everywhere.
 const STYLE: &str = "\
     .main-flex-left .heading-with-controls label{display:none}\
-    .path-list{counter-reset:list-item -2}.path-list li:nth-child(-n+2){list-style:none}\
+    .path-list li:nth-child(-n+2){display:block}\
     .banner{font:14px/1.45 system-ui,sans-serif;white-space:normal;max-width:80ch;padding:2px 8px 8px}\
     .banner h3{margin:4px 0;font-size:16px}.banner p{margin:4px 0}\
     .banner .broken{background:#fdecea;color:#8f1a13;border:1px solid #c0271f;border-radius:6px;\
