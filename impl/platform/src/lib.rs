@@ -51,6 +51,14 @@ pub trait Platform: Sync {
     /// How long the next operation of the disk takes, if it takes no real time.
     fn disk_latency(&self, work: DiskWork) -> Option<Duration>;
 
+    /// Whether a write of diagnosis would not return now. Only a simulation knows.
+    fn output_blocks(&self) -> bool {
+        false
+    }
+
+    /// This thread is about to write diagnosis, however long that takes.
+    fn writes_output(&self) {}
+
     /// See [`Mechanism`].
     fn reached(&self, _: Mechanism) {}
 

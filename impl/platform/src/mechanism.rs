@@ -38,6 +38,7 @@ mechanisms! {
     SteppedDown: "a leader steps down because its log hangs",
     ReadSentAway: "a replica that may be behind refuses a read",
     ClockOutvoted: "a wrong clock is outvoted",
+    OutputWaits: "a recording waits in memory for its file",
 }
 
 impl Mechanism {

@@ -1,6 +1,7 @@
 //! Output that must never hold up its producer, such as a log whose reader has stopped.
 
-use super::current;
+use super::os::Os;
+use super::{Mechanism, current, enter};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -8,7 +9,8 @@ use std::{fmt, thread};
 
 type Write = Box<dyn FnMut(&[u8]) + Send>;
 
-/// A bounded queue, and a thread that writes it. Without threads, it is written at once.
+/// A bounded queue, and a thread that writes it. Without threads, it is written by the next push after which the
+/// output does not block.
 pub struct Outlet {
     writer: Writer,
     waiting: Arc<Waiting>,
@@ -17,7 +19,8 @@ pub struct Outlet {
 
 enum Writer {
     Thread(Sender<Vec<u8>>),
-    Here(Mutex<Write>),
+    /// With the parts that wait.
+    Here(Mutex<(Write, Vec<Vec<u8>>)>),
 }
 
 /// How many bytes are not written yet.
@@ -50,7 +53,7 @@ impl Outlet {
             })?;
             Writer::Thread(sender)
         } else {
-            Writer::Here(Mutex::new(Box::new(write)))
+            Writer::Here(Mutex::new((Box::new(write), Vec::new())))
         };
         Ok(Outlet {
             writer,
@@ -61,23 +64,36 @@ impl Outlet {
 
     /// Queues a part. Returns `false`, and drops it, if too much waits already.
     pub fn push(&self, part: Vec<u8>) -> bool {
+        let mut waiting = self.waiting.bytes();
+        if *waiting >= self.bytes_max {
+            return false;
+        }
+        *waiting += part.len();
+        drop(waiting);
         match &self.writer {
-            Writer::Here(write) => write.lock().unwrap_or_else(PoisonError::into_inner)(&part),
-            Writer::Thread(sender) => {
-                let mut waiting = self.waiting.bytes();
-                if *waiting >= self.bytes_max {
-                    return false;
-                }
-                *waiting += part.len();
-                // It fails only if the thread has panicked.
-                let _ = sender.send(part);
-            }
+            // It fails only if the thread has panicked.
+            Writer::Thread(sender) => drop(sender.send(part)),
+            Writer::Here(here) => here.lock().unwrap_or_else(PoisonError::into_inner).1.push(part),
+        }
+        match current().output_blocks() {
+            true => Mechanism::OutputWaits.reached(),
+            false => self.write_here(),
         }
         true
     }
 
+    fn write_here(&self) {
+        if let Writer::Here(here) = &self.writer {
+            let (write, parts) = &mut *here.lock().unwrap_or_else(PoisonError::into_inner);
+            parts.drain(..).for_each(|part| write(&part));
+            *self.waiting.bytes() = 0;
+        }
+    }
+
     /// Waits until everything is written, but no longer than `within`.
     pub fn drain(&self, within: Duration) {
+        // A simulated process ends with all of its output.
+        enter(&Os, || self.write_here());
         let Waiting(_, written) = &*self.waiting;
         drop(written.wait_timeout_while(self.waiting.bytes(), within, |bytes| *bytes > 0));
     }

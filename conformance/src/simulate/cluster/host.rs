@@ -248,6 +248,7 @@ impl Host {
                 FaultKind::FullDisk => {
                     disk.free_bytes = (DISK_RESERVE_BYTES as f64 * (1.0 - fault.severity)) as u64
                 }
+                FaultKind::BlockedOutput => disk.output_blocks = true,
                 FaultKind::WrongClock if fault.severity < 0.5 => time -= DAY,
                 FaultKind::WrongClock => time += DAY,
                 _ => time += fault.clock_ahead(now),

@@ -286,7 +286,12 @@ impl<'a> Cluster<'a> {
             self.start(number);
         }
         let host = &mut self.hosts[number];
+        let had_waited = host.machine.has_waited_for_output();
         let ended = host.run(STEP);
+        if !had_waited && host.machine.has_waited_for_output() {
+            self.note(number, Some("it waits for output that blocks".into()));
+        }
+        let host = &mut self.hosts[number];
         if host.ignores_damage(STEP) {
             self.note(number, Some("it has met a damaged block, and goes on".into()));
         }

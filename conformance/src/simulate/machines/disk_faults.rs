@@ -18,6 +18,8 @@ pub struct DiskConditions {
     /// How likely it is that a range of the tables has a damaged block.
     pub damage: f64,
     pub free_bytes: u64,
+    /// Whether a write of diagnosis never returns.
+    pub output_blocks: bool,
 }
 
 impl DiskConditions {
@@ -26,6 +28,7 @@ impl DiskConditions {
         failures: 0.0,
         damage: 0.0,
         free_bytes: u64::MAX,
+        output_blocks: false,
     };
 }
 
@@ -46,6 +49,7 @@ pub(super) struct DiskFaults {
     pub(super) power: Power,
     /// Whether the process that runs was told of a damaged block.
     pub(super) has_met_damage: bool,
+    pub(super) has_waited_for_output: bool,
 }
 
 impl DiskFaults {
@@ -53,6 +57,7 @@ impl DiskFaults {
         conditions: DiskConditions::SOUND,
         power: Power::Stays,
         has_met_damage: false,
+        has_waited_for_output: false,
     };
 
     /// Draws how long an operation takes.

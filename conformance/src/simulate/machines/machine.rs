@@ -157,6 +157,11 @@ impl Machine {
         self.0.state.lock().disk.has_met_damage
     }
 
+    /// Whether its process has written to output that blocks. A real one would stand still.
+    pub fn has_waited_for_output(&self) -> bool {
+        self.0.state.lock().disk.has_waited_for_output
+    }
+
     /// What its processes have done.
     pub fn reached(&self) -> BTreeSet<Mechanism> {
         self.0.state.lock().reached.clone()

@@ -62,6 +62,14 @@ impl Platform for Simulated {
         Some(current(|machine| machine.disk.latency(work, &mut machine.rng)))
     }
 
+    fn output_blocks(&self) -> bool {
+        current(|machine| machine.disk.conditions.output_blocks)
+    }
+
+    fn writes_output(&self) {
+        current(|machine| machine.disk.has_waited_for_output |= machine.disk.conditions.output_blocks);
+    }
+
     fn reached(&self, mechanism: Mechanism) {
         current(|machine| {
             machine.reached.insert(mechanism);

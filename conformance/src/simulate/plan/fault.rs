@@ -56,6 +56,8 @@ pub enum FaultKind {
     CutFromPeers,
     /// A clock is a day ahead or behind. Only as a fault that stays.
     WrongClock,
+    /// The file of a node's recording takes nothing any more. Only as a fault that stays.
+    BlockedOutput,
 }
 
 /// A fault of one run.
@@ -249,6 +251,7 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
                 aim.name()
             )
         }
+        FaultKind::BlockedOutput => format!("the output of {machine} blocks"),
         FaultKind::CutFromPeers => format!("{machine} is cut off from its peers"),
         FaultKind::WrongClock if fault.severity < 0.5 => format!("the clock of {machine} is a day behind"),
         FaultKind::WrongClock => format!("the clock of {machine} is a day ahead"),

@@ -27,7 +27,7 @@ pub(super) const KINDS: [FaultKind; 11] = [
     FaultKind::Kill,
 ];
 
-/// Draws one to three faults of one node, in a phase that begins at `begins`.
+/// Draws one to three faults of one node, in a phase that begins at `begins`. Its output may block, too.
 pub(super) fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
     let mut machines: Vec<usize> = (0..nodes).collect();
     machines.shuffle(rng);
@@ -49,5 +49,14 @@ pub(super) fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Faul
             severity: rng.random(),
         }
     };
-    kinds.into_iter().map(fault).collect()
+    let mut faults: Vec<Fault> = kinds.into_iter().map(fault).collect();
+    if rng.random_ratio(1, 4) {
+        faults.push(Fault {
+            kind: FaultKind::BlockedOutput,
+            begins,
+            machine: machines[0],
+            ..faults[0].clone()
+        });
+    }
+    faults
 }

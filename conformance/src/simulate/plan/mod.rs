@@ -122,7 +122,7 @@ impl Plan {
 /// not always hide another.
 fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
     let kinds = FaultKind::value_variants().iter().copied();
-    let kinds = kinds.filter(|kind| *kind != FaultKind::WrongClock);
+    let kinds = kinds.filter(|kind| !matches!(kind, FaultKind::WrongClock | FaultKind::BlockedOutput));
     let count = rng.random_range(1..=6);
     let kinds = kinds.choose_multiple(rng, count);
     let mut faults = Vec::new();

@@ -131,6 +131,7 @@ impl EventLogWriter {
     /// # Errors
     /// The operating system's error. Then the file ends with an incomplete block.
     pub fn block(&mut self, events: &[u8]) -> io::Result<()> {
+        katakv_platform::current().writes_output();
         blocks::write(&mut self.file, events)
     }
 
