@@ -186,3 +186,88 @@ fn a_counterexample_is_replayed_with_its_mistake_and_without() {
         "{junit}"
     );
 }
+
+/// The `katakv` that was built with this test.
+fn katakv() -> std::path::PathBuf {
+    Path::new(env!("CARGO_BIN_EXE_katakv-conformance")).with_file_name("katakv")
+}
+
+/// These have a crash, a snapshot, a lost disk, a client and a key that expires.
+#[test]
+fn processes_of_another_program_follow_traces() {
+    let dir = tempfile::tempdir().unwrap();
+    let witnesses = Path::new(env!("CARGO_MANIFEST_DIR")).join("../specs/traces/witnesses");
+    for name in [
+        "a-crash-loses-an-unsynced-record",
+        "a-store-installs-a-snapshot-at-recovery",
+        "a-rebuilt-replica-votes",
+        "the-client-gets-lost",
+        "a-key-expires",
+    ] {
+        let file = format!("{name}.trace");
+        std::fs::copy(witnesses.join(&file), dir.path().join(file)).unwrap();
+    }
+    let (code, out, err) = run(&[
+        "replay",
+        "--traces",
+        path(dir.path()),
+        "--binary",
+        path(&katakv()),
+    ]);
+    assert_eq!(code, 0, "{out}{err}");
+    assert!(out.contains("5 traces"), "{out}");
+}
+
+#[test]
+fn a_program_that_does_something_else_is_found_out() {
+    use std::os::unix::fs::PermissionsExt;
+    let dir = tempfile::tempdir().unwrap();
+    let wrong = dir.path().join("wrong");
+    let script = format!(
+        "#!/bin/sh\n'{}' lockstep | sed -u s/Heartbeat/Election/\n",
+        katakv().display()
+    );
+    std::fs::write(&wrong, script).unwrap();
+    std::fs::set_permissions(&wrong, PermissionsExt::from_mode(0o755)).unwrap();
+    let trace = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../specs/traces/witnesses/a-leader-serves.trace"
+    );
+    for (binary, said) in [
+        (path(&wrong), "has other effects"),
+        ("/bin/true", "cannot be stepped"),
+    ] {
+        let mut replay = program();
+        replay.args(["replay", "--traces", trace, "--binary", binary]);
+        let (code, out, err) = output(replay.current_dir(dir.path()));
+        assert_eq!(code, 1, "{out}{err}");
+        assert!(out.contains(said) || err.contains(said), "{out}{err}");
+    }
+}
+
+#[test]
+fn a_line_that_a_stepped_node_cannot_take_gets_an_error() {
+    let dir = tempfile::tempdir().unwrap();
+    let setup =
+        |id: u8| serde_json::json!({"dir": dir.path(), "id": id, "limits": katakv_core::Limits::default()});
+    let open = format!("{}\n", serde_json::json!({"open": setup(0)}));
+    for (lines, said) in [
+        ("hello".to_owned(), "no command"),
+        ("\"sync\"".to_owned(), "send `open` first"),
+        (serde_json::json!({"open": setup(3)}).to_string(), "3 nodes"),
+        (open.clone() + r#"{"state":10}"#, "10 partitions"),
+        (open + r#"{"handle":[0,{"Synced":9}]}"#, "is this step possible"),
+    ] {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, lines).unwrap();
+        let (code, out, err) = output(
+            Command::new(katakv())
+                .arg("lockstep")
+                .stdin(file.reopen().unwrap()),
+        );
+        assert!(
+            code == 1 && out.contains(said) && !err.contains("panic"),
+            "{code} {out}{err}"
+        );
+    }
+}

@@ -260,3 +260,27 @@ fn figures_are_those_of_the_code() {
     let missing: Vec<String> = figures.into_iter().filter(is_missing).collect();
     assert!(missing.is_empty(), "the code says: {missing:#?}");
 }
+
+#[test]
+fn each_question_of_the_protocol_has_a_command_that_finds_its_answer() {
+    let protocol = std::fs::read_to_string(root().join("specs/protocol.md")).unwrap();
+    let program = Path::new(env!("CARGO_BIN_EXE_katakv-conformance")).with_file_name("katakv-model");
+    let rows = protocol
+        .lines()
+        .filter(|line| line.starts_with("| ") && line.contains("? |"));
+    let mut asked = 0;
+    for row in rows.take(7) {
+        let commands: Vec<&str> = inline_code(row)
+            .filter_map(|code| code.strip_prefix("katakv-model find "))
+            .collect();
+        assert!(!commands.is_empty(), "{row}");
+        for (scope, question) in commands.iter().filter_map(|command| command.split_once(' ')) {
+            let found = Command::new(&program)
+                .args(["find", scope, question.trim_matches('\'')])
+                .output();
+            assert!(found.unwrap().status.success(), "{scope} {question}");
+            asked += 1;
+        }
+    }
+    assert!(asked >= 7, "{asked}");
+}

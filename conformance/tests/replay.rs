@@ -1,8 +1,8 @@
 //! The replay covers what it should, and finds differences.
 
-use katakv_conformance::replay::harness::replay;
+use katakv_conformance::replay::harness::{Harness, replay};
 use katakv_conformance::replay::real::Mismatch;
-use katakv_conformance::replay::traces::{Suite, is_replayable, of_specification};
+use katakv_conformance::replay::traces::{Suite, load, of_specification};
 use katakv_conformance::temporary_in_memory;
 use katakv_core::{NodeId, Sound};
 use katakv_model::mutants::Killer;
@@ -101,9 +101,9 @@ mod random_walks {
     }
 
     fn through(is_chosen: fn(&Scope) -> bool) {
-        const WALKS: u64 = 30;
+        const WALKS: u64 = 20;
         const STEPS_MAX: usize = 60;
-        let scopes = scopes::all().into_iter().filter(is_replayable).filter(is_chosen);
+        let scopes = scopes::all().into_iter().filter(is_chosen);
         let walk = |scope: Scope, number| {
             trace_source::walk(scope.name, 1, number, STEPS_MAX).expect("the scope exists")
         };
@@ -183,8 +183,12 @@ fn changes_only_answers(trace: &Trace) -> bool {
         mutant: None,
         ..trace.clone()
     };
-    let states = |trace: &Trace| trace.replay(&trace.system().ok()?).ok();
-    states(&sound) == states(trace)
+    let replicas = |trace: &Trace| {
+        let states = trace.replay(&trace.system().ok()?).ok()?;
+        Some(Vec::from_iter(states.into_iter().map(|state| state.replicas)))
+    };
+    // The client and the router are the model's.
+    scope(&trace.scope).client.is_some() || replicas(&sound) == replicas(trace)
 }
 
 /// Real nodes are always sound. So they must diverge from a model with a mutant, somewhere on the way to its
@@ -203,14 +207,35 @@ fn real_nodes_diverge_from_every_mutant() {
             continue;
         };
         let trace = Trace::from_text(&text).unwrap();
-        if !is_replayable(&scope(&trace.scope)) || changes_only_answers(&trace) {
+        if changes_only_answers(&trace) {
             continue;
         }
         let result = replay(slice::from_ref(&trace), data_dir().path(), 1, |_| {});
         assert!(result.is_err(), "{} is not caught", mutant.name);
         diverged += 1;
     }
-    assert!(diverged >= 7, "only {diverged} mutants were replayed");
+    assert!(diverged >= 60, "only {diverged} mutants were replayed");
+}
+
+/// A mistake of a disk, a store or a recovery cannot be built into real nodes. Most others can.
+#[test]
+fn real_nodes_with_a_mistake_follow_its_counterexample() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../specs/traces/mutants");
+    let traces = load(&folder).unwrap();
+    let follows = |trace: &&Trace| {
+        Harness::with_mistakes(data_dir().path().to_owned())
+            .replay(0, trace)
+            .is_ok()
+    };
+    let followed: Vec<&str> = traces
+        .iter()
+        .filter(follows)
+        .filter_map(|trace| trace.mutant.as_deref())
+        .collect();
+    for mutant in ["no-owner-check", "no-token-check", "count-older-epochs"] {
+        assert!(followed.contains(&mutant), "{mutant}");
+    }
+    assert!(followed.len() >= 73, "{followed:?}");
 }
 
 /// This mutant takes the same steps as the sound protocol, and answers a session too early.
@@ -230,7 +255,7 @@ fn the_answers_to_sessions_are_compared() {
 #[test]
 fn real_nodes_follow_the_traces_of_the_specification() {
     let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../specs");
-    let traces = of_specification(&specs, is_replayable).unwrap();
+    let traces = of_specification(&specs, |_| true).unwrap();
     let coverage = replay(&traces, data_dir().path(), 2, |_| {}).unwrap();
     assert_eq!(coverage.traces, traces.len());
     assert!(coverage.traces > 100, "only {} traces", coverage.traces);

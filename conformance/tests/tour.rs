@@ -77,12 +77,12 @@ fn programs() -> PathBuf {
     dir
 }
 
-/// Stops the tour's cluster, also if the tour does not get to its end.
+/// Stops the tour's clusters, also if the tour does not get to its end.
 struct Cluster<'a>(&'a TempDir);
 
 impl Drop for Cluster<'_> {
     fn drop(&mut self) {
-        let stop = "test -f dev.pid && kill -INT \"$(cat dev.pid)\"";
+        let stop = "kill -INT $(cat ./*.pid)";
         let _ = Command::new("bash")
             .args(["-c", stop])
             .current_dir(self.0.path())

@@ -22,16 +22,23 @@ use katakv_conformance::cli::args::{Args, Command};
 use katakv_conformance::cli::part::Part;
 use katakv_conformance::cli::{exit_code, wrong_code};
 use katakv_conformance::data_dir::DataDir;
+use katakv_model::show::junit;
 use serde_json::json;
 use std::process::ExitCode;
 use std::time::Duration;
 
 fn main() -> ExitCode {
-    exit_code(run(Args::parse().command))
+    let args = Args::parse();
+    exit_code(run(args.command).and_then(|(name, part, json)| {
+        let cases = [part.case(name)];
+        let holds = part.print(json);
+        junit::write(args.junit.as_deref(), name, &cases).map_err(anyhow::Error::msg)?;
+        Ok(holds)
+    }))
 }
 
-/// Returns whether everything holds.
-fn run(command: Option<Command>) -> anyhow::Result<bool> {
+/// Returns the name of the check, its result, and whether that is wanted as JSON.
+fn run(command: Option<Command>) -> anyhow::Result<(&'static str, Part, bool)> {
     match command {
         Some(Command::Mutate {
             package,
@@ -47,7 +54,7 @@ fn run(command: Option<Command>) -> anyhow::Result<bool> {
                 holds: mutation.holds(),
                 json: json!(mutation),
             };
-            Ok(part.print(json))
+            Ok(("mutate", part, json))
         }
         Some(Command::Matrix {
             only,
@@ -58,7 +65,7 @@ fn run(command: Option<Command>) -> anyhow::Result<bool> {
         }) => {
             let (bugs, data_dir) = (wrong_code::bugs(&only, shard)?, DataDir::new(output.data)?);
             let matrix = matrix::run(&bugs, &layer, seeds, data_dir.path())?;
-            Ok(Part::of_matrix(&matrix)?.print(output.json))
+            Ok(("matrix", Part::of_matrix(&matrix)?, output.json))
         }
         _ => bail!("this program has only `matrix` and `mutate`: run `katakv-conformance`"),
     }

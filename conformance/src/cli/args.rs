@@ -3,6 +3,7 @@
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::layers::Layer;
 use crate::simulate::plan::{Part, Seed};
+use crate::validate::excerpt::Place;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use katakv_model::Scope;
@@ -40,6 +41,7 @@ Examples:
   katakv-conformance replay --traces FILE a counterexample or another trace, on real nodes
   katakv-conformance simulate             whole clusters with faults, each from one seed
   katakv-conformance validate DIR         check what `katakv serve --record DIR` has recorded
+  katakv-conformance show DIR -o why.html the steps that have led to what is wrong there
   katakv-conformance failover --kills 5   kill -9 the leader of three real processes, five times
 
 Exit codes:
@@ -102,6 +104,25 @@ pub struct TraceSelection {
     /// Replay only share K of N, to divide the traces among machines.
     #[arg(long, value_name = "K/N", conflicts_with = "trace")]
     pub shard: Option<Shard>,
+    /// Each node is a process of this build of `katakv`, and not a part of this program.
+    #[arg(long, value_name = "PATH")]
+    pub binary: Option<PathBuf>,
+}
+
+/// Which steps of a recording are shown.
+#[derive(Debug, clap::Args)]
+pub struct Excerpt {
+    /// The directory that `katakv serve --record DIR` was given.
+    pub dir: PathBuf,
+    /// The event, such as 52528, n1:52528 or n1-00000002:52528 [default: the one that is wrong].
+    #[arg(long, value_name = "EVENT")]
+    pub at: Option<Place>,
+    /// How many steps of its partition.
+    #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u16).range(1..=1000))]
+    pub steps: u16,
+    /// Draw them, too: .svg for the picture, .html for a page with the state after each step.
+    #[arg(long, short, value_name = "FILE", value_parser = svg_or_html)]
+    pub output: Option<PathBuf>,
 }
 
 /// Which clusters are simulated.
@@ -232,6 +253,8 @@ JSON:
         #[arg(long)]
         json: bool,
     },
+    /// List and draw the steps that have led to an event of a recording.
+    Show(Excerpt),
     /// Be one of the nodes of `failover` and `lifecycle`.
     #[command(hide = true)]
     Node { json: String },
@@ -335,6 +358,13 @@ fn svg(name: &str) -> Result<PathBuf, &'static str> {
     match path.extension().is_some_and(|extension| extension == "svg") {
         true => Ok(path),
         false => Err("the picture is an SVG: choose a name that ends in .svg"),
+    }
+}
+
+fn svg_or_html(name: &str) -> Result<PathBuf, &'static str> {
+    match name.ends_with(".svg") || name.ends_with(".html") {
+        true => Ok(name.into()),
+        false => Err("the name must end in .svg or .html"),
     }
 }
 

@@ -170,6 +170,7 @@ pub fn run(
     let other_traces = (!all).then(|| format!("{} of {REPLAYED_ONE_OF} traces", REPLAYED_ONE_OF - 1));
     job.run("replay", &title, other_traces, |report| {
         let selection = TraceSelection {
+            binary: None,
             scopes: found(&REPLAYED),
             with: Vec::new(),
             traces: None,

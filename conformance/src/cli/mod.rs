@@ -8,7 +8,7 @@
 //! | `model.rs` | the three promises, `check` and `mutants`, which need the model alone |
 //! | `replay.rs` | `generate` and `replay` |
 //! | `simulate.rs` | `simulate`: whole clusters, each from one seed |
-//! | `recorded.rs` | `failover`, `lifecycle` and `validate`, which validate what nodes have recorded |
+//! | `recorded.rs` | `failover`, `lifecycle`, `validate` and `show`, which validate what nodes have recorded |
 //! | `wrong_code.rs` | `matrix` and `mutate`, which need the sources |
 //! | `former.rs` | names from before 0.1.0 |
 //! | `visited_edges.rs` | how much of the model real nodes have visited |
@@ -32,24 +32,35 @@ use crate::processes::NodeProcess;
 use crate::seeded_bugs::layers::{self, Layer};
 use crate::seeded_bugs::matrix::Matrix;
 use args::{Args, Command, JobFlags};
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches};
 use katakv_model::process::terminal::{note, say};
 use katakv_model::report::Report;
 use katakv_model::scopes;
-use katakv_model::show::junit;
+use katakv_model::search::check::Verdict;
+use katakv_model::show::junit::{self, Case};
 use recorded::print_step;
 use std::path::Path;
 use std::process::ExitCode;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
-    let args = Args::parse();
+    let matches = Args::command().get_matches();
+    let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     former::hint();
     let junit = args.junit.as_deref();
-    exit_code(match args.command {
+    let name = matches.subcommand_name().unwrap_or("main job");
+    // Whatever ends a check early, the reader of the file must not find an earlier success there.
+    let failed = |error: &anyhow::Error| {
+        let (name, verdict, text) = (name.to_owned(), Verdict::Fails, format!("{error:#}"));
+        if let Err(error) = junit::write(junit, &name.clone(), &[Case { name, verdict, text }]) {
+            note(error);
+        }
+    };
+    let result = match args.command {
         None => main_job::run(args.job, None, None, junit),
-        Some(command) => run(command, junit),
-    })
+        Some(command) => run(command, name, junit),
+    };
+    exit_code(result.inspect_err(failed))
 }
 
 /// `result` says whether everything holds. An error is printed.
@@ -66,13 +77,8 @@ pub fn exit_code(result: anyhow::Result<bool>) -> ExitCode {
 }
 
 /// Returns whether everything holds.
-fn run(command: Command, junit: Option<&Path>) -> anyhow::Result<bool> {
+fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<bool> {
     let report = &mut Report::default();
-    let name = std::env::args_os()
-        .nth(1)
-        .unwrap_or_default()
-        .to_string_lossy()
-        .into_owned();
     let (part, json) = match command {
         Command::Report {
             directory,
@@ -127,7 +133,17 @@ fn run(command: Command, junit: Option<&Path>) -> anyhow::Result<bool> {
             (replay::replay(selection, data_dir.path(), report)?, output.json)
         }
         Command::Simulate { seeds, json } => (simulate::simulate(&seeds)?, json),
-        Command::Validate { dir, scopes, json } => (recorded::validate(&dir, &scopes)?, json),
+        Command::Validate { dir, scopes, json } => {
+            let validated = recorded::validate(&dir, &scopes);
+            if let (Err(error), true) = (&validated, json) {
+                say(format_args!(
+                    "{:#}",
+                    serde_json::json!({"holds": false, "error": format!("{error:#}")})
+                ));
+            }
+            (validated?, json)
+        }
+        Command::Show(excerpt) => return recorded::show(excerpt).map(|()| true),
         Command::Lifecycle { scopes, output } => {
             let data_dir = DataDir::new(output.data)?;
             (
@@ -142,9 +158,6 @@ fn run(command: Command, junit: Option<&Path>) -> anyhow::Result<bool> {
                 output.json,
             )
         }
-        Command::Mutate { .. } | Command::Matrix { .. } if junit.is_some() => {
-            anyhow::bail!("`matrix` and `mutate` have no --junit: use `matrix --json`")
-        }
         Command::Mutate { .. } => return wrong_code::pass_on(),
         Command::Matrix { only, shard, .. } => {
             // A mistyped name is an error before anything is built.
@@ -153,10 +166,10 @@ fn run(command: Command, junit: Option<&Path>) -> anyhow::Result<bool> {
         }
     };
     let cases = match report.checked.is_empty() {
-        true => vec![part.case(&name)],
+        true => vec![part.case(name)],
         false => junit::of_check(&report.checked),
     };
     let holds = part.print(json);
-    junit::write(junit, &name, &cases).map_err(anyhow::Error::msg)?;
+    junit::write(junit, name, &cases).map_err(anyhow::Error::msg)?;
     Ok(holds)
 }

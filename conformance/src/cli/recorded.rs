@@ -1,13 +1,15 @@
 //! The checks that validate what nodes have recorded.
 
+use super::args::Excerpt;
 use super::former;
 use super::part::Part;
 use super::visited_edges::VisitedEdges;
 use crate::processes::{failover, lifecycle};
-use crate::validate::{self, Report};
-use anyhow::{Context, ensure};
-use katakv_model::Scope;
-use katakv_model::process::terminal::note;
+use crate::validate::excerpt::Place;
+use crate::validate::{self, Report, ValidateError};
+use anyhow::{Context, anyhow, ensure};
+use katakv_model::process::terminal::{note, say};
+use katakv_model::{Scope, diagram};
 use serde_json::json;
 use std::path::Path;
 
@@ -38,13 +40,49 @@ pub fn lifecycle(data_dir: &Path, scopes: &[Scope], on_step: fn(&str)) -> anyhow
 
 /// Validates what nodes have recorded in `dir`.
 pub fn validate(dir: &Path, scopes: &[Scope]) -> anyhow::Result<Part> {
+    ensure_directory(dir)?;
+    let report = validate::validate(dir).map_err(|error| match &error {
+        ValidateError::Rejected(wrong) => anyhow!(
+            "{error}\nThe steps that led there: katakv-conformance show {} --at {}",
+            dir.display(),
+            Place::of(&wrong.file, wrong.event)
+        ),
+        _ => error.into(),
+    });
+    Ok(with_coverage(
+        &report.context("the recording is not valid")?,
+        scopes,
+    ))
+}
+
+/// Lists the steps that have led to an event, and draws them.
+pub fn show(excerpt: Excerpt) -> anyhow::Result<()> {
+    ensure_directory(&excerpt.dir)?;
+    let steps = validate::excerpt::excerpt(&excerpt.dir, excerpt.at, excerpt.steps.into())?;
+    say(format_args!("{}:\n{}", steps.title, steps.lines().trim_end()));
+    match excerpt.output {
+        Some(file) => {
+            let is_picture = file.extension().is_some_and(|extension| extension == "svg");
+            let drawn = if is_picture {
+                diagram::picture(&steps)
+            } else {
+                diagram::page(&steps)
+            };
+            std::fs::write(&file, drawn).with_context(|| format!("cannot write {}", file.display()))?;
+            note(format_args!("They are drawn in {}.", file.display()));
+        }
+        None => note("To draw them, add -o FILE.html or -o FILE.svg."),
+    }
+    Ok(())
+}
+
+fn ensure_directory(dir: &Path) -> anyhow::Result<()> {
     ensure!(
         dir.is_dir(),
         "{} is no directory. Name the one of `--record`",
         dir.display()
     );
-    let report = validate::validate(dir).context("the recording is not valid")?;
-    Ok(with_coverage(&report, scopes))
+    Ok(())
 }
 
 pub fn print_step(step: &str) {

@@ -4,10 +4,11 @@ use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
 use super::part::Part;
 use crate::replay::harness::{self, Coverage, Harness};
-use crate::replay::shrink::shrink;
-use crate::replay::traces::{Suite, ensure_replayable, load, save};
+use crate::replay::real::Process;
+use crate::replay::shrink::shrink_on;
+use crate::replay::traces::{Suite, load, save};
 use anyhow::{Context, ensure};
-use katakv_model::process::terminal::ParallelProgress;
+use katakv_model::process::terminal::{ParallelProgress, note};
 use katakv_model::report::{Edges, Report};
 use katakv_model::{Scope, Trace, scopes};
 use serde_json::{Value, json};
@@ -42,6 +43,17 @@ pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
 
 /// Replays traces on real nodes below `data_dir`. The report gets the edges that were taken.
 pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
+    let binary = selection.binary.as_deref();
+    if let Some(binary) = binary {
+        let name = binary.display();
+        let process = Process::start(binary).with_context(|| {
+            format!("{name} cannot be stepped. Name a build of `katakv` that has the command `lockstep`")
+        })?;
+        note(format_args!(
+            "Each node is a process of {name}, version {}.",
+            process.version
+        ));
+    }
     let from_file = selection.traces.as_deref().map(load).transpose()?;
     let scopes = match &from_file {
         Some(traces) => counted_scopes(traces)?,
@@ -73,37 +85,48 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     if let Some(shard) = selection.shard {
         traces = shard.of(traces)?;
     }
-    let counterexamples = match is_from_file {
-        true => counterexamples(&traces, &data_dir.join("mistakes"))?,
-        false => String::new(),
+    let ends = match is_from_file && traces.len() < GENERATED_MIN {
+        true => bad_ends(&traces, &data_dir.join("mistakes"))?,
+        false => Vec::new(),
     };
+    let mut text: String = ends.iter().map(|end| format!("{end}\n")).collect();
     let started = Instant::now();
     let progress = ParallelProgress::new(traces.len(), "traces");
     // A node often waits for its own threads. Then another cluster has the core.
     let clusters = 2 * threads();
-    let replayed = harness::replay(&traces, data_dir, clusters, |done| progress.show(done));
+    let replayed = harness::replay_on(binary, &traces, data_dir, clusters, |done| progress.show(done));
     progress.clear();
     let coverage = match replayed {
         Ok(coverage) => coverage,
         Err(divergence) => {
+            if traces[divergence.trace].mutant.is_some() {
+                text += &format!(
+                    "Sound nodes part from it at step {}: {}.\n\n",
+                    divergence.step, divergence.action
+                );
+            }
             let found = format!("model and real nodes diverge: {divergence}");
-            let shortest = shrink(&traces[divergence.trace], &data_dir.join("shrink"));
+            let shortest = shrink_on(binary, &traces[divergence.trace], &data_dir.join("shrink"));
             let file = PathBuf::from("divergence.json");
             let page = shortest.save_with_page(&file)?;
             let drawn = page.map_or(String::new(), |page| format!(", drawn in {}", page.display()));
             return Ok(Part {
                 text: format!(
-                    "{counterexamples}{found}\n\nThe shortest trace, in {}{drawn}:\n{shortest}",
+                    "{text}{found}\n\nThe shortest trace, in {}{drawn}:\n{shortest}",
                     file.display()
                 ),
                 summary: format!("DIVERGED in trace {}, step {}", divergence.trace, divergence.step),
                 holds: false,
-                json: json!({"diverged": found, "file": file}),
+                json: json!({"diverged": found, "step": divergence.step, "file": file, "counterexamples": ends}),
             });
         }
     };
     let mut part = result(&suites, &coverage, started.elapsed(), is_whole, report);
-    part.text.insert_str(0, &counterexamples);
+    if traces.iter().any(|trace| trace.mutant.is_some()) {
+        text += "Sound nodes take the same steps: the mistake is in nothing that a replay asks them.\n";
+    }
+    part.text.insert_str(0, &text);
+    part.json["counterexamples"] = json!(ends);
     Ok(part)
 }
 
@@ -117,17 +140,15 @@ fn counted_scopes(traces: &[Trace]) -> anyhow::Result<Vec<Scope>> {
     for (name, traces) in by_scope {
         let scope =
             scopes::find(name).with_context(|| format!("a trace names the unknown scope {name:?}"))?;
-        ensure_replayable(&scope)?;
         counted.extend((REPLAYED.contains(&name) || traces >= GENERATED_MIN).then_some(scope));
     }
     Ok(counted)
 }
 
-/// For each trace of a mutant: what real nodes do with its mistake, and where sound ones part from it. For other
-/// traces: what is violated at their end.
-fn counterexamples(traces: &[Trace], data_dir: &Path) -> anyhow::Result<String> {
-    let mut text = String::new();
-    for (number, trace) in traces.iter().enumerate().filter(|_| traces.len() < GENERATED_MIN) {
+/// For each trace of a mutant, what real nodes do with its mistake. For other traces, what is violated at their end.
+fn bad_ends(traces: &[Trace], data_dir: &Path) -> anyhow::Result<Vec<String>> {
+    let mut ends = Vec::new();
+    for (number, trace) in traces.iter().enumerate() {
         // The replay names a step that is not possible.
         let violations = trace.violations(&trace.system()?).unwrap_or_default();
         let violations: String = violations
@@ -135,34 +156,20 @@ fn counterexamples(traces: &[Trace], data_dir: &Path) -> anyhow::Result<String> 
             .map(|violation| format!("\n  {violation}"))
             .collect();
         let Some(mutant) = &trace.mutant else {
-            text.extend(
-                (!violations.is_empty()).then(|| format!("Trace {number} ends badly:{violations}\n")),
-            );
-            continue;
-        };
-        let Err(parted) = Harness::new(data_dir.to_owned()).replay(number, trace) else {
-            text += &format!(
-                "Sound nodes take the same steps: {mutant} is wrong in nothing that a replay asks.\n"
-            );
+            ends.extend((!violations.is_empty()).then(|| format!("Trace {number} ends badly:{violations}")));
             continue;
         };
         let steps = trace.steps.len();
-        text += &match Harness::with_mistakes(data_dir.to_owned()).replay(number, trace) {
-            Ok(()) => format!(
-                "Real nodes with the mistake {mutant} take all {steps} steps as the model does.{violations}\n"
-            ),
+        ends.push(match Harness::with_mistakes(data_dir.to_owned()).replay(number, trace) {
+            Ok(()) => format!("Real nodes with the mistake {mutant} take all {steps} steps as the model does.{violations}"),
             Err(left) => format!(
-                "Real nodes cannot be given all of the mistake {mutant}. They leave the trace at step {}: {}\n",
+                "Real nodes cannot be given all of the mistake {mutant}. They leave the trace at step {}: {}",
                 left.step,
                 left.mismatch.to_string().lines().next().unwrap_or_default()
             ),
-        };
-        text += &format!(
-            "Sound nodes part from it at step {}: {}.\n\n",
-            parted.step, parted.action
-        );
+        });
     }
-    Ok(text)
+    Ok(ends)
 }
 
 fn result(

@@ -96,9 +96,21 @@ pub fn replay(
     workers: usize,
     progress: impl Fn(usize) + Sync,
 ) -> Result<Coverage, Box<Divergence>> {
+    replay_on(None, traces, data_dir, workers, progress)
+}
+
+/// The same. With a `binary`, each node is a process of that program.
+pub fn replay_on(
+    binary: Option<&Path>,
+    traces: &[Trace],
+    data_dir: &Path,
+    workers: usize,
+    progress: impl Fn(usize) + Sync,
+) -> Result<Coverage, Box<Divergence>> {
     let done = AtomicUsize::new(0);
     let share = |worker: usize| -> Result<Coverage, Box<Divergence>> {
         let mut harness = Harness::new(data_dir.join(format!("worker-{worker}")));
+        harness.binary = binary.map(Path::to_owned);
         let rows = traces.chunks(TRACES_IN_A_ROW).enumerate();
         for (row, traces) in rows.skip(worker).step_by(workers) {
             for (number, trace) in (row * TRACES_IN_A_ROW..).zip(traces) {
@@ -123,6 +135,7 @@ pub fn replay(
 /// traces.
 pub struct Harness {
     data_dir: PathBuf,
+    binary: Option<PathBuf>,
     system: Option<(Trace, System)>,
     cluster: Option<RealCluster>,
     coverage: Coverage,
@@ -136,6 +149,7 @@ impl Harness {
     pub fn new(data_dir: PathBuf) -> Harness {
         Harness {
             data_dir,
+            binary: None,
             system: None,
             cluster: None,
             coverage: Coverage::default(),
@@ -186,9 +200,15 @@ impl Harness {
             let is_enabled = enabled.contains(action);
             let transition = is_enabled.then(|| system.perform(&state, action)).flatten();
             let transition = transition.ok_or_else(|| diverged(Mismatch::NotEnabled))?;
-            guard_panic(|| cluster.perform(system, action, &transition))
-                .unwrap_or(Err(Mismatch::Assertion))
-                .map_err(diverged)?;
+            let performed = guard_panic(|| cluster.perform(system, action, &transition));
+            let performed = performed.unwrap_or(Err(Mismatch::Assertion));
+            let has_failed = matches!(performed, Err(Mismatch::Assertion | Mismatch::Node(_)));
+            if is_wrong && has_failed && transition.state.replicas.iter().any(|replica| replica.refused()) {
+                // The model's replica fails here, too. That is what the mistake leads to.
+                self.cluster = None;
+                return Ok(());
+            }
+            performed.map_err(diverged)?;
             if taken >= prelude.len() {
                 let names = state.canonical_renaming(system.scope.symmetry);
                 let edge = (
@@ -229,9 +249,11 @@ impl Harness {
         // The old nodes close before their directory goes.
         self.cluster = None;
         let (_, system) = self.system.as_ref().expect("it was just made");
-        let cluster = self
-            .cluster
-            .insert(RealCluster::new(&self.data_dir.join("nodes"), system.scope)?);
+        let cluster = self.cluster.insert(RealCluster::of(
+            self.binary.as_deref(),
+            &self.data_dir.join("nodes"),
+            system.scope,
+        )?);
         if self.has_mistakes {
             cluster.build_in(system.rules);
         }

@@ -5,7 +5,7 @@
 //! without an earlier one goes as well. Replays are deterministic, so the result is, too.
 
 use crate::replay::divergence_page;
-use crate::replay::harness::{Divergence, replay};
+use crate::replay::harness::{Divergence, replay_on};
 use crate::replay::traces::save;
 use anyhow::Context;
 use katakv_model::Trace;
@@ -21,11 +21,16 @@ pub struct ShrunkTrace {
 
 /// Shrinks a trace that diverges. Nodes are made below `data_dir`.
 pub fn shrink(trace: &Trace, data_dir: &Path) -> ShrunkTrace {
+    shrink_on(None, trace, data_dir)
+}
+
+/// The same. With a `binary`, each node is a process of that program.
+pub fn shrink_on(binary: Option<&Path>, trace: &Trace, data_dir: &Path) -> ShrunkTrace {
     let mut replays = 0;
     let mut diverges = |trace: &Trace| {
         replays += 1;
         let dir = data_dir.join(replays.to_string());
-        let diverged = replay(slice::from_ref(trace), &dir, 1, |_| {}).err();
+        let diverged = replay_on(binary, slice::from_ref(trace), &dir, 1, |_| {}).err();
         // If it cannot be removed, it only takes space.
         let _ = fs::remove_dir_all(dir);
         // The steps after a divergence have nothing to do with it.

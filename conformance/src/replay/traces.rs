@@ -5,8 +5,9 @@ use crate::replay::graph::Graph;
 use crate::replay::shrink;
 use anyhow::{Context, anyhow, ensure};
 use katakv_core::Sound;
+use katakv_model::search::check;
 use katakv_model::trace::file::ReadError;
-use katakv_model::{Disks, Scope, System, Trace, scopes};
+use katakv_model::{Scope, System, Trace, scopes};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufWriter, Write};
@@ -22,7 +23,7 @@ pub struct Suite {
 
 impl Suite {
     pub fn of(scope: Scope) -> anyhow::Result<Suite> {
-        ensure_replayable(&scope)?;
+        ensure_fits(scope)?;
         let graph = Graph::walk(&System::new(scope, &Sound), |_, _, _| {});
         let mut edges = BTreeMap::new();
         for edge in graph.edges.iter().flatten() {
@@ -46,6 +47,21 @@ impl Suite {
     }
 }
 
+/// A graph is held in memory, with some kilobytes for each state.
+const STATES_MAX: usize = 3_000_000;
+
+fn ensure_fits(mut scope: Scope) -> anyhow::Result<()> {
+    scope.stop.states_max = STATES_MAX;
+    let states = check::exhaust(System::new(scope, &Sound), 1, |_| {}).unique;
+    ensure!(
+        states < STATES_MAX,
+        "`{}` has more than {STATES_MAX} states, too many to take every edge. Lower a bound with --with, or give \
+         `replay --traces` what `katakv-model find` prints",
+        scope.name
+    );
+    Ok(())
+}
+
 /// The traces of the specification in the folder `specs`: the shortest way to each witness, and to where each
 /// mutant fails. Most are in scopes that are too large to be replayed edge by edge. Only the steps remain
 /// that the sound model takes.
@@ -65,20 +81,9 @@ pub fn of_specification(specs: &Path, is_chosen: fn(&Scope) -> bool) -> anyhow::
     Ok(traces)
 }
 
-/// Whether each step of `scope` is one input of one node, or a crash.
-pub fn is_replayable(scope: &Scope) -> bool {
-    scope.disks == Disks::Deferred && scope.client.is_none()
-}
-
-/// The same as an error.
-pub fn ensure_replayable(scope: &Scope) -> anyhow::Result<()> {
-    ensure!(
-        is_replayable(scope),
-        "scope `{}` cannot be replayed: its disks sync at once, or its client is an actor. Ask the model again with \
-         `--with disks=deferred`, or in a scope without a `client`",
-        scope.name
-    );
-    Ok(())
+#[deprecated = "real nodes can follow every scope"]
+pub fn is_replayable(_: &Scope) -> bool {
+    true
 }
 
 /// Writes traces to `file`, one a line.

@@ -219,7 +219,9 @@ impl Group {
             return Err(NOT_RESTARTED);
         }
         let undone = self.find(id).and_then(|replica| replica.expected.first());
-        undone.map_or(Ok(()), |effect| Err(EventError::Undone(format!("{effect:?}"))))
+        undone.map_or(Ok(()), |effect| {
+            Err(EventError::Undone(katakv_model::diagram::effect_text(effect)))
+        })
     }
 
     fn position(&self, id: NodeId) -> Option<usize> {

@@ -11,6 +11,7 @@
 //! | `group` | the three replicas of a partition |
 //! | `properties` | the model's properties, checked over the group after each step |
 //! | `coverage` | which edges of the model the recorded steps have visited |
+//! | `excerpt` | the steps that have led to an event |
 //! | `error`, `report` | what is wrong with an event; what a valid recording has shown |
 //!
 //! **Order.** The event logs have no common clock. A node waits until its peer has sent what it receives
@@ -21,6 +22,7 @@
 
 pub(crate) mod coverage;
 mod error;
+pub(crate) mod excerpt;
 mod group;
 mod node;
 mod properties;
@@ -31,6 +33,7 @@ mod report;
 pub use error::EventError;
 pub use report::Report;
 
+use excerpt::Watch;
 use group::Group;
 use katakv_client::placement::NODES_MAX;
 use katakv_client::wire::ClusterId;
@@ -88,6 +91,7 @@ struct Cluster<'a> {
     /// One for each partition.
     groups: Vec<Group>,
     report: Report,
+    watch: &'a mut Watch,
 }
 
 impl Cluster<'_> {
@@ -100,8 +104,18 @@ impl Cluster<'_> {
     }
 
     fn group(&mut self, partition: Partition) -> Result<&mut Group, EventError> {
+        self.watch.is_about(partition);
         let group = self.groups.get_mut(usize::from(partition.0));
         group.ok_or(EventError::OutOfPlace("there is no such partition"))
+    }
+
+    /// Checks each group, until one is wrong.
+    fn each_group(
+        &mut self,
+        mut check: impl FnMut(&mut Group) -> Result<(), EventError>,
+    ) -> Result<(), EventError> {
+        let mut groups = Partition::all().zip(&mut self.groups);
+        groups.try_for_each(|(partition, group)| check(group).inspect_err(|_| self.watch.is_about(partition)))
     }
 }
 
@@ -120,6 +134,14 @@ fn nothing_recorded(dir: &Path) -> ValidateError {
 
 /// Validates the event logs of nodes with known faults.
 pub fn validate_with(dir: &Path, known_faults: KnownFaults<'_>) -> Result<Report, ValidateError> {
+    validate_watched(dir, known_faults, &mut Watch::default())
+}
+
+fn validate_watched(
+    dir: &Path,
+    known_faults: KnownFaults<'_>,
+    watch: &mut Watch,
+) -> Result<Report, ValidateError> {
     let started = Instant::now();
     let mut nodes = Vec::new();
     for id in (0..NODES_MAX as u8).map(NodeId) {
@@ -136,6 +158,7 @@ pub fn validate_with(dir: &Path, known_faults: KnownFaults<'_>) -> Result<Report
         all_sent: None,
         groups: (0..PARTITIONS).map(|_| Group::default()).collect(),
         report: Report::default(),
+        watch,
     };
     loop {
         let mut has_moved = false;
@@ -194,26 +217,23 @@ pub fn validate_with(dir: &Path, known_faults: KnownFaults<'_>) -> Result<Report
             cluster.report.unrecorded += 1;
             continue;
         }
-        let never_sent = waiting.iter().find(is_lost);
-        if let Some((position, _)) = never_sent {
-            return Err(nodes[*position].rejection(EventError::NeverSent).into());
-        }
-        match waiting.first() {
-            Some((position, _)) => return Err(nodes[*position].rejection(EventError::SentLater).into()),
-            None => break,
-        }
+        let ((position, envelope), error) = match (waiting.iter().find(is_lost), waiting.first()) {
+            (Some(never_sent), _) => (never_sent, EventError::NeverSent),
+            (None, Some(first)) => (first, EventError::SentLater),
+            (None, None) => break,
+        };
+        cluster.watch.is_about(envelope.partition);
+        return Err(nodes[*position].rejection(error).into());
+    }
+    for node in &nodes {
+        let finished = cluster.each_group(|group| group.finish(node.id));
+        finished.map_err(|error| node.rejection(error))?;
+        cluster.report.events += node.reader.events();
+        cluster.report.event_logs.extend(node.reader.event_logs());
     }
     let Cluster {
-        mut groups,
-        mut report,
-        ..
+        groups, mut report, ..
     } = cluster;
-    for node in &nodes {
-        let finished = groups.iter_mut().try_for_each(|group| group.finish(node.id));
-        finished.map_err(|error| node.rejection(error))?;
-        report.events += node.reader.events();
-        report.event_logs.extend(node.reader.event_logs());
-    }
     for group in &groups {
         report.snapshots += group.snapshots;
         report.transitions.merge(&group.transitions);

@@ -1,9 +1,11 @@
 //! Replays the events of one node: its ten replicas, and what its peers and clients get from it.
 
 use super::error::EventError;
+use super::excerpt::{Place, without_data};
 use super::properties::client_replies::Asked;
 use super::recording::network::Envelope;
 use super::recording::reader::{EventReader, Next};
+use super::replica::RecordedNode;
 use super::replica::expected::checksum_of;
 use super::replica::restart::Restart;
 use super::{Cluster, Rejection};
@@ -78,6 +80,7 @@ impl NodeReplay {
         let Some(event) = self.reader.peek() else {
             return Ok(false);
         };
+        cluster.watch.sees(&self.position.0, self.position.1);
         if let Event::Input { partition, input } = event
             && let Input::Receive { from, message } = input
             && !self.accepts_next
@@ -107,12 +110,13 @@ impl NodeReplay {
             Err(EventError::Untracked) => cluster.report.skipped += 1,
             replayed => replayed?,
         }
+        cluster.watch.has_passed(&self.position.0, self.position.1);
         Ok(true)
     }
 
     fn replay(&mut self, event: Event, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
         let id = self.id;
-        let all_done = |cluster: &Cluster<'_>| cluster.groups.iter().try_for_each(|group| group.all_done(id));
+        let all_done = |cluster: &mut Cluster<'_>| cluster.each_group(|group| group.all_done(id));
         match event {
             Event::Ended(End::Stopped) => all_done(cluster),
             Event::Ended(End::Limit) => Ok(()),
@@ -127,6 +131,9 @@ impl NodeReplay {
                 }
                 let group = cluster.group(partition)?;
                 let restart = group.restart(&replica, self.gap_before_start)?;
+                if cluster.watch.counts(partition) {
+                    self.keep(partition, None, None, cluster);
+                }
                 self.restarted(restart, cluster)
             }
             Event::Input { partition, input } => self.input(partition, input, cluster),
@@ -228,9 +235,35 @@ impl NodeReplay {
                 (error, _) => Err(error),
             };
         }
-        group.input(self.id, mutant, input)?;
+        let is_kept = cluster.watch.counts(partition);
+        let group = cluster.group(partition)?;
+        let kept = match is_kept {
+            true => Some((input.clone(), without_data(&group.replica(self.id)?.node))),
+            false => None,
+        };
+        let stepped = group.input(self.id, mutant, input);
+        if let Some((input, before)) = kept {
+            self.keep(partition, Some(input), Some(before), cluster);
+        }
+        stepped?;
         cluster.report.inputs += 1;
         Ok(())
+    }
+
+    /// Gives the watch the step that the replica has just taken.
+    fn keep(
+        &self,
+        partition: Partition,
+        input: Option<Input>,
+        before: Option<RecordedNode>,
+        cluster: &mut Cluster<'_>,
+    ) {
+        if let Ok(after) = cluster.groups[usize::from(partition.0)].replica(self.id) {
+            let place = Place::of(&self.position.0, self.position.1);
+            cluster
+                .watch
+                .keep(place, input, before, (&after.node, &after.effects));
+        }
     }
 
     /// Takes the event that says that the last input was refused, if it comes next.

@@ -8,6 +8,7 @@ mod accepted;
 mod event_logs;
 mod five_nodes;
 mod mutants;
+mod shown;
 mod tampered;
 mod tampered_events;
 mod tampered_restarts;

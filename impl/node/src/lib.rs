@@ -1,6 +1,7 @@
 //! One node: the replicas of its partitions, and the threads around them.
 //!
 //! - `driver` runs the protocol, without sockets and clocks; `worker` is the thread around a driver.
+//! - `lockstep` is a driver that a test steps.
 //! - `service` is the node's side of the connections that it accepts.
 //! - `inbox` brings events to the workers; `peer_connection` and `reply_slot` take messages and replies away.
 //! - `snapshots` sends and receives snapshots page by page.
@@ -22,6 +23,7 @@ pub mod event_log;
 pub(crate) mod gather;
 pub mod health;
 pub mod inbox;
+pub mod lockstep;
 pub mod metrics;
 pub mod peer_connection;
 pub(crate) mod reply_slot;

@@ -32,7 +32,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use data::{await_level, batch, fate, get, scan, session, write};
 use exit::CliError;
 use katakv_server::server::workers_by_cores;
-use process::{certs, dev, init, release_memory, router, serve};
+use process::{certs, dev, init, lockstep, release_memory, router, serve};
 use rustix::fs::Mode;
 use std::ffi::OsString;
 use std::io::IsTerminal;
@@ -111,6 +111,7 @@ enum Command {
     Rebuild(init::RebuildArgs),
     Router(router::Args),
     Bench(bench::Args),
+    Lockstep(lockstep::Args),
     Completions(completions::Args),
     Man(man::Args),
 }
@@ -204,6 +205,7 @@ fn run(command: Command) -> Result<Code, CliError> {
             let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
             block_on(cores, bench::run(args))
         }
+        Command::Lockstep(args) => lockstep::run(&args),
         Command::Completions(args) => completions::run(&args),
         Command::Man(args) => man::run(&args),
     }

@@ -2,22 +2,20 @@
 
 use super::enabled_steps::EnabledSteps;
 use super::mismatch::Mismatch;
+use super::mistake::answer_as;
 use super::network::SimulatedNetwork;
 use super::node::{NodeError, RealNode};
 use super::snapshots;
-use katakv_client::wire::NodeFrame;
 use katakv_codec as codec;
 use katakv_core::{
-    AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, REPLICAS, Record, Reply,
-    Request, RequestBody, RequestId, Snapshot, SnapshotData, Timer, fate, session_read,
+    AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, REPLICAS, Record, Request,
+    RequestBody, RequestId, Snapshot, SnapshotData, Timer,
 };
-use katakv_model::{Action, DynRules, Loss, Msg, Scope, State, System, Transition};
-use katakv_node::driver::{OutgoingSnapshot, Output};
+use katakv_model::{Action, Disks, DynRules, Loss, Msg, Scope, State, System, Transition};
+use katakv_node::lockstep::Done;
 use std::collections::BTreeSet;
-use std::fmt::Debug;
 use std::fs;
 use std::path::Path;
-use std::sync::Arc;
 
 pub struct RealCluster {
     nodes: [RealNode; REPLICAS],
@@ -32,10 +30,15 @@ pub struct RealCluster {
 impl RealCluster {
     /// Three nodes with empty directories below `data_dir`. What is there is removed.
     pub fn new(data_dir: &Path, scope: Scope) -> Result<RealCluster, NodeError> {
+        RealCluster::of(None, data_dir, scope)
+    }
+
+    /// The same. With a `binary`, each node is a process of it.
+    pub(crate) fn of(binary: Option<&Path>, data_dir: &Path, scope: Scope) -> Result<RealCluster, NodeError> {
         if data_dir.exists() {
             fs::remove_dir_all(data_dir)?;
         }
-        let node = |id| RealNode::new(data_dir, NodeId(id), scope.limits);
+        let node = |id| RealNode::new(data_dir, NodeId(id), scope.limits, binary);
         let mut nodes = [node(0)?, node(1)?, node(2)?];
         for node in &mut nodes {
             node.answer_questions(Partition(0))?;
@@ -80,9 +83,13 @@ impl RealCluster {
         expected: &Transition,
     ) -> Result<(), Mismatch> {
         let (id, partition) = (action.node(), self.partition);
-        let effects = match action {
+        if id == katakv_model::CLIENT || matches!(action, Action::ClientRequest { .. }) {
+            // The client and its router are the model's. What the nodes answer them is compared.
+            return Ok(());
+        }
+        let mut effects = match action {
             Action::Crash { keep, store, .. } => {
-                self.nodes[usize::from(id.0)].crash(usize::from(*keep), *store)?;
+                self.nodes[usize::from(id.0)].crash(partition, usize::from(*keep), *store)?;
                 self.restarted(id)?
             }
             Action::Lose { loss, .. } => {
@@ -115,6 +122,11 @@ impl RealCluster {
                 self.input(id, input)?
             }
         };
+        while system.scope.disks == Disks::Immediate
+            && let records @ 1.. = self.nodes[usize::from(id.0)].records.unsynced()
+        {
+            effects.extend(self.input(id, Input::Synced(records as u32))?);
+        }
         self.enabled_steps.step_taken(action, &effects);
         same_effects(id, &expected.effects[..], &effects[..])?;
         for (id, node) in (0..).map(NodeId).zip(&mut self.nodes) {
@@ -126,10 +138,7 @@ impl RealCluster {
     /// A node has restarted, and connects to its peers. Returns the effects.
     fn restarted(&mut self, id: NodeId) -> Result<Vec<Effect>, Mismatch> {
         self.network.break_connections_to(id);
-        let config = *self.nodes[usize::from(id.0)]
-            .driver()
-            .node(self.partition)
-            .config();
+        let config = *self.nodes[usize::from(id.0)].replica().config();
         let mut effects = vec![Effect::Arm(Timer::Election)];
         if config.limits.recall_attempts > 0 {
             self.network.break_connections_from(id);
@@ -143,17 +152,18 @@ impl RealCluster {
     /// Compares which steps are possible next: `enabled` are the model's.
     pub fn compare_enabled(&mut self, enabled: &[Action]) -> Result<(), Mismatch> {
         self.enabled_steps
-            .compare(&self.nodes, self.partition, &mut self.network, enabled)
+            .compare(&mut self.nodes, self.partition, &mut self.network, enabled)
     }
 
-    /// Asks every replica for a session read, the levels and the fate of each acknowledged write, and for the
-    /// fate of the last entry of each log. In the model these are properties and not steps, since they change
+    /// Asks every replica for a stale read, for a session read, the levels and the fate of each acknowledged write, and
+    /// for the fate of the last entry of each log. In the model these are properties and not steps, since they change
     /// nothing. So they are asked after every step.
     fn query_all_replicas(&mut self, system: &System, state: &State) -> Result<(), Mismatch> {
         let acks = &state.ledger.acks;
         let last = state.replicas.iter().map(|replica| replica.node().log().last());
         let entries: BTreeSet<EntryId> = acks.iter().map(|ack| ack.at).chain(last).collect();
-        let mut bodies = Vec::new();
+        let key = system.key().clone();
+        let mut bodies = vec![RequestBody::StaleRead { key }];
         for ack in acks {
             let (key, at) = (system.key().clone(), ack.at);
             bodies.push(RequestBody::Read { key, seen: at });
@@ -161,30 +171,18 @@ impl RealCluster {
             bodies.extend(levels.map(|level| RequestBody::AwaitLevel { at, level }));
         }
         bodies.extend(entries.into_iter().map(|at| RequestBody::Fate { at }));
-        let request = |body| Request {
-            id: RequestId(u64::MAX),
+        let request = |(body, number)| Request {
+            id: RequestId(u64::MAX - number),
             body,
         };
-        let input = Input::Requests(bodies.into_iter().map(request).collect());
+        let input = Input::Requests(bodies.into_iter().zip(0..).map(request).collect());
         for node in (0..REPLICAS as u8).map(NodeId) {
             let mut expected = Vec::new();
             let mut replica = state.replica(node).node().clone();
             system.rules.step(&mut replica, input.clone(), &mut expected);
+            answer_as(system.rules, &replica, &input, &mut expected);
             let effects = self.input(node, input.clone())?;
             same_effects(node, &expected, &effects)?;
-            // A mutant may answer otherwise than its own step does.
-            let (log, applied) = (replica.log(), replica.applied());
-            for at in acks.iter().map(|ack| ack.at) {
-                let model = (
-                    system.rules.session_read(log, applied, at),
-                    system.rules.fate(log, applied, at),
-                );
-                same_effects(
-                    node,
-                    &model,
-                    &(session_read(log, applied, at), fate(log, applied, at)),
-                )?;
-            }
         }
         Ok(())
     }
@@ -193,11 +191,10 @@ impl RealCluster {
     fn input(&mut self, id: NodeId, input: Input) -> Result<Vec<Effect>, Mismatch> {
         let partition = self.partition;
         let node = &mut self.nodes[usize::from(id.0)];
-        let outputs = node.handle(partition, input)?;
-        let mut effects = Vec::with_capacity(outputs.len());
-        for output in outputs {
-            effects.push(match output {
-                Output::Append { record, .. } => {
+        let mut effects = Vec::new();
+        for done in node.handle(partition, input)? {
+            effects.push(match done {
+                Done::Appended { record, .. } => {
                     let mut record: Record = codec::decode(&record)?;
                     if let Some(hard) = record.hard {
                         node.records.set_last_hard(hard);
@@ -207,34 +204,12 @@ impl RealCluster {
                     }
                     Effect::Persist(record)
                 }
-                Output::SendSnapshot(OutgoingSnapshot {
-                    to,
-                    epoch,
-                    epoch_history,
-                    snapshot,
-                    ..
-                }) => {
-                    let frames = snapshots::encode(partition, epoch, &epoch_history, &snapshot)?;
-                    let data = snapshot.dump().map_err(Arc::new).map_err(NodeError::from)?;
-                    let state = SnapshotData::Inline(data.into());
-                    let snapshot = Snapshot { epoch_history, state };
-                    let message = Message::Snapshot { epoch, snapshot };
-                    self.network.send([id, to], partition, message.clone(), frames)?;
+                Done::Sent { to, message, frames } => {
+                    self.network.send([id, to], partition, message.clone(), &frames)?;
                     Effect::Send { to, message }
                 }
-                Output::Send { to, frame } => {
-                    let message = frame.message.clone();
-                    self.network
-                        .send([id, to], partition, message.clone(), [NodeFrame::Message(frame)])?;
-                    Effect::Send { to, message }
-                }
-                Output::Page { request, at, view } => {
-                    let page = view.read().map_err(NodeError::from)?;
-                    let reply = Reply::Page { page, at };
-                    Effect::Reply { request, reply }
-                }
-                Output::Reply { request, reply } => Effect::Reply { request, reply },
-                Output::Arm { timer, .. } => Effect::Arm(timer),
+                Done::Replied { request, reply } => Effect::Reply { request, reply },
+                Done::Armed { timer, .. } => Effect::Arm(timer),
             });
         }
         Ok(effects)
@@ -250,14 +225,14 @@ impl RealCluster {
             return Ok(envelope.message);
         }
         let (epoch, epoch_history, pages) = snapshots::decode(envelope.frames);
-        let name = self.nodes[usize::from(to.0)].stage(self.partition, pages)?;
+        let name = self.nodes[usize::from(to.0)].stage(self.partition, &pages)?;
         let state = SnapshotData::Stored(name);
         let snapshot = Snapshot { epoch_history, state };
         Ok(Message::Snapshot { epoch, snapshot })
     }
 }
 
-fn same_effects<T: PartialEq + Debug + ?Sized>(node: NodeId, model: &T, real: &T) -> Result<(), Mismatch> {
+fn same_effects(node: NodeId, model: &[Effect], real: &[Effect]) -> Result<(), Mismatch> {
     if model == real {
         return Ok(());
     }
@@ -269,8 +244,8 @@ fn same_effects<T: PartialEq + Debug + ?Sized>(node: NodeId, model: &T, real: &T
 fn compare(real: &mut RealNode, partition: Partition, state: &State, node: NodeId) -> Result<(), Mismatch> {
     let replica = state.replica(node);
     let (model, model_timer) = (replica.node(), Some(replica.timer()));
-    let (real, real_timer) = (real.state(partition)?, real.timer(partition));
-    if real == *model && real_timer == model_timer {
+    let (real_timer, real) = (real.timer(partition), real.read(partition)?);
+    if real == model && real_timer == model_timer {
         return Ok(());
     }
     let (model, real) = (
@@ -285,7 +260,7 @@ fn compare(real: &mut RealNode, partition: Partition, state: &State, node: NodeI
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_client::wire::PeerFrame;
+    use katakv_client::wire::{NodeFrame, PeerFrame, frame};
     use katakv_core::Sound;
     use katakv_model::scopes;
 
@@ -322,9 +297,13 @@ mod tests {
         let envelope = cluster.network.deliverable().next().cloned();
         let envelope = envelope.expect("one is in flight");
         let (ends, message) = ([from.unwrap_or(envelope.from), envelope.to], envelope.message);
-        let frame = NodeFrame::Message(PeerFrame::new(partition, message.clone()));
+        let mut bytes = Vec::new();
+        frame::encode(
+            &mut bytes,
+            &NodeFrame::Message(PeerFrame::new(partition, message.clone())),
+        );
         cluster.network.clear();
-        cluster.network.send(ends, partition, message, [frame]).unwrap();
+        cluster.network.send(ends, partition, message, &bytes).unwrap();
     }
 
     #[test]

@@ -11,26 +11,31 @@
 //! | a log is compacted | the store has applied more than the log has dropped |
 //! | leadership is transferred | the node leads |
 //! | keys expire | the node leads, and its store says that some are due |
-//! | a disk is lost | all nodes are voters; a damaged record is not the last one |
+//! | a disk is lost | all nodes have recovered from earlier losses; a damaged record is not the last one |
 //! | a disk goes back | it has so many records, and the node had not led in the epoch before them |
 //!
-//! `budget.rs` has the scope's part: how often each may happen. Two things are taken from the model: which
-//! idempotent write a client sends, since the client chooses it, and inputs that must change nothing. Their
-//! effects are compared.
+//! `budget.rs` has the scope's part: how often each may happen. Two things are taken from the model: what clients and
+//! the router do, such as which idempotent write is sent, and inputs that must change nothing. Their effects are
+//! compared.
 
 use super::budget::Budget;
 use super::mismatch::Mismatch;
 use super::network::{Envelope, SimulatedNetwork};
-use super::node::RealNode;
+use super::node::{NodeError, RealNode};
 use katakv_core::{
-    Effect, EntryId, Log, Message, NodeId, Partition, REPLICAS, Reply, Snapshot, SnapshotData, Store,
+    Effect, EntryId, Log, Membership, Message, NodeId, Partition, Payload, REPLICAS, Reply, Snapshot,
+    SnapshotData, Store,
 };
+use katakv_model::mutants::protocol::MemNode;
 use katakv_model::{Action, Loss, Msg, Scope};
 
 pub struct EnabledSteps {
     budget: Budget,
     /// The entries whose ids clients have received.
     acknowledged: Vec<EntryId>,
+    /// The nodes whose disks have gone back, and those that are rebuilt and have not committed their promotion.
+    went_back: Vec<NodeId>,
+    rebuilding: Vec<NodeId>,
     /// Reused from step to step.
     real_steps: Vec<Action>,
 }
@@ -40,6 +45,8 @@ impl EnabledSteps {
         EnabledSteps {
             budget: Budget::new(scope),
             acknowledged: Vec::new(),
+            went_back: Vec::new(),
+            rebuilding: Vec::new(),
             real_steps: Vec::new(),
         }
     }
@@ -48,10 +55,20 @@ impl EnabledSteps {
     pub fn reset(&mut self) {
         self.budget.reset();
         self.acknowledged.clear();
+        self.went_back.clear();
+        self.rebuilding.clear();
     }
 
     pub fn step_taken(&mut self, action: &Action, effects: &[Effect]) {
         self.budget.spend(action);
+        match action {
+            Action::Lose {
+                node,
+                loss: Loss::Latest(_),
+            } => self.went_back.push(*node),
+            Action::Lose { node, .. } => self.rebuilding.push(*node),
+            _ => {}
+        }
         self.acknowledged
             .extend(effects.iter().filter_map(|effect| match effect {
                 Effect::Reply {
@@ -65,7 +82,7 @@ impl EnabledSteps {
     /// Compares what `nodes` would accept next with what the model enables.
     pub fn compare(
         &mut self,
-        nodes: &[RealNode; REPLICAS],
+        nodes: &mut [RealNode; REPLICAS],
         partition: Partition,
         network: &mut SimulatedNetwork,
         enabled: &[Action],
@@ -74,10 +91,12 @@ impl EnabledSteps {
             let passed = nodes.each_ref().map(|node| node.records.durable().1);
             network.drop_stale(|envelope| envelope.message.is_stale(passed[usize::from(envelope.to.0)]));
         }
+        self.rebuilding
+            .retain(|node| !is_promoted(nodes[usize::from(node.0)].replica()));
         let mut real_steps = std::mem::take(&mut self.real_steps);
         real_steps.clear();
         self.add_steps(nodes, partition, &mut real_steps);
-        add_idempotent_writes(nodes, partition, enabled, &mut real_steps);
+        add_idempotent_writes(nodes, enabled, &mut real_steps);
         let (mut only_model, mut only_real) = (Vec::new(), Vec::new());
         for envelope in network.deliverable() {
             let Envelope {
@@ -85,14 +104,20 @@ impl EnabledSteps {
             } = envelope;
             if !enabled.iter().any(|action| delivers(action, envelope)) {
                 only_real.push(format!("{from} → {to}: {message}"));
-            } else if let Err(why) = would_accept(&nodes[usize::from(to.0)], partition, envelope) {
+            } else if let Some(why) = refusal(&mut nodes[usize::from(to.0)], partition, envelope)? {
                 only_model.push(format!("{from} → {to}: {message} ({to} refuses it: {why})"));
             }
         }
         for action in enabled {
             let is_real = match action {
-                Action::Deliver { .. } => network.deliverable().any(|envelope| delivers(action, envelope)),
-                Action::NoOp { .. } => true,
+                Action::Deliver {
+                    msg: Msg::Peer(_), ..
+                } => network.deliverable().any(|envelope| delivers(action, envelope)),
+                Action::Deliver { .. }
+                | Action::ClientRequest { .. }
+                | Action::NotifyRouter { .. }
+                | Action::ResetRouter
+                | Action::NoOp { .. } => true,
                 action => real_steps.contains(action),
             };
             if !is_real {
@@ -115,10 +140,13 @@ impl EnabledSteps {
     /// writes.
     fn add_steps(&self, nodes: &[RealNode; REPLICAS], partition: Partition, steps: &mut Vec<Action>) {
         let (budget, left) = (&self.budget, &self.budget.left);
-        let is_voter = |real: &RealNode| real.driver().node(partition).membership().is_voter();
-        let all_voters = nodes.iter().all(is_voter);
+        let has_recovered = |node: &NodeId| {
+            let replica = nodes[usize::from(node.0)].replica();
+            replica.membership().is_voter() && !replica.is_recalling()
+        };
+        let are_whole = self.rebuilding.is_empty() && self.went_back.iter().all(has_recovered);
         for real in nodes {
-            let replica = real.driver().node(partition);
+            let replica = real.replica();
             let (node, epoch) = (replica.id(), replica.epoch());
             let leads = replica.leader() == Some(node);
             let of = real.records.unsynced() as u8;
@@ -161,7 +189,7 @@ impl EnabledSteps {
                 steps.push(Action::Expire { node });
             }
             // One at a time: the next disk is lost only after the first replica is rebuilt.
-            if left.losses.0 > 0 && (all_voters || left.losses_at_once) {
+            if left.losses.0 > 0 && (are_whole || left.losses_at_once) {
                 let is_possible = |loss: &&Loss| match loss {
                     Loss::Disk => true,
                     Loss::Record => real.records.durable().0 > 1,
@@ -193,14 +221,20 @@ impl EnabledSteps {
     }
 }
 
+/// Whether a rebuilt replica has committed its promotion.
+fn is_promoted(replica: &MemNode) -> bool {
+    let (Membership::Learner { rebuild_id } | Membership::Rebuilt { rebuild_id }) = replica.membership()
+    else {
+        return false;
+    };
+    let mut entries = replica.log().all().iter();
+    entries
+        .any(|entry| entry.id.index <= replica.commit() && entry.payload == Payload::Promote { rebuild_id })
+}
+
 /// What a client may send to one node, it may send to every node that serves, and to no other.
-fn add_idempotent_writes(
-    nodes: &[RealNode; REPLICAS],
-    partition: Partition,
-    enabled: &[Action],
-    steps: &mut Vec<Action>,
-) {
-    let replicas = nodes.iter().map(|real| real.driver().node(partition));
+fn add_idempotent_writes(nodes: &[RealNode; REPLICAS], enabled: &[Action], steps: &mut Vec<Action>) {
+    let replicas = nodes.iter().map(|real| real.replica());
     for replica in replicas.filter(|replica| replica.serving()) {
         let id = replica.id();
         steps.extend(enabled.iter().filter_map(|action| {
@@ -219,10 +253,14 @@ fn delivers(action: &Action, envelope: &Envelope) -> bool {
         if (*from, *to) == (envelope.from, envelope.to) && *message == envelope.message)
 }
 
-/// Whether the replica of `partition` would accept the message.
-fn would_accept(real: &RealNode, partition: Partition, envelope: &Envelope) -> Result<(), String> {
+/// Why the replica of `partition` would refuse the message, if it would.
+fn refusal(
+    real: &mut RealNode,
+    partition: Partition,
+    envelope: &Envelope,
+) -> Result<Option<String>, NodeError> {
     if envelope.partition != partition {
-        return Err(format!("its bytes name {}", envelope.partition));
+        return Ok(Some(format!("its bytes name {}", envelope.partition)));
     }
     let mut message = envelope.message.clone();
     if let Message::Snapshot {
@@ -233,8 +271,7 @@ fn would_accept(real: &RealNode, partition: Partition, envelope: &Envelope) -> R
         // The receiver will have it in its own store, under some name.
         *state = SnapshotData::Stored(0);
     }
-    let accepted = real.driver().would_accept(partition, envelope.from, &message);
-    accepted.map_err(|error| error.to_string())
+    real.program().refusal(partition, envelope.from, message)
 }
 
 #[cfg(test)]

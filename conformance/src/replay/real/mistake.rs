@@ -1,11 +1,11 @@
 //! A mutant's mistake, built into a real node.
 
-use katakv_core::{Effect, Input, step};
+use katakv_core::{Effect, Input, Refusal, Reply, RequestBody, SessionRead, Sound, step};
 use katakv_model::DynRules;
-use katakv_model::mutants::protocol::MemNode;
+use katakv_model::mutants::protocol::{MemNode, Protocol};
 use katakv_node::driver::Replica;
 
-/// A step with the mutant's decisions, and with its edits of inputs and effects. These look at `copy`, which is the
+/// A step with the mutant's decisions, and with its edits of inputs, effects and answers. These look at `copy`, which is the
 /// replica in memory. A mistake of the disk, of the store or of recovery is not built in.
 pub fn with_mistake(
     rules: &DynRules,
@@ -27,5 +27,48 @@ pub fn with_mistake(
             rules.step(&mut copy, given, &mut Vec::new());
         }
         rules.edit_effects(&input, &copy, effects);
+        if let Input::Requests(requests) = &input
+            && requests.iter().all(|request| request.id.0 > QUESTIONS_ABOVE)
+        {
+            answer_as(rules, &copy, &input, effects);
+        }
     }
+}
+
+/// The ids of the questions that the harness asks after each step.
+const QUESTIONS_ABOVE: u64 = u64::MAX / 2;
+
+/// Gives the questions in `input` the mutant's answers, where these are not the sound ones.
+pub fn answer_as(rules: &DynRules, node: &MemNode, input: &Input, effects: &mut [Effect]) {
+    let Input::Requests(questions) = input else {
+        return;
+    };
+    for effect in effects {
+        if let Effect::Reply { request, reply } = effect
+            && let Some(question) = questions.iter().find(|question| question.id == *request)
+            && let Some(given) = answer(rules, node, &question.body)
+            && Some(&given) != answer(&Sound, node, &question.body).as_ref()
+        {
+            *reply = given;
+        }
+    }
+}
+
+fn answer(rules: &dyn Protocol, node: &MemNode, question: &RequestBody) -> Option<Reply> {
+    let (log, applied) = (node.log(), node.applied());
+    Some(match question {
+        RequestBody::Read { key, seen } => match rules.session_read(log, applied, *seen) {
+            SessionRead::Answer => Reply::value(node.store(), key, applied),
+            SessionRead::NotCaughtUp => Refusal::NotCaughtUp { applied }.into(),
+            SessionRead::Lost(range) => Reply::Lost(range),
+        },
+        RequestBody::Fate { at } => Reply::Fate {
+            at: *at,
+            fate: rules.fate(log, applied, *at),
+            lost: None,
+        },
+        RequestBody::AwaitLevel { at, level } => rules.level_status(node, *at, *level),
+        RequestBody::StaleRead { key } => rules.stale_read(node, key),
+        _ => return None,
+    })
 }

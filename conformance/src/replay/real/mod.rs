@@ -5,6 +5,8 @@
 //! |---|---|
 //! | `cluster` | three nodes, stepped and compared with the model |
 //! | `node` | one node: its input, its crashes, its state in the model's terms |
+//! | `program` | its code: in this process, or in one of its own |
+//! | `mistake` | a mutant's mistake in that code |
 //! | `records` | which records of its log a crash can take |
 //! | `crash` | what a crash leaves behind the last surviving record |
 //! | `network` | the bytes in flight |
@@ -21,8 +23,10 @@ mod mismatch;
 mod mistake;
 mod network;
 mod node;
+mod program;
 mod records;
 mod snapshots;
 
 pub use cluster::RealCluster;
 pub use mismatch::Mismatch;
+pub(crate) use program::Process;

@@ -38,19 +38,15 @@ impl SimulatedNetwork {
         self.envelopes.clear();
     }
 
-    /// Encodes `frames`, which stand for `message`, and puts what is decoded from them in flight.
+    /// Puts in flight what is decoded from `bytes`, which stand for `message`.
     pub fn send(
         &mut self,
         [from, to]: [NodeId; 2],
         partition: Partition,
         message: Message,
-        frames: impl IntoIterator<Item = NodeFrame>,
+        mut bytes: &[u8],
     ) -> Result<(), FrameError> {
-        let mut bytes = Vec::new();
-        for frame in frames {
-            frame::encode(&mut bytes, &frame);
-        }
-        let (mut bytes, mut frames) = (bytes.as_slice(), Vec::new());
+        let mut frames = Vec::new();
         while let Some(frame) = self.runtime.block_on(frame::read::<NodeFrame>(&mut bytes))? {
             frames.push(frame);
         }
@@ -122,11 +118,13 @@ mod tests {
         Message::Vote { epoch }
     }
 
-    fn frame(epoch: u64) -> [NodeFrame; 1] {
-        [NodeFrame::Message(katakv_client::wire::PeerFrame::new(
-            Partition(0),
-            vote(epoch),
-        ))]
+    fn frame(epoch: u64) -> Vec<u8> {
+        let (message, mut bytes) = (
+            katakv_client::wire::PeerFrame::new(Partition(0), vote(epoch)),
+            Vec::new(),
+        );
+        frame::encode(&mut bytes, &NodeFrame::Message(message));
+        bytes
     }
 
     /// n0 has sent these votes: the receiver and the epoch of each.
@@ -135,7 +133,7 @@ mod tests {
         for (to, epoch) in votes.iter().copied() {
             let ends = [NodeId(0), NodeId(to)];
             network
-                .send(ends, Partition(0), vote(epoch), frame(epoch))
+                .send(ends, Partition(0), vote(epoch), &frame(epoch))
                 .unwrap();
         }
         network
@@ -145,7 +143,7 @@ mod tests {
     fn what_is_in_flight_is_what_the_sent_bytes_say() {
         let mut network = network(NetworkKind::Unordered, &[]);
         let ends = [NodeId(0), NodeId(1)];
-        network.send(ends, Partition(0), vote(1), frame(2)).unwrap();
+        network.send(ends, Partition(0), vote(1), &frame(2)).unwrap();
         assert_eq!(network.deliverable().next().unwrap().message, vote(2));
     }
 

@@ -2,37 +2,29 @@
 
 use super::crash::{CrashPoint, Tail};
 use super::mistake::with_mistake;
+use super::program::Program;
 use super::records::Records;
-use katakv_client::placement::Placement;
-use katakv_client::wire::ClusterId;
 use katakv_client::wire::Items;
+use katakv_codec as codec;
 use katakv_core::{
-    Entry, EntryId, Epoch, Input, Limits, MemLog, MemStore, Message, Node, NodeId, PARTITIONS, Partition,
-    Promise, SnapshotData, Store, StoreData, Timer,
+    Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, SnapshotData,
+    Store, StoreData, Timer,
 };
+use katakv_model::mutants::protocol::MemNode;
 use katakv_model::{DynRules, StoreAfterCrash};
-use katakv_node::driver::{Driver, DriverConfig, HandleError, OpenError, Output};
-use katakv_storage::store::{StoreError, Stores};
-use katakv_storage::wal::{Lsn, Wal, WalConfig, WalError};
+use katakv_node::lockstep::{Done, Flushed, LockstepError, Setup};
+use katakv_storage::store::Stores;
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-
-/// Small segments, so that three nodes do not fill a disk. Large enough that a trace stays in one.
-const SEGMENT_BYTES: u64 = 1 << 17;
 
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    #[error("the node does not open: {0}")]
-    Open(#[from] OpenError),
-    #[error("the node refuses the input: {0}")]
-    Handle(#[from] HandleError),
-    #[error("the node's log fails: {0}")]
-    Wal(#[from] WalError),
-    #[error("the node's store fails: {0}")]
-    Store(#[from] Arc<StoreError>),
+    #[error(transparent)]
+    Here(#[from] LockstepError),
+    #[error("the node's process: {0}")]
+    Process(String),
     #[error("after a crash, the node's log has other records when half a record is left than when zeros are")]
     OtherRecords,
     #[error("the harness cannot change the node's files: {0}")]
@@ -40,28 +32,25 @@ pub enum NodeError {
 }
 
 pub struct RealNode {
-    dir: PathBuf,
-    config: DriverConfig,
+    setup: Setup,
+    /// The program whose process it is. Without one it runs in this process.
+    binary: Option<PathBuf>,
     /// `None` only during a crash.
-    open: Option<(Driver, Wal)>,
+    open: Option<Program>,
     /// The mutant whose mistake it makes, as far as that is in a step of the protocol.
     pub mistake: Option<&'static DynRules>,
     /// Those of the current partition.
     pub records: Records,
+    /// The replica as it was last read.
+    replica: Option<MemNode>,
+    /// The file of each segment of its log.
+    segments: BTreeMap<u64, PathBuf>,
     /// The armed timer of each partition.
     timers: [Option<Timer>; PARTITIONS as usize],
-    /// What each store holds, as of its last applied entry. Read again only when that has changed.
-    cached: BTreeMap<Partition, (EntryId, StoreData)>,
     /// What each store had on its disk when the log was last compacted.
     flushed: BTreeMap<Partition, Flushed>,
     /// The snapshots that were received, by the names that the store has for them. They are on its disk.
-    staged: BTreeMap<(Partition, u64), (Vec<Items>, StoreData)>,
-}
-
-struct Flushed {
-    applied: EntryId,
-    items: Items,
-    quarantine: Vec<Entry>,
+    staged: BTreeMap<(Partition, u64), (Vec<Bytes>, StoreData)>,
 }
 
 /// The name under which a store that was lost gets the flushed data back.
@@ -71,23 +60,22 @@ const OPEN: &str = "a node is open between two steps";
 
 impl RealNode {
     /// A node with an empty directory below `data_dir`.
-    pub fn new(data_dir: &Path, id: NodeId, limits: Limits) -> Result<RealNode, NodeError> {
+    pub fn new(
+        data_dir: &Path,
+        id: NodeId,
+        limits: Limits,
+        binary: Option<&Path>,
+    ) -> Result<RealNode, NodeError> {
+        let dir = data_dir.join(id.to_string());
         let mut node = RealNode {
-            dir: data_dir.join(id.to_string()),
-            config: DriverConfig {
-                cluster: ClusterId(1),
-                id,
-                placement: Placement::THREE_NODES,
-                limits,
-                wal: WalConfig {
-                    segment_bytes: SEGMENT_BYTES,
-                },
-            },
+            setup: Setup { dir, id, limits },
+            binary: binary.map(Path::to_owned),
             open: None,
             mistake: None,
             records: Records::default(),
+            replica: None,
+            segments: BTreeMap::new(),
             timers: [None; PARTITIONS as usize],
-            cached: BTreeMap::new(),
             flushed: BTreeMap::new(),
             staged: BTreeMap::new(),
         };
@@ -96,118 +84,115 @@ impl RealNode {
     }
 
     fn start(&mut self) -> Result<(), NodeError> {
-        let mut outputs = Vec::new();
-        self.open = Some(Driver::open(&self.dir, self.config, &mut outputs)?);
+        let (program, done) = Program::open(self.binary.as_deref(), &self.setup)?;
+        self.open = Some(program);
         self.timers = [None; PARTITIONS as usize];
-        self.cached.clear();
-        for output in outputs {
-            if let Output::Arm { partition, timer } = output {
-                self.timers[usize::from(partition.0)] = Some(timer);
-            }
-        }
+        self.note(&done);
         Ok(())
     }
 
-    /// Gives the replica of `partition` an input, appends its records to the log, and returns all outputs.
-    pub fn handle(&mut self, partition: Partition, input: Input) -> Result<Vec<Output>, NodeError> {
+    pub fn program(&mut self) -> &mut Program {
+        self.open.as_mut().expect(OPEN)
+    }
+
+    /// Gives the replica of `partition` an input. Returns what the node has done.
+    pub fn handle(&mut self, partition: Partition, input: Input) -> Result<Vec<Done>, NodeError> {
         match &input {
             Input::Synced(count) => self.sync(*count as usize)?,
             // As in production, the store is flushed before its log is compacted.
-            Input::Compact { .. } => self.flush(partition)?,
+            Input::Compact { .. } => {
+                let flushed = self.program().flush(partition)?;
+                self.flushed.insert(partition, flushed);
+            }
             Input::Timeout(fired) => {
                 self.timers[usize::from(partition.0)].take_if(|armed| armed == fired);
             }
             _ => {}
         }
-        let mistake = self
-            .mistake
-            .map(|rules| self.state(partition).map(|before| (rules, before)));
-        let (driver, wal) = self.open.as_mut().expect(OPEN);
-        let mut outputs = Vec::new();
-        match mistake.transpose()? {
-            Some((rules, before)) => {
-                driver.handle_by(partition, input, &mut outputs, with_mistake(rules, before))?
+        let mistake = match self.mistake {
+            Some(rules) => Some(with_mistake(rules, self.read(partition)?.clone())),
+            None => None,
+        };
+        let done = match (self.program(), mistake) {
+            (Program::Here(node), Some(step)) => node.handle_by(partition, input, step)?,
+            (program, _) => program.handle(partition, input)?,
+        };
+        self.note(&done);
+        Ok(done)
+    }
+
+    fn note(&mut self, done: &[Done]) {
+        for done in done {
+            match done {
+                Done::Appended { at, file, .. } => {
+                    self.records.append(*at);
+                    self.segments.insert(at.segment, file.clone());
+                }
+                Done::Armed { partition, timer } => {
+                    if let Some(armed) = self.timers.get_mut(usize::from(partition.0)) {
+                        *armed = Some(*timer);
+                    }
+                }
+                Done::Sent { .. } | Done::Replied { .. } => {}
             }
-            None => driver.handle(partition, input, &mut outputs)?,
         }
-        for output in &outputs {
-            match output {
-                Output::Append { partition, record } => self.records.append(wal.append(partition.0, record)?),
-                Output::Arm { partition, timer } => self.timers[usize::from(partition.0)] = Some(*timer),
-                _ => {}
-            }
-        }
-        // The records are in the file, where a crash may leave them.
-        wal.flush()?;
-        Ok(outputs)
     }
 
     /// No crash takes the oldest `count` records any more. The log is synced once all are.
     fn sync(&mut self, count: usize) -> Result<(), NodeError> {
         self.records.mark_durable(count);
         if self.records.unsynced() == 0 {
-            self.open.as_mut().expect(OPEN).1.sync()?;
+            self.program().sync()?;
         }
-        Ok(())
-    }
-
-    fn flush(&mut self, partition: Partition) -> Result<(), NodeError> {
-        let driver = self.driver();
-        driver.stores().flush()?;
-        let snapshot = driver.stores().snapshot(partition);
-        let flushed = Flushed {
-            applied: snapshot.applied(),
-            items: snapshot.page(None, usize::MAX).map_err(Arc::new)?.items,
-            quarantine: all_quarantined(driver.node(partition).store()),
-        };
-        self.flushed.insert(partition, flushed);
         Ok(())
     }
 
     /// Stores a snapshot page by page. Returns the name that the store has for it.
-    pub fn stage(&mut self, partition: Partition, pages: Vec<Items>) -> Result<u64, NodeError> {
-        let staging = self.driver().stores().staging();
-        let name = staging.begin();
-        for items in &pages {
-            staging.put(partition, name, items).map_err(Arc::new)?;
-        }
-        staging.finish(partition, name).map_err(Arc::new)?;
-        let data = self.driver().stores().dump_staged(partition, name)?;
+    pub fn stage(&mut self, partition: Partition, pages: &[Items]) -> Result<u64, NodeError> {
+        let pages: Vec<Bytes> = pages.iter().map(|items| codec::encode(items).into()).collect();
+        let (name, data) = self.program().stage(partition, pages.clone())?;
         self.staged.insert((partition, name), (pages, data));
         Ok(name)
     }
 
     /// A received snapshot with its data, as the model has it.
     pub fn inline(&self, partition: Partition, snapshot: &SnapshotData) -> SnapshotData {
-        match snapshot {
-            SnapshotData::Stored(name) => {
-                SnapshotData::Inline(self.staged[&(partition, *name)].1.clone().into())
-            }
-            SnapshotData::Inline(_) => snapshot.clone(),
-        }
+        let staged = match snapshot {
+            SnapshotData::Stored(name) => self.staged.get(&(partition, *name)),
+            SnapshotData::Inline(_) => None,
+        };
+        staged.map_or_else(
+            || snapshot.clone(),
+            |(_, data)| SnapshotData::Inline(data.clone().into()),
+        )
     }
 
     /// A crash takes the store back to what was on its disk: the flushed data and the received snapshots.
     fn lose_store(&self) -> Result<(), NodeError> {
-        let dir = self.dir.join("store");
+        let dir = self.setup.dir.join("store");
         fs::remove_dir_all(&dir)?;
-        if self.flushed.is_empty() && self.staged.is_empty() {
-            // The node makes an empty one when it starts.
-            return Ok(());
+        // Without them the node makes an empty one when it starts.
+        if !self.flushed.is_empty() || !self.staged.is_empty() {
+            self.write_store(&dir)?;
         }
-        let (stores, mut partitions) = Stores::open(&dir, self.config.identity()).map_err(Arc::new)?;
-        let staging = stores.staging();
-        for ((partition, name), (pages, _)) in &self.staged {
-            for items in pages {
-                staging.put(*partition, *name, items).map_err(Arc::new)?;
+        Ok(())
+    }
+
+    fn write_store(&self, dir: &Path) -> Result<(), LockstepError> {
+        let (stores, mut partitions) = Stores::open(dir, self.setup.config().identity())?;
+        let stage = |partition, name, pages: &[Bytes]| -> Result<(), LockstepError> {
+            for page in pages {
+                stores
+                    .staging()
+                    .put(partition, name, &codec::decode::<Items>(page)?)?;
             }
-            staging.finish(*partition, *name).map_err(Arc::new)?;
+            Ok(stores.staging().finish(partition, name)?)
+        };
+        for ((partition, name), (pages, _)) in &self.staged {
+            stage(*partition, *name, pages)?;
         }
         for (partition, flushed) in &self.flushed {
-            staging
-                .put(*partition, FLUSHED, &flushed.items)
-                .map_err(Arc::new)?;
-            staging.finish(*partition, FLUSHED).map_err(Arc::new)?;
+            stage(*partition, FLUSHED, std::slice::from_ref(&flushed.items))?;
             let store = &mut partitions[usize::from(partition.0)];
             store.install(flushed.applied, &SnapshotData::Stored(FLUSHED));
             store.quarantine(flushed.quarantine.clone());
@@ -219,27 +204,29 @@ impl RealNode {
     ///
     /// A crash may leave different remains behind the surviving records. Recovery must find the same records each
     /// time, cut the remains and leave zeros.
-    pub fn crash(&mut self, keep: usize, store: StoreAfterCrash) -> Result<(), NodeError> {
-        let (driver, wal) = self.open.take().expect(OPEN);
-        driver.stores().flush()?;
+    pub fn crash(
+        &mut self,
+        partition: Partition,
+        keep: usize,
+        store: StoreAfterCrash,
+    ) -> Result<(), NodeError> {
+        self.open.take().expect(OPEN).flush(partition)?;
         // Recovery syncs whatever it finds.
         self.records.mark_durable(keep);
         let lost = self.records.drop_unsynced();
         let last = self.records.last_synced();
-        let segment = lost.first().copied().or(last);
-        let segment = segment.map(|record| wal.segment_path(record.segment));
-        drop((driver, wal));
         if store == StoreAfterCrash::Lost {
             self.lose_store()?;
         }
-        let Some(segment) = segment else {
+        let Some(record) = lost.first().copied().or(last) else {
             return self.start();
         };
+        let segment = self.segments[&record.segment].clone();
         let crash_point = CrashPoint::read(&segment, last, &lost)?;
         let mut recovered = Vec::new();
         for tail in crash_point.partial_tails() {
             crash_point.leave(&segment, *tail)?;
-            recovered.push(self.recover_log()?);
+            recovered.push(Program::recover(self.binary.as_deref(), &self.setup)?);
             assert!(crash_point.is_erased(&segment)?, "recovery cuts what is torn");
         }
         if recovered.first() != recovered.last() {
@@ -251,25 +238,9 @@ impl RealNode {
         Ok(())
     }
 
-    /// Recovers the log alone, and returns its records.
-    fn recover_log(&self) -> Result<Vec<(Lsn, u8, Vec<u8>)>, NodeError> {
-        let mut records = Vec::new();
-        let replay = |lsn, tag, payload: &[u8]| {
-            records.push((lsn, tag, payload.to_vec()));
-            Ok(())
-        };
-        Wal::open(
-            &self.dir.join("wal"),
-            self.config.identity(),
-            self.config.wal,
-            replay,
-        )?;
-        Ok(records)
-    }
-
     /// Crashes the node and starts it again without the last `records` synced records, and with an empty store.
     pub fn go_back(&mut self, records: usize) -> Result<(), NodeError> {
-        let (driver, wal) = self.open.take().expect(OPEN);
+        self.open = None;
         let lost = self.records.go_back(records);
         if let [first, .., last] | [first @ last] = &lost[..] {
             assert_eq!(
@@ -278,22 +249,22 @@ impl RealNode {
             );
             let segment = OpenOptions::new()
                 .write(true)
-                .open(wal.segment_path(first.segment))?;
+                .open(&self.segments[&first.segment])?;
             segment.write_all_at(&vec![0; (last.end - first.start) as usize], first.start)?;
         }
-        drop((driver, wal));
         self.lose_store()?;
         self.start()
     }
 
     /// Nobody has promised anything yet in `partition`: its replica need not ask.
     pub fn answer_questions(&mut self, partition: Partition) -> Result<(), NodeError> {
-        let node = self.driver().node(partition);
+        let node = self.read(partition)?;
         let asks = node.config().peers.into_iter().filter(|peer| node.asks(*peer));
         for from in asks.collect::<Vec<_>>() {
             let (epoch, promise, last) = (Epoch::ZERO, Promise::default(), EntryId::ZERO);
             let message = Message::Promised { epoch, promise, last };
             self.handle(partition, Input::Receive { from, message })?;
+            self.read(partition)?;
         }
         Ok(())
     }
@@ -303,16 +274,15 @@ impl RealNode {
         self.open = None;
         self.records.rebuild();
         self.flushed.clear();
-        fs::remove_dir_all(&self.dir)?;
-        Driver::rebuild(&self.dir, self.config, rebuild_id)?;
+        fs::remove_dir_all(&self.setup.dir)?;
+        Program::rebuild(self.binary.as_deref(), &self.setup, rebuild_id)?;
         self.start()
     }
 
     /// Syncs everything, so that crashes of the next trace do not touch it.
     pub fn finish_trace(&mut self) -> Result<(), NodeError> {
         self.records.begin();
-        self.open.as_mut().expect(OPEN).1.sync()?;
-        Ok(())
+        self.program().sync().map(drop)
     }
 
     /// The armed timer of `partition`.
@@ -325,27 +295,19 @@ impl RealNode {
         self.timers[usize::from(partition.0)] = None;
     }
 
-    pub fn driver(&self) -> &Driver {
-        &self.open.as_ref().expect(OPEN).0
-    }
-
-    /// The whole replica of `partition`, in the model's terms.
-    pub fn state(&mut self, partition: Partition) -> Result<Node<MemLog, MemStore>, NodeError> {
-        let applied = self.driver().node(partition).applied();
-        // The first time it is read even if nothing is applied: a lost store has to be empty.
-        if self.cached.get(&partition).is_none_or(|(at, _)| *at != applied) {
-            let data = self.driver().stores().dump(partition)?;
-            self.cached.insert(partition, (applied, data));
+    /// Reads the whole replica of `partition`, in the model's terms.
+    pub fn read(&mut self, partition: Partition) -> Result<&MemNode, NodeError> {
+        let mut node = self.program().state(partition)?;
+        if node.staged().is_some() {
+            node = node.to_mem(node.store().clone(), |snapshot| self.inline(partition, snapshot));
         }
-        let node = self.driver().node(partition);
-        let data = self.cached[&partition].1.clone();
-        let store = MemStore::new(applied, data, all_quarantined(node.store()));
-        Ok(node.to_mem(store, |snapshot| self.inline(partition, snapshot)))
+        Ok(self.replica.insert(node))
     }
-}
 
-fn all_quarantined(store: &impl Store) -> Vec<Entry> {
-    store.quarantined(EntryId::ZERO, usize::MAX, usize::MAX)
+    /// The replica as it was last read.
+    pub fn replica(&self) -> &MemNode {
+        self.replica.as_ref().expect("it is read before a trace begins")
+    }
 }
 
 #[cfg(test)]
@@ -355,7 +317,7 @@ mod tests {
     const P: Partition = Partition(0);
 
     fn node(data_dir: &Path) -> RealNode {
-        RealNode::new(data_dir, NodeId(0), katakv_model::Scope::BASE.limits).unwrap()
+        RealNode::new(data_dir, NodeId(0), katakv_model::Scope::BASE.limits, None).unwrap()
     }
 
     /// A later record says which ones were synced before it. Recovery would take a crash among those for damage.
@@ -368,8 +330,7 @@ mod tests {
         }
         for is_synced in [false, true] {
             node.handle(P, Input::Synced(1)).unwrap();
-            let (_, wal) = node.open.as_ref().unwrap();
-            assert_eq!(wal.synced_through() == wal.appended_through(), is_synced);
+            assert!(matches!(node.program(), Program::Here(node) if node.is_synced() == is_synced));
         }
     }
 

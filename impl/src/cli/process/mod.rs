@@ -3,6 +3,7 @@
 //! - `dev`: a whole cluster on this machine
 //! - `init`, `serve`, `rebuild`: one node
 //! - `router`
+//! - `lockstep`: a node of a conformance test
 //! - `certs`: credentials for all of them
 //! - `shutdown`: when such a process stops
 //! - `release_memory`: keeps an idle one small
@@ -10,6 +11,7 @@
 pub(crate) mod certs;
 pub(crate) mod dev;
 pub(crate) mod init;
+pub(crate) mod lockstep;
 pub(crate) mod release_memory;
 pub(crate) mod router;
 pub(crate) mod serve;

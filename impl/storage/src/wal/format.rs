@@ -39,7 +39,9 @@ const PARTITION_AT: usize = 24;
 
 /// Log sequence number. The first record of a log has 1, and each record after it has one more, over all
 /// segments. `Lsn(0)` is before the first record: "synced through 0" means that nothing is synced.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, serde::Serialize, serde::Deserialize,
+)]
 pub struct Lsn(pub u64);
 
 impl Lsn {

@@ -33,7 +33,7 @@ impl Default for WalConfig {
 ///
 /// A test simulates a crash so: it drops the `Wal`, then zeros or truncates records that were not synced,
 /// that is, whose `lsn` is greater than [`Wal::synced_through`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Appended {
     /// Its place in the order.
     pub lsn: Lsn,

@@ -1,10 +1,11 @@
 //! What a step changed at its replica, in the words of the protocol: appended, synced, committed, applied.
 
+use super::recorded::{RecordedStep, short};
 use crate::trace::records::record_text;
 use crate::transitions::action::{Action, Loss, StoreAfterCrash};
 use crate::transitions::step::Step;
 use crate::world::replica::Replica;
-use katakv_core::{Effect, Entry, Log, MemLog, MemStore, Node, Role};
+use katakv_core::{Effect, Entry, Input, Log, MemLog, MemStore, Node, Role};
 
 /// Something that a step changed.
 pub(super) struct Change {
@@ -69,6 +70,45 @@ pub(super) fn of(step: &Step<'_>) -> Vec<Change> {
         faults(&mut changes, step.action, before, after);
         memory(&mut changes, before.node(), after.node());
         records(&mut changes, step, before, after);
+    }
+    changes.0
+}
+
+/// The same for a step of a real node. That may have hundreds of entries, of which the first few are named.
+pub(super) fn of_recorded(step: &RecordedStep) -> Vec<Change> {
+    const ENTRIES_MAX: usize = 4;
+    let mut changes = Changes::default();
+    match (&step.before, &step.input) {
+        (Some(before), Some(_)) => memory(&mut changes, before, &step.after),
+        _ => changes.add(
+            Kind::Fault,
+            "start",
+            format!(" with a log up to {}", step.after.log().last()),
+        ),
+    }
+    let mut entries = 0;
+    changes.0.retain(|change| {
+        let is_entry = change.label.starts_with(['+', '-']);
+        entries += usize::from(is_entry);
+        !is_entry || entries <= ENTRIES_MAX
+    });
+    if entries > ENTRIES_MAX {
+        changes.add(
+            Kind::Memory,
+            format!("{} more", entries - ENTRIES_MAX),
+            " entries",
+        );
+    }
+    if let Some(Input::Synced(_)) = step.input {
+        changes.add(Kind::Synced, format!("to {}", step.after.durable()), "");
+    }
+    for effect in &step.effects {
+        if let Effect::Persist(record) = effect {
+            changes.add(Kind::Appended, short(&record_text(record)), "");
+        }
+    }
+    for change in &mut changes.0 {
+        change.details = short(&change.details);
     }
     changes.0
 }

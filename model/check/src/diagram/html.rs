@@ -3,7 +3,6 @@
 use super::svg::{heads, picture};
 use super::text::escape;
 use super::trace_steps::TraceSteps;
-use crate::trace::state_table::ROWS;
 use serde_json::json;
 
 /// The page as one HTML file that loads nothing else.
@@ -18,7 +17,7 @@ pub fn page(trace_steps: &TraceSteps) -> String {
         })
     });
     let data = json!({
-        "rows": ROWS.map(|(name, _)| name),
+        "rows": trace_steps.rows,
         "steps": steps.collect::<Vec<_>>(),
         "divergence": trace_steps.divergence,
     });
@@ -30,6 +29,10 @@ pub fn page(trace_steps: &TraceSteps) -> String {
         css = include_str!("page.css"),
         heads = heads(trace_steps),
         picture = picture(trace_steps),
+        members = trace_steps
+            .members
+            .map(|member| format!("<th>{member}</th>"))
+            .concat(),
         data = data,
         js = include_str!("page.js")
     )

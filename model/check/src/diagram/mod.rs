@@ -6,6 +6,8 @@
 //! message, from the step that sent it to the step that delivered it. A coloured band is a leadership. Where
 //! a property is violated, the row says why.
 //!
+//! `recorded` prepares the steps of real nodes in the same way.
+//!
 //! ```text
 //! Trace -> trace_steps -> svg   the picture            -> html   the page
 //!          |- changes           what a step changed       |- page.{js,css}, state_table.html
@@ -14,12 +16,14 @@
 
 mod changes;
 mod html;
+mod recorded;
 mod sent_messages;
 mod svg;
 mod text;
 mod trace_steps;
 
 pub use html::page;
+pub use recorded::{RecordedStep, effect_text};
 pub use svg::{Point, Svg, picture};
 pub(crate) use text::escape;
 pub use text::wrap;

@@ -1,17 +1,21 @@
 //! What became of each message: the step that sent it, and the steps that delivered it.
 
+use super::recorded::{RecordedStep, short};
 use crate::trace::records::{joined, node_name};
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
-use crate::transitions::system::System;
+use crate::transitions::system::{MEMBERS, System};
 use crate::world::client::CLIENT;
 use crate::world::network::{Envelope, Msg, NetworkKind};
 use katakv_core::{Effect, Input, Message, NodeId};
 
 /// A message that a step has sent, or a batch of client requests.
 pub(super) struct SentMessage {
+    /// The lanes.
     pub(super) from: NodeId,
     pub(super) to: NodeId,
+    /// Their names.
+    pub(super) names: [String; 2],
     messages: Vec<Msg>,
     /// The step that sent it.
     pub(super) sent: usize,
@@ -38,13 +42,17 @@ impl SentMessage {
 
     /// The message in full: `n0 → n1: Vote e1`.
     pub(super) fn text(&self) -> String {
-        let (from, to) = (node_name(self.from), node_name(self.to));
-        format!("{from} → {to}: {}", joined(&self.messages, " and "))
+        let [from, to] = &self.names;
+        format!("{from} → {to}: {}", short(&joined(&self.messages, " and ")))
     }
 
     /// The message in a few letters.
     pub(super) fn label(&self) -> String {
-        joined(self.messages.iter().map(label), " and ")
+        short(&joined(self.messages.iter().map(label), " and "))
+    }
+
+    pub(super) fn is_clients(&self) -> bool {
+        [self.from, self.to].contains(&CLIENT)
     }
 
     fn is(&self, from: NodeId, to: NodeId, message: &Msg) -> bool {
@@ -72,6 +80,7 @@ pub(super) struct SentMessages {
     pub(super) all: Vec<SentMessage>,
     /// Whether a message stays on the network after its delivery.
     duplicates: bool,
+    members: [NodeId; 3],
 }
 
 impl SentMessages {
@@ -79,6 +88,60 @@ impl SentMessages {
         SentMessages {
             all: Vec::new(),
             duplicates: network == NetworkKind::Duplicating,
+            members: MEMBERS,
+        }
+    }
+
+    /// Those of real nodes.
+    pub(super) fn between(members: [NodeId; 3]) -> SentMessages {
+        SentMessages {
+            members,
+            ..SentMessages::new(NetworkKind::Ordered)
+        }
+    }
+
+    pub(super) fn lane(&self, node: NodeId) -> Option<NodeId> {
+        Some(MEMBERS[self.members.iter().position(|member| *member == node)?])
+    }
+
+    /// Takes the step with this number, of the real node in `lane`.
+    pub(super) fn take_recorded(&mut self, number: usize, lane: NodeId, step: &RecordedStep) {
+        match &step.input {
+            Some(Input::Receive { from, message }) => {
+                if let Some(from) = self.lane(*from) {
+                    self.deliver(number, from, lane, &Msg::Peer(message.clone()));
+                }
+            }
+            Some(Input::Requests(requests)) => {
+                let requests = requests.iter().cloned().map(Msg::Request).collect();
+                self.send(number, CLIENT, lane, requests, true);
+            }
+            _ => {}
+        }
+        let mut replies = Vec::new();
+        for effect in &step.effects {
+            match effect {
+                Effect::Send { to, message } => {
+                    if let Some(to) = self.lane(*to) {
+                        self.send(number, lane, to, vec![Msg::Peer(message.clone())], false);
+                    }
+                }
+                Effect::Reply { request, reply } => replies.push(Msg::Reply(*request, reply.clone())),
+                Effect::Persist(_) | Effect::Arm(_) => {}
+            }
+        }
+        if !replies.is_empty() {
+            self.send(number, lane, CLIENT, replies, true);
+        }
+    }
+
+    fn deliver(&mut self, number: usize, from: NodeId, to: NodeId, message: &Msg) {
+        let mut open = self
+            .all
+            .iter_mut()
+            .filter(|sent| self.duplicates || sent.delivered.is_empty());
+        if let Some(sent) = open.find(|sent| sent.is(from, to, message)) {
+            sent.delivered.push(number);
         }
     }
 
@@ -86,13 +149,7 @@ impl SentMessages {
     pub(super) fn take(&mut self, number: usize, system: &System, step: &Step<'_>) {
         let node = step.action.node();
         if let Action::Deliver { from, to, msg } = step.action {
-            let mut open = self
-                .all
-                .iter_mut()
-                .filter(|sent| self.duplicates || sent.delivered.is_empty());
-            if let Some(sent) = open.find(|sent| sent.is(*from, *to, msg)) {
-                sent.delivered.push(number);
-            }
+            self.deliver(number, *from, *to, msg);
         } else if let Some(Input::Requests(requests)) = step.transition.input.as_deref() {
             let requests = requests.iter().cloned().map(Msg::Request).collect();
             self.send(number, CLIENT, node, requests, true);
@@ -130,9 +187,15 @@ impl SentMessages {
         if self.duplicates && !is_at_once && self.all.iter().any(is_known) {
             return;
         }
+        let name = |lane: NodeId| {
+            self.members
+                .get(usize::from(lane.0))
+                .map_or(node_name(CLIENT), NodeId::to_string)
+        };
         self.all.push(SentMessage {
             from,
             to,
+            names: [from, to].map(name),
             messages,
             sent,
             delivered: Vec::from_iter(is_at_once.then_some(sent)),

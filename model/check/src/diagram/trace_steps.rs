@@ -3,12 +3,12 @@
 
 use super::changes::{self, Change};
 use super::sent_messages::{SentMessage, SentMessages};
-use crate::trace::records::node_name;
-use crate::trace::state_table::StateTable;
+use crate::mutants::protocol::MemNode;
+use crate::trace::state_table::{ROWS, StateTable};
 use crate::trace::{ReplayError, Trace};
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
-use crate::transitions::system::System;
+use crate::transitions::system::{MEMBERS, System};
 use crate::world::client::CLIENT;
 use crate::world::ledger::Ack;
 use crate::world::state::State;
@@ -24,6 +24,10 @@ pub struct TraceSteps {
     pub about: String,
     /// Where a real node does something else than the model, if one does.
     pub divergence: Option<Divergence>,
+    /// The nodes of the three lanes.
+    pub(super) members: [NodeId; 3],
+    /// The names of the rows of each state.
+    pub(super) rows: Vec<&'static str>,
     /// The initial state, and then each step.
     pub(super) steps: Vec<DrawnStep>,
     pub(super) sent_messages: Vec<SentMessage>,
@@ -65,6 +69,18 @@ pub(super) enum BandRole {
     Leader { epoch: u64 },
 }
 
+impl BandRole {
+    pub(super) fn of(node: &MemNode) -> BandRole {
+        let epoch = node.epoch().0;
+        match node.role() {
+            Role::Follower { .. } => BandRole::Follower,
+            Role::PreCandidate { .. } => BandRole::PreCandidate,
+            Role::Candidate { .. } => BandRole::Candidate { epoch },
+            Role::Leader(_) => BandRole::Leader { epoch },
+        }
+    }
+}
+
 impl TraceSteps {
     /// Prepares `trace`.
     pub fn of(trace: &Trace) -> Result<TraceSteps, ReplayError> {
@@ -102,7 +118,10 @@ pub(crate) fn build_steps(
             description: initial_text(state),
             sends: Vec::new(),
             changes: Vec::new(),
-            band_roles: band_roles(state),
+            band_roles: state
+                .replicas
+                .each_ref()
+                .map(|replica| BandRole::of(replica.node())),
             violations: properties::reasons(system, state, violated & !violated_before),
             state_table: StateTable::of(state),
         };
@@ -134,12 +153,13 @@ pub(crate) fn build_steps(
     for (number, step) in steps.iter_mut().enumerate() {
         step.sends = sends(sent_messages.iter().filter(|sent| sent.sent == number));
     }
-    let is_clients = |sent: &SentMessage| [sent.from, sent.to].contains(&CLIENT);
     TraceSteps {
         title,
         about,
         divergence: None,
-        has_client: sent_messages.iter().any(is_clients)
+        members: MEMBERS,
+        rows: ROWS.map(|(name, _)| name).into(),
+        has_client: sent_messages.iter().any(SentMessage::is_clients)
             || steps.iter().any(|step| step.node == Some(CLIENT)),
         steps,
         sent_messages,
@@ -211,20 +231,8 @@ fn initial_text(state: &State) -> String {
     }
 }
 
-fn band_roles(state: &State) -> [BandRole; 3] {
-    state.replicas.each_ref().map(|replica| {
-        let epoch = replica.node().epoch().0;
-        match replica.node().role() {
-            Role::Follower { .. } => BandRole::Follower,
-            Role::PreCandidate { .. } => BandRole::PreCandidate,
-            Role::Candidate { .. } => BandRole::Candidate { epoch },
-            Role::Leader(_) => BandRole::Leader { epoch },
-        }
-    })
-}
-
 /// The messages of a step, those with the same text in one line: `to n1 and n2: Append e1:2`.
-fn sends<'a>(sent: impl Iterator<Item = &'a SentMessage>) -> Vec<String> {
+pub(super) fn sends<'a>(sent: impl Iterator<Item = &'a SentMessage>) -> Vec<String> {
     let mut lines: Vec<(String, Vec<String>)> = Vec::new();
     for sent in sent.filter(|sent| !sent.is_at_once()) {
         let fate = if sent.delivered.is_empty() {
@@ -232,7 +240,7 @@ fn sends<'a>(sent: impl Iterator<Item = &'a SentMessage>) -> Vec<String> {
         } else {
             ""
         };
-        let (text, to) = (format!("{}{fate}", sent.label()), node_name(sent.to));
+        let (text, to) = (format!("{}{fate}", sent.label()), sent.names[1].clone());
         match lines.iter_mut().find(|(known, _)| *known == text) {
             Some((_, receivers)) => receivers.push(to),
             None => lines.push((text, vec![to])),

@@ -3,13 +3,14 @@
 
 use super::leadership;
 use super::records::{joined, log_text, membership_text, record_text};
+use crate::mutants::protocol::MemNode;
 use crate::transitions::system::MEMBERS;
 use crate::world::client::Client;
 use crate::world::ledger::Ack;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
 use crate::world::state::State;
-use katakv_core::{ClientRecord, Elected, EntryId, HardState, Promise, Role, Store, Timer, WriteResult};
+use katakv_core::{ClientRecord, Elected, EntryId, HardState, Log, Promise, Role, Store, Timer, WriteResult};
 use serde::Serialize;
 use std::fmt;
 
@@ -18,7 +19,7 @@ type Row = (&'static str, fn(&Replica) -> String);
 
 /// The rows of the table.
 pub(crate) const ROWS: [Row; 20] = [
-    ("role", role),
+    ("role", |replica| role(replica.node())),
     ("epoch, vote", |replica| epoch_and_vote(replica.node().hard())),
     ("lost its disk", |replica| {
         membership_text(replica.node().membership()).unwrap_or_default()
@@ -88,6 +89,21 @@ pub(crate) const ROWS: [Row; 20] = [
     }),
 ];
 
+type NodeRow = (&'static str, fn(&MemNode) -> String);
+
+/// The rows for a real node, whose log and store are too long for a cell.
+pub(crate) const NODE_ROWS: [NodeRow; 7] = [
+    ("role", role),
+    ("epoch, vote", |node| epoch_and_vote(node.hard())),
+    ("lost its disk", |node| {
+        membership_text(node.membership()).unwrap_or_default()
+    }),
+    ("log ends with", |node| node.log().last().to_string()),
+    ("durable to", |node| node.durable().to_string()),
+    ("committed to", |node| node.commit().to_string()),
+    ("applied to", |node| node.applied().index.to_string()),
+];
+
 /// A state.
 #[derive(Serialize)]
 pub(crate) struct StateTable {
@@ -100,6 +116,18 @@ pub(crate) struct StateTable {
 }
 
 impl StateTable {
+    /// With the cells of [`NODE_ROWS`].
+    pub(crate) fn of_nodes(nodes: [Option<&MemNode>; 3]) -> StateTable {
+        let unknown = vec!["not in a recording".to_owned()];
+        StateTable {
+            rows: NODE_ROWS
+                .map(|(_, cell)| nodes.map(|node| node.map(cell).unwrap_or_default()))
+                .into(),
+            network: unknown.clone(),
+            clients: unknown,
+        }
+    }
+
     pub(crate) fn of(state: &State) -> StateTable {
         let cells = |cell: fn(&Replica) -> String| state.replicas.each_ref().map(|replica| cell(replica));
         let ledger = &state.ledger;
@@ -172,8 +200,7 @@ fn epoch_and_vote(hard: HardState) -> String {
     format!("{}, {vote}", hard.epoch.0)
 }
 
-fn role(replica: &Replica) -> String {
-    let node = replica.node();
+fn role(node: &MemNode) -> String {
     match node.role() {
         Role::Follower { leader: Some(leader) } => format!("follower of {leader}"),
         Role::Follower { leader: None } => "follower, knows no leader".into(),

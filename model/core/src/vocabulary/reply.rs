@@ -138,7 +138,7 @@ impl LostRange {
 
 impl Reply {
     /// The answer to a read of `key` in `store`, whose state is that of `at`.
-    pub(crate) fn value(store: &impl Store, key: &Bytes, at: EntryId) -> Reply {
+    pub fn value(store: &impl Store, key: &Bytes, at: EntryId) -> Reply {
         let found = store.get(key);
         let (value, version) = found.map(|found| (found.value, found.version)).unzip();
         Reply::Value {

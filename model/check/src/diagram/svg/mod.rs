@@ -41,7 +41,7 @@ pub fn picture(trace_steps: &TraceSteps) -> String {
         .enumerate()
         .filter(|(number, row)| *number == 0 || row.has_heads)
     {
-        svg.heads(&layout, trace_steps.has_client, row.1.top - HEAD_HEIGHT);
+        svg.heads(&layout, trace_steps, row.1.top - HEAD_HEIGHT);
     }
     for sent in &trace_steps.sent_messages {
         svg.message(&layout, sent);
@@ -64,7 +64,7 @@ pub(super) fn heads(trace_steps: &TraceSteps) -> String {
     let layout = Layout::of(trace_steps);
     let mut svg = Svg::default();
     svg.begin(layout.width, HEAD_HEIGHT, "aria-hidden=\"true\"");
-    svg.heads(&layout, trace_steps.has_client, 0);
+    svg.heads(&layout, trace_steps, 0);
     svg.finish()
 }
 
@@ -92,10 +92,10 @@ impl Svg {
     }
 
     /// The names above the lanes.
-    fn heads(&mut self, layout: &Layout, has_client: bool, top: i32) {
+    fn heads(&mut self, layout: &Layout, trace_steps: &TraceSteps, top: i32) {
         let y = top + HEAD_HEIGHT - 10;
-        for node in MEMBERS {
-            let x = layout.lane(node);
+        for (lane, node) in MEMBERS.into_iter().zip(trace_steps.members) {
+            let x = layout.lane(lane);
             self.label("head", (x - 7, y), &node.to_string());
             self.label("subhead", (x + TO_MEMORY + 6, y), "in memory");
             let (disk, top) = (x + TO_DISK, y - 8);
@@ -106,7 +106,7 @@ impl Svg {
             ));
             self.label("subhead", (disk + 12, y), "disk");
         }
-        if has_client {
+        if trace_steps.has_client {
             self.label("head middle", (layout.lane(CLIENT), y), "clients");
         }
     }

@@ -1,0 +1,178 @@
+//! The steps that have led to an event: the last ones of its partition.
+//!
+//! The recording is validated twice. The first time finds the partition and counts its steps. The second time keeps
+//! copies of the replicas, and only for the steps that are shown.
+
+use super::replica::{ModelNode, members};
+use super::{KnownFaults, Rejection, ValidateError, validate_watched};
+use anyhow::{Context, bail};
+use katakv_core::{Effect, Input, MemStore, PARTITIONS, Partition, SnapshotData, StoreData};
+use katakv_model::diagram::{RecordedStep, TraceSteps};
+use katakv_model::mutants::protocol::MemNode;
+use std::fmt;
+use std::path::Path;
+use std::str::FromStr;
+
+/// An event: `52528`, `n1:52528`, or `n1-00000002:52528`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Place {
+    /// How the name of its file begins.
+    file: String,
+    event: usize,
+}
+
+impl Place {
+    pub fn of(file: &Path, event: usize) -> Place {
+        let file = file
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned();
+        Place { file, event }
+    }
+
+    fn is(&self, file: &Path, event: usize) -> bool {
+        self.event == event && {
+            let name = Place::of(file, event).file;
+            self.file.is_empty() || name == self.file || name.starts_with(&format!("{}-", self.file))
+        }
+    }
+}
+
+impl FromStr for Place {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Place, &'static str> {
+        let (file, event) = text.trim().rsplit_once(':').unwrap_or(("", text.trim()));
+        let event = event
+            .parse()
+            .map_err(|_| "an event is 52528, n1:52528 or n1-00000002:52528")?;
+        Ok(Place::of(Path::new(file), event))
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.file.is_empty() {
+            true => write!(f, "{}", self.event),
+            false => write!(f, "{}:{}", self.file, self.event),
+        }
+    }
+}
+
+/// Looks on while a recording is validated. The default one waits for nothing.
+#[derive(Default)]
+pub(super) struct Watch {
+    until: Option<Place>,
+    /// Once it has come: the event in full.
+    found: Option<Place>,
+    is_over: bool,
+    /// What the latest event was about.
+    partition: Option<Partition>,
+    steps: [usize; PARTITIONS as usize],
+    /// The steps of this partition are kept, after so many.
+    keeps: Option<(Partition, usize)>,
+    kept: Vec<RecordedStep>,
+}
+
+impl Watch {
+    /// This event comes next at its node, which may have to wait for it.
+    pub fn sees(&mut self, file: &Path, event: usize) {
+        if self.found.is_none() && self.until.as_ref().is_some_and(|until| until.is(file, event)) {
+            self.found = Some(Place::of(file, event));
+        }
+    }
+
+    pub fn is_about(&mut self, partition: Partition) {
+        if !self.is_over && partition.0 < PARTITIONS {
+            self.partition = Some(partition);
+        }
+    }
+
+    /// All events of the file are replayed, up to this one.
+    pub fn has_passed(&mut self, file: &Path, event: usize) {
+        self.is_over |= self.found.as_ref().is_some_and(|found| found.is(file, event));
+    }
+
+    /// Counts a step. Returns whether it is one to [`keep`](Watch::keep).
+    pub fn counts(&mut self, partition: Partition) -> bool {
+        let Some(steps) = self
+            .steps
+            .get_mut(usize::from(partition.0))
+            .filter(|_| !self.is_over)
+        else {
+            return false;
+        };
+        *steps += 1;
+        self.keeps
+            .is_some_and(|(kept, after)| kept == partition && *steps > after)
+    }
+
+    pub fn keep(
+        &mut self,
+        place: Place,
+        input: Option<Input>,
+        before: Option<MemNode>,
+        after: (&ModelNode, &[Effect]),
+    ) {
+        self.kept.push(RecordedStep {
+            place: place.to_string(),
+            input,
+            before,
+            after: without_data(after.0),
+            effects: after.1.to_vec(),
+        });
+    }
+}
+
+/// A copy of the replica without its keys, which no picture shows.
+pub(super) fn without_data(node: &ModelNode) -> MemNode {
+    let store = MemStore::new(node.applied(), StoreData::default(), Vec::new());
+    node.to_mem(store, SnapshotData::clone)
+}
+
+/// The last `steps` steps up to the event `at`, or up to the one that is wrong.
+pub fn excerpt(dir: &Path, at: Option<Place>, steps: usize) -> anyhow::Result<TraceSteps> {
+    let pass = |watch: &mut Watch| match validate_watched(dir, KnownFaults::default(), watch) {
+        Ok(_) => Ok(None),
+        Err(ValidateError::Rejected(rejection)) => Ok(Some(rejection)),
+        Err(error) => Err(error),
+    };
+    let rejection = pass(&mut Watch::default())?;
+    let place_of = |rejection: &Rejection| Place::of(&rejection.file, rejection.event);
+    let is_meant = |wrong: &&Rejection| at.as_ref().is_none_or(|at| at.is(&wrong.file, wrong.event));
+    let wrong = rejection.as_deref().filter(is_meant);
+    let until = wrong.map(place_of).or_else(|| at.clone());
+    let until = until.context("the recording is valid, so no event is wrong. Name one with --at")?;
+    let watch = |keeps| Watch {
+        until: Some(until.clone()),
+        keeps,
+        ..Watch::default()
+    };
+    let mut counted = watch(None);
+    pass(&mut counted)?;
+    match (&rejection, wrong) {
+        _ if counted.is_over => {}
+        (Some(_), Some(_)) => {}
+        (Some(earlier), None) => bail!(
+            "the recording cannot be followed to event {until}, since {} is wrong. Leave out --at to see that one",
+            place_of(earlier)
+        ),
+        (None, _) => bail!("no event log has the event {until}. `validate` says how many each has"),
+    }
+    let none = || format!("no step has led to event {until}");
+    let partition = counted.partition.with_context(none)?;
+    let mut kept = watch(Some((
+        partition,
+        counted.steps[usize::from(partition.0)].saturating_sub(steps),
+    )));
+    pass(&mut kept)?;
+    let members = members(kept.kept.first().with_context(none)?.after.config());
+    let event = kept.found.unwrap_or(until);
+    let title = format!(
+        "The last {} steps of {partition}, up to event {event}",
+        kept.kept.len()
+    );
+    let wrong = wrong.map(|wrong| format!("Event {event} of {} is wrong: {}", wrong.node, wrong.error));
+    Ok(TraceSteps::of_recording(title, members, &kept.kept, wrong))
+}

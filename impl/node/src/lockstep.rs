@@ -1,0 +1,302 @@
+//! A node that does nothing until it is told: the driver, its log and its stores, without sockets and clocks.
+//!
+//! The conformance suite steps three of them beside the model. It calls [`Lockstep`] in its own process, or sends
+//! [`Command`]s to `katakv lockstep`. `specs/conformance.md` has that protocol.
+
+use crate::driver::{Driver, DriverConfig, HandleError, OpenError, OutgoingSnapshot, Output, Replica};
+use katakv_client::placement::Placement;
+use katakv_client::wire::{ClusterId, Items, NodeFrame, SnapshotFrame, SnapshotPart, frame};
+use katakv_codec::{self as codec, DecodeError};
+use katakv_core::{
+    Bytes, Effect, Entry, EntryId, Input, Limits, MemLog, MemStore, Message, Node, NodeId, Partition, Reply,
+    RequestId, Snapshot, SnapshotData, Sound, Store, StoreData, Timer, step,
+};
+use katakv_storage::store::StoreError;
+use katakv_storage::wal::{Appended, Lsn, Wal, WalConfig, WalError};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// The version of the commands and their answers.
+pub const PROTOCOL: u32 = 1;
+
+/// Small, so that three nodes do not fill a disk. Large enough that a trace stays in one.
+const SEGMENT_BYTES: u64 = 1 << 17;
+
+/// A page of a snapshot has one item, so that even a small snapshot takes several frames.
+const PAGE_BYTES: usize = 0;
+
+/// Each is the function of that name, with its arguments.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Command {
+    Open(Setup),
+    Rebuild(Setup, u64),
+    Recover(Setup),
+    Handle(Partition, Input),
+    Refusal(Partition, NodeId, Message),
+    Stage(Partition, Vec<Bytes>),
+    Flush(Partition),
+    State(Partition),
+    Sync,
+}
+
+/// One of three nodes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Setup {
+    pub dir: PathBuf,
+    pub id: NodeId,
+    pub limits: Limits,
+}
+
+/// An effect, as the node has executed it.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Done {
+    /// The record is in the file, and not synced.
+    Appended {
+        record: Bytes,
+        at: Appended,
+        file: PathBuf,
+    },
+    /// `frames` are what a connection would carry. A snapshot in `message` has its data.
+    Sent {
+        to: NodeId,
+        message: Message,
+        frames: Bytes,
+    },
+    Replied {
+        request: RequestId,
+        reply: Reply,
+    },
+    Armed {
+        partition: Partition,
+        timer: Timer,
+    },
+}
+
+/// What a store has on its own disk.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Flushed {
+    pub applied: EntryId,
+    /// Encoded [`Items`].
+    pub items: Bytes,
+    pub quarantine: Vec<Entry>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum LockstepError {
+    #[error("the node does not open: {0}")]
+    Open(#[from] OpenError),
+    #[error("the node refuses the input: {0}")]
+    Handle(#[from] HandleError),
+    #[error("the node's log fails: {0}")]
+    Wal(#[from] WalError),
+    #[error("the node's store fails: {0}")]
+    Store(#[from] Arc<StoreError>),
+    #[error("a page of a snapshot cannot be decoded: {0}")]
+    Page(#[from] DecodeError),
+}
+
+impl From<StoreError> for LockstepError {
+    fn from(error: StoreError) -> LockstepError {
+        Arc::new(error).into()
+    }
+}
+
+impl Setup {
+    /// Its cluster is none that `katakv init` makes, so it opens no directory that has users' data.
+    pub fn config(&self) -> DriverConfig {
+        DriverConfig {
+            cluster: ClusterId(1),
+            id: self.id,
+            placement: Placement::THREE_NODES,
+            limits: self.limits,
+            wal: WalConfig {
+                segment_bytes: SEGMENT_BYTES,
+            },
+        }
+    }
+
+    /// Makes the directory of a node that has lost its disk.
+    pub fn rebuild(&self, rebuild_id: u64) -> Result<(), LockstepError> {
+        Driver::rebuild(&self.dir, self.config(), rebuild_id)?;
+        Ok(())
+    }
+
+    /// Recovers the log alone. Returns its records, each with its number and partition.
+    pub fn recover(&self) -> Result<Vec<(Lsn, u8, Bytes)>, LockstepError> {
+        let (config, mut records) = (self.config(), Vec::new());
+        let replay = |lsn, tag, payload: &[u8]| {
+            records.push((lsn, tag, payload.into()));
+            Ok(())
+        };
+        Wal::open(&self.dir.join("wal"), config.identity(), config.wal, replay)?;
+        Ok(records)
+    }
+}
+
+pub struct Lockstep {
+    driver: Driver,
+    wal: Wal,
+    /// What each store holds, as of its last applied entry. Read again only when that has changed.
+    dumped: BTreeMap<Partition, (EntryId, StoreData)>,
+}
+
+impl Lockstep {
+    pub fn open(setup: &Setup) -> Result<(Lockstep, Vec<Done>), LockstepError> {
+        let mut outputs = Vec::new();
+        let (driver, wal) = Driver::open(&setup.dir, setup.config(), &mut outputs)?;
+        let dumped = BTreeMap::new();
+        let mut node = Lockstep { driver, wal, dumped };
+        let done = node.execute(outputs)?;
+        Ok((node, done))
+    }
+
+    pub fn handle(&mut self, partition: Partition, input: Input) -> Result<Vec<Done>, LockstepError> {
+        self.handle_by(partition, input, |node, input, effects| {
+            step(&Sound, node, input, effects)
+        })
+    }
+
+    /// As [`Driver::handle_by`].
+    pub fn handle_by(
+        &mut self,
+        partition: Partition,
+        input: Input,
+        step: impl FnOnce(&mut Replica, Input, &mut Vec<Effect>),
+    ) -> Result<Vec<Done>, LockstepError> {
+        let mut outputs = Vec::new();
+        self.driver.handle_by(partition, input, &mut outputs, step)?;
+        self.execute(outputs)
+    }
+
+    fn execute(&mut self, outputs: Vec<Output>) -> Result<Vec<Done>, LockstepError> {
+        let mut done = Vec::with_capacity(outputs.len());
+        for output in outputs {
+            done.push(match output {
+                Output::Append { partition, record } => {
+                    let at = self.wal.append(partition.0, &record)?;
+                    let (record, file) = (record.into(), self.wal.segment_path(at.segment));
+                    Done::Appended { record, at, file }
+                }
+                Output::Send { to, frame } => sent(to, frame.message.clone(), [NodeFrame::Message(frame)]),
+                Output::SendSnapshot(snapshot) => snapshot_sent(snapshot)?,
+                Output::Page { request, at, view } => {
+                    let page = view.read()?;
+                    let reply = Reply::Page { page, at };
+                    Done::Replied { request, reply }
+                }
+                Output::Reply { request, reply } => Done::Replied { request, reply },
+                Output::Arm { partition, timer } => Done::Armed { partition, timer },
+            });
+        }
+        // The records are in the file, where a crash may leave them.
+        self.wal.flush()?;
+        Ok(done)
+    }
+
+    /// Why the replica would refuse a peer's message now, if it would.
+    pub fn refusal(&self, partition: Partition, from: NodeId, message: &Message) -> Option<String> {
+        let refused = self.driver.would_accept(partition, from, message).err();
+        refused.map(|error| error.to_string())
+    }
+
+    /// Stores a snapshot from its pages, which are encoded [`Items`]. Returns the store's name for it, and its data.
+    pub fn stage(&self, partition: Partition, pages: &[Bytes]) -> Result<(u64, StoreData), LockstepError> {
+        let staging = self.driver.stores().staging();
+        let name = staging.begin();
+        for page in pages {
+            staging.put(partition, name, &codec::decode::<Items>(page)?)?;
+        }
+        staging.finish(partition, name)?;
+        Ok((name, self.driver.stores().dump_staged(partition, name)?))
+    }
+
+    /// Brings all stores to their disk. Returns what that of `partition` has there.
+    pub fn flush(&self, partition: Partition) -> Result<Flushed, LockstepError> {
+        self.driver.stores().flush()?;
+        let snapshot = self.driver.stores().snapshot(partition);
+        Ok(Flushed {
+            applied: snapshot.applied(),
+            items: codec::encode(&snapshot.page(None, usize::MAX)?.items).into(),
+            quarantine: quarantine(self.driver.node(partition)),
+        })
+    }
+
+    /// The whole replica. A snapshot that waits for the disk has only its name.
+    pub fn state(&mut self, partition: Partition) -> Result<Node<MemLog, MemStore>, LockstepError> {
+        let node = self.driver.node(partition);
+        let applied = node.applied();
+        // The first time it is read even if nothing is applied: a lost store has to be empty.
+        if self.dumped.get(&partition).is_none_or(|(at, _)| *at != applied) {
+            let data = self.driver.stores().dump(partition)?;
+            self.dumped.insert(partition, (applied, data));
+        }
+        let store = MemStore::new(applied, self.dumped[&partition].1.clone(), quarantine(node));
+        Ok(node.to_mem(store, SnapshotData::clone))
+    }
+
+    /// Syncs the log. The replicas learn of it by `Input::Synced`.
+    pub fn sync(&mut self) -> Result<Lsn, LockstepError> {
+        Ok(self.wal.sync()?)
+    }
+
+    pub fn is_synced(&self) -> bool {
+        self.wal.synced_through() == self.wal.appended_through()
+    }
+}
+
+fn quarantine(node: &Replica) -> Vec<Entry> {
+    node.store().quarantined(EntryId::ZERO, usize::MAX, usize::MAX)
+}
+
+fn sent(to: NodeId, message: Message, frames: impl IntoIterator<Item = NodeFrame>) -> Done {
+    let mut bytes = Vec::new();
+    for frame in frames {
+        frame::encode(&mut bytes, &frame);
+    }
+    let frames = bytes.into();
+    Done::Sent { to, message, frames }
+}
+
+/// A snapshot travels page by page, in frames of its own.
+fn snapshot_sent(outgoing: OutgoingSnapshot) -> Result<Done, LockstepError> {
+    let OutgoingSnapshot {
+        to,
+        partition,
+        epoch,
+        epoch_history,
+        snapshot,
+    } = outgoing;
+    let mut parts = vec![SnapshotPart::Begin {
+        epoch,
+        epoch_history: epoch_history.clone(),
+    }];
+    let (mut after, mut is_last) = (None, false);
+    while !is_last {
+        let page = snapshot.page(after.as_ref(), PAGE_BYTES)?;
+        after = page.items.last_key().map(Into::into).or(after);
+        is_last = page.is_last;
+        parts.push(SnapshotPart::Page {
+            number: parts.len() as _,
+            items: page.items,
+            is_last,
+        });
+    }
+    let frame = |part| {
+        NodeFrame::Snapshot(SnapshotFrame {
+            partition,
+            transfer: 1,
+            part,
+        })
+    };
+    let state = SnapshotData::Inline(snapshot.dump()?.into());
+    let snapshot = Snapshot { epoch_history, state };
+    Ok(sent(
+        to,
+        Message::Snapshot { epoch, snapshot },
+        parts.into_iter().map(frame),
+    ))
+}
