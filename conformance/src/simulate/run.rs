@@ -1,9 +1,9 @@
 //! One seed: runs it, and checks everything.
 
 use super::cluster::{Cluster, Ended};
-use super::history::Operation;
+use super::history::{Operation, RedisOperation};
 use super::plan::{Fault, LeftOut, Plan, Seed};
-use super::promises::{Excuses, broken_promises};
+use super::promises::{self, Excuses, broken_promises};
 use crate::data_dir::DataDir;
 use crate::validate::coverage::TransitionCounts;
 use crate::validate::{KnownFaults, validate_with};
@@ -57,7 +57,7 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
         time,
         reached,
     } = ended;
-    let history = history.operations();
+    let (history, redis) = (history.operations(), history.redis_operations());
     let problems = problems.into_iter();
     let mut violations: Vec<String> = problems
         .map(|problem| format!("broken: the cluster runs on\n{problem}"))
@@ -70,6 +70,7 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
         lasting: plan.lasting_from.map(|from| (from, lasting)),
     };
     violations.extend(broken_promises(&history, excuses));
+    violations.extend(promises::redis::check(&redis, excuses));
     let (mut transitions, mut skipped) = (TransitionCounts::default(), 0);
     let known_faults = KnownFaults {
         restored: &restored(&plan.faults),
@@ -80,8 +81,8 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
         Err(error) => violations.push(format!("broken: nodes do what the model says\n{error}")),
     }
     Ok(Run {
-        checksum: checksum(&history, record)?,
-        operations: history.len(),
+        checksum: checksum(&history, &redis, record)?,
+        operations: history.len() + redis.len(),
         plan,
         history,
         violations,
@@ -116,10 +117,14 @@ fn compared(mut first: Run, second: &Run) -> Run {
     first
 }
 
-fn checksum(history: &[Operation], record: &Path) -> anyhow::Result<u32> {
+fn checksum(history: &[Operation], redis: &[RedisOperation], record: &Path) -> anyhow::Result<u32> {
     let mut sum = 0;
-    for operation in history {
-        sum = crc32c::crc32c_append(sum, operation.to_string().as_bytes());
+    for operation in history
+        .iter()
+        .map(Operation::to_string)
+        .chain(redis.iter().map(RedisOperation::to_string))
+    {
+        sum = crc32c::crc32c_append(sum, operation.as_bytes());
     }
     let files = fs::read_dir(record).context("cannot read the event logs")?;
     let mut files = files

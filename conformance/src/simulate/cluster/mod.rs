@@ -312,7 +312,16 @@ impl<'a> Cluster<'a> {
         let host = &mut self.hosts[number];
         let (stop, stopped) = host::stop();
         let main = match host.role {
-            Role::Node => process::node(self.node_config(number), stopped),
+            Role::Node => {
+                let redis = (number == 0).then(|| process::redis_address(&host.machine).into());
+                process::node(
+                    ServerConfig {
+                        redis,
+                        ..self.node_config(number)
+                    },
+                    stopped,
+                )
+            }
             Role::Router => process::router(process::address(&host.machine), self.nodes.clone(), stopped),
             Role::Application { first } => {
                 let Some(time) = self
@@ -340,7 +349,21 @@ impl<'a> Cluster<'a> {
                     Some(_) => &[AckLevel::Leader, AckLevel::Quorum],
                     None => &[AckLevel::Leader, AckLevel::Quorum, AckLevel::All],
                 };
-                process::clients(clients, target, (seed, levels), self.history.clone(), time)
+                let mut redis = vec![process::redis_address(&self.hosts[self.plan.nodes].machine); 2];
+                // Where faults stay, every command must succeed. So no client asks a node that may be the sick one.
+                redis.extend(
+                    self.plan
+                        .lasting_from
+                        .is_none()
+                        .then(|| process::redis_address(&self.hosts[0].machine)),
+                );
+                process::clients(
+                    clients,
+                    (target, redis),
+                    (seed, levels),
+                    self.history.clone(),
+                    time,
+                )
             }
             Role::Operator => return,
         };

@@ -4,7 +4,7 @@ use super::STEP;
 use crate::simulate::history::History;
 use crate::simulate::machines::{Machine, TcpStream};
 use crate::simulate::plan::Plan;
-use crate::simulate::workload::{read_final_state, run_client};
+use crate::simulate::workload::{REDIS_CLIENTS, read_final_state, run_client, run_redis_client};
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
 use katakv_client::placement::{Nodes, Placement};
 use katakv_client::security::SecuritySettings;
@@ -32,6 +32,7 @@ pub const DATA: &str = "/data";
 const CLUSTER: ClusterId = ClusterId(1);
 /// Where servers listen.
 const PORT: u16 = 7;
+const REDIS_PORT: u16 = 8;
 /// So small that logs are compacted all the time, and a node that is away for a moment needs a snapshot.
 const CHECKPOINT_BYTES: u64 = 4 << 10;
 /// How many workers the nodes have, in turn. With `WORKERS_MAX` and more than three nodes, some workers have
@@ -48,6 +49,10 @@ pub type Main = Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send>>;
 
 pub fn address(machine: &Machine) -> SocketAddr {
     (machine.address(), PORT).into()
+}
+
+pub fn redis_address(machine: &Machine) -> SocketAddr {
+    (machine.address(), REDIS_PORT).into()
 }
 
 pub fn nodes(machines: &[Machine]) -> Nodes {
@@ -88,7 +93,7 @@ pub fn node(config: ServerConfig, stop: impl Future<Output = ()> + Send + 'stati
 pub fn router(listen: SocketAddr, nodes: Nodes, stop: impl Future<Output = ()> + Send + 'static) -> Main {
     let config = RouterConfig {
         listen: vec![listen.into()],
-        redis: None,
+        redis: Some(SocketAddr::new(listen.ip(), REDIS_PORT).into()),
         http: None,
         nodes,
         options: ClientOptions::default(),
@@ -129,10 +134,11 @@ impl Target {
     }
 }
 
-/// An application with several clients, which write at `levels` and end after `time`.
+/// An application with several clients, which write at `levels` and end after `time`. Those of Redis connect to
+/// `redis`.
 pub fn clients(
     numbers: Vec<u32>,
-    target: Target,
+    (target, redis): (Target, Vec<SocketAddr>),
     (seed, levels): (u64, &'static [AckLevel]),
     history: History,
     time: Duration,
@@ -141,9 +147,12 @@ pub fn clients(
         let until = Instant::now() + time;
         let mut clients = JoinSet::new();
         for number in numbers {
-            let (target, history) = (target.clone(), history.clone());
+            let (target, redis, history) = (target.clone(), redis.clone(), history.clone());
             let rng = StdRng::seed_from_u64(seed ^ u64::from(number) << 32);
             clients.spawn(async move {
+                if REDIS_CLIENTS.contains(&(number % 100)) {
+                    return run_redis_client(number, &redis, rng, &history, until).await;
+                }
                 let connect = || target.client();
                 run_client(number, connect, target.read_takes(), levels, rng, &history, until).await;
             });

@@ -33,7 +33,8 @@ const RECOVERING: Duration = Duration::from_millis(500);
 const RECOVERED: Duration = Duration::from_secs(6);
 /// After how long a leader transfers a partition that another node should lead.
 const BALANCE_AFTER: Duration = Duration::from_secs(2);
-const CLIENTS: u32 = 12;
+/// The last four are clients of Redis.
+const CLIENTS: u32 = 16;
 const TIMER_FACTOR_MAX: u32 = 3;
 
 /// What happens in one run.

@@ -12,6 +12,7 @@ mod expiry;
 mod linearizable;
 mod quarantine;
 mod recovery;
+pub mod redis;
 mod scans;
 mod service;
 mod sessions;

@@ -7,14 +7,17 @@
 //! - `caller.rs`: one caller, request by request;
 //! - `requests.rs`: the keys, and which requests there are;
 //! - `call.rs`: makes a request of the history a call of the client;
+//! - `redis.rs`: clients of Redis, which have keys of their own;
 //! - `final_reader.rs`: asks for everything that can be known in the end.
 
 mod call;
 mod caller;
 mod final_reader;
+mod redis;
 mod requests;
 
 pub use caller::run_client;
 pub(super) use final_reader::FINAL_READER;
 pub use final_reader::read_final_state;
+pub use redis::{REDIS_CLIENTS, run_redis_client};
 pub(super) use requests::LIST_END;

@@ -4,6 +4,10 @@
 //! one line, such as
 //! `#12 c3 s5 1.200s-1.204s: put ka0=c3.7 at quorum -> e1:9 on 2, says n1`.
 
+mod redis;
+
+pub use redis::{RedisCommand, RedisOperation, Touch};
+
 use katakv_client::client::{
     AckLevel, Bytes, Cursor, EntryId, Error, Fate, GetResponse, LostRange, NodeId, Partition, ScanResponse,
     Session, Transaction, WriteResponse,
@@ -107,6 +111,7 @@ struct State {
     now: Duration,
     moments: u64,
     operations: Vec<Operation>,
+    redis: Vec<RedisOperation>,
     sessions: u32,
     /// Numbers and tokens.
     unused: Vec<(u32, String)>,
