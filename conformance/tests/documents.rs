@@ -236,7 +236,7 @@ fn figures_are_those_of_the_code() {
     let [heartbeat, election_min, election_max] =
         [timing.heartbeat, timing.election_min, timing.election_max].map(|time| time.as_millis());
     let (scopes, mutants) = (scopes::of(ScopeSet::Standard).len(), mutants::ALL.len());
-    let parts = limits::TRANSACTION_PARTS_MAX;
+    let parts = number(limits::TRANSACTION_PARTS_MAX);
     let figures = [
         format!("{scopes} bounded worlds"),
         format!("{mutants} of {mutants} caught"),

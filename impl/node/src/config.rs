@@ -25,7 +25,8 @@ pub const DISK_RESERVE_BYTES: u64 = 1 << 30;
 /// The default of [`ServerConfig::balance_after`]. Long enough for a rolling restart to end.
 pub const BALANCE_AFTER: Duration = Duration::from_secs(60);
 /// The default of [`ServerConfig::ttl_keys_max`].
-pub const TTL_KEYS_MAX: u32 = 100_000;
+/// So a cluster has room for ten million, although its keys do not spread evenly.
+pub const TTL_KEYS_MAX: u32 = 1_100_000;
 /// For how many election timeouts a restarted replica waits for peers that may know what it had promised: about a
 /// second. While a node is down, a restart of another one stops writes for so long.
 const RECALL_ATTEMPTS: u32 = 3;

@@ -11,7 +11,7 @@ use katakv_core::{Ailment, Diagnosis, NodeId, Vitals};
 use katakv_platform::{self as platform, Mechanism};
 use katakv_storage::stopwatch::Stopwatch;
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
@@ -35,6 +35,8 @@ pub struct Health {
     /// Of the log and the store, once they are open.
     stopwatches: OnceLock<[Arc<Stopwatch>; 2]>,
     store_is_full: AtomicBool,
+    /// How many keys with a TTL each partition has here.
+    pub(crate) ttl_keys: [AtomicU32; katakv_core::PARTITIONS as usize],
     diagnosis: Mutex<Diagnosis>,
 }
 

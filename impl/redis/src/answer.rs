@@ -18,6 +18,8 @@ pub(super) enum Protocol {
 pub(super) enum Answer {
     /// A word such as `OK`.
     Status(&'static str),
+    /// The same from a script.
+    Line(String),
     Bytes(Bytes),
     /// A part of a value, which stays in memory once however many answers have parts of it.
     Part(Bytes, Range<usize>),
@@ -47,6 +49,17 @@ impl Answer {
         Answer::Integer(flag.into())
     }
 
+    /// The memory that it takes, if it shares none.
+    pub(super) fn bytes(&self) -> usize {
+        size_of::<Answer>()
+            + match self {
+                Answer::Bytes(bytes) => bytes.len(),
+                Answer::Line(text) | Answer::Failed(Failure(text)) => text.len(),
+                Answer::List(items) => items.iter().map(Answer::bytes).sum(),
+                _ => 0,
+            }
+    }
+
     /// Its parts, which are written one after the other. A large answer is never in memory as a whole: a client may
     /// ask for the same value thousands of times.
     pub(super) fn parts(&self) -> Parts<'_> {
@@ -68,6 +81,7 @@ impl Answer {
             Answer::Status(word) => line(to, '+', word),
             Answer::Integer(number) => line(to, ':', number),
             // A line break would end it too early.
+            Answer::Line(text) => line(to, '+', &text.replace(['\r', '\n'], " ")),
             Answer::Failed(Failure(why)) => line(to, '-', &why.replace(['\r', '\n'], " ")),
             Answer::Null | Answer::NullList if is_new => line(to, '_', &""),
             Answer::Null => line(to, '$', &-1),

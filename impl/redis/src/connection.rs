@@ -1,13 +1,16 @@
 //! A Redis client's connection: its loop, and what it remembers for the next command.
 
+mod dispatch;
+
 use super::Gateway;
-use super::answer::{Answer, Protocol};
-use super::commands::{self, Access, Command, Run};
+use super::answer::Protocol;
 use super::failure::Failure;
 use super::outbox::{self, Outbox};
 use super::queue::Queue;
-use super::request::{self, ReadError, Request, bytes_of};
-use crate::commands::keyspace::{Batches, Call, one_partition};
+use super::request::{self, ReadError, Request};
+use crate::commands::info::Member;
+use crate::commands::keyspace::READS_MAX;
+use crate::settings::Reads;
 use katakv_client::client::{AckLevel, Client, Condition, EntryId, Error, Partition, Session};
 use katakv_client::stream::{self, ReadHalf, Socket};
 use katakv_client::wire::AccessToken;
@@ -22,7 +25,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::io::{self, AsyncReadExt, AsyncWriteExt};
+use std::sync::atomic::Ordering;
+use tokio::io::{self, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 
 /// How many requests of a connection are executed together.
@@ -42,6 +46,8 @@ pub(super) struct Connection {
     pub(super) place: Arc<Share>,
     /// The address that the client has connected to.
     pub(super) own_address: SocketAddr,
+    /// The name by which it has asked for this host, with TLS.
+    pub(super) own_name: Option<String>,
     /// Sends requests with the client's access token.
     pub(super) client: Client,
     pub(super) session: Session,
@@ -51,6 +57,9 @@ pub(super) struct Connection {
     pub(super) name: Bytes,
     /// When writes are acknowledged.
     pub(super) level: AckLevel,
+    pub(super) reads: Reads,
+    /// How many reads of a pipeline are tried at the same time: fewer after they had to be repeated.
+    pub(super) reads_together: usize,
     /// The last write in each partition.
     pub(super) written: BTreeMap<Partition, EntryId>,
     /// The versions that keys had when they were watched.
@@ -81,14 +90,22 @@ pub(super) async fn serve(
         accepted = timeout(HELLO_TIMEOUT, accepting) => accepted,
         closed = handle.closing() => return Err(closed),
     };
-    let (reader, mut writer) = accepted.map_err(|_| ConnectionError::HelloTimeout)??;
+    let ((reader, mut writer), own_name) = accepted.map_err(|_| ConnectionError::HelloTimeout)??;
     let Place::Taken(place) = place else {
         writer
             .write_all(b"-ERR max number of clients reached\r\n")
             .await?;
         return Err(ConnectionError::TooManyConnections);
     };
-    let mut connection = Connection::new(gateway, Arc::clone(&handle), own_address, Arc::new(place));
+    gateway.statistics.connections.fetch_add(1, Ordering::Relaxed);
+    let _client = Member::of(&gateway.statistics.clients);
+    let mut connection = Connection::new(
+        Arc::clone(&gateway),
+        Arc::clone(&handle),
+        own_address,
+        Arc::new(place),
+    );
+    connection.own_name = own_name;
     let (outbox, writing) = outbox::open(writer);
     tokio::pin!(writing);
     let served = tokio::select! {
@@ -113,15 +130,18 @@ impl Connection {
     ) -> Connection {
         Connection {
             client: gateway.client.clone(),
+            level: gateway.settings.level,
+            reads: gateway.settings.reads,
+            reads_together: READS_MAX,
             gateway,
             handle,
             place,
             own_address,
+            own_name: None,
             session: Session::default(),
             token_checked: None,
             protocol: Protocol::default(),
             name: Bytes::default(),
-            level: AckLevel::Quorum,
             written: BTreeMap::new(),
             watched: Vec::new(),
             queue: None,
@@ -139,6 +159,7 @@ impl Connection {
             session: self.session.clone(),
             written: self.written.clone(),
             level: self.level,
+            reads: self.reads,
             has_unread: self.has_unread,
             ..self.fresh()
         }
@@ -148,6 +169,7 @@ impl Connection {
     pub(super) fn reset(&mut self) {
         *self = Connection {
             reply_memory: mem::take(&mut self.reply_memory),
+            own_name: self.own_name.take(),
             ..self.fresh()
         };
     }
@@ -156,6 +178,17 @@ impl Connection {
     fn fresh(&self) -> Connection {
         let (gateway, handle) = (Arc::clone(&self.gateway), Arc::clone(&self.handle));
         Connection::new(gateway, handle, self.own_address, Arc::clone(&self.place))
+    }
+
+    /// Whether a new connection would do something else. Libraries connect again in silence, so this one is not closed
+    /// when it is idle.
+    fn has_something_to_lose(&self) -> bool {
+        let (settings, session) = (&self.gateway.settings, &self.session);
+        (self.level, self.reads) != (settings.level, settings.reads)
+            || (self.level == AckLevel::Leader || self.reads == Reads::Session)
+                && *session != Session::default()
+            || self.queue.is_some()
+            || !self.watched.is_empty()
     }
 
     async fn run(&mut self, reader: ReadHalf, mut outbox: Outbox) -> Result<(), ConnectionError> {
@@ -168,15 +201,26 @@ impl Connection {
         loop {
             let has_more = !reader.buffer().is_empty();
             let must_authenticate = self.must_authenticate();
+            let read = async {
+                if !has_more && (must_authenticate || !self.has_something_to_lose()) {
+                    let begun = timeout(gateway.capacity.idle_timeout, reader.fill_buf()).await;
+                    begun.map_err(|_| ConnectionError::Idle)??;
+                }
+                request::read(&mut reader, must_authenticate, &self.handle, &gateway.capacity).await
+            };
             let first = tokio::select! {
                 biased;
                 () = gateway.closing.begun(), if !has_more => return Ok(()),
-                read = request::read(&mut reader, must_authenticate, &self.handle, &gateway.capacity) => read,
+                read = read => read,
             };
             let most = if must_authenticate { 1 } else { together };
             let (requests, end) =
                 request::read_together(first, most, &mut reader, &self.handle, &gateway.capacity).await;
             outbox.client_has_sent();
+            gateway
+                .statistics
+                .commands
+                .fetch_add(requests.len() as u64, Ordering::Relaxed);
             let is_large = self
                 .answer_all(requests, &mut outbox, &mut output, &mut reader)
                 .await;
@@ -282,82 +326,9 @@ impl Connection {
         Ok(())
     }
 
-    /// Answers the first requests: those that can be executed at the same time, or one.
-    async fn answer_first(&mut self, requests: &mut VecDeque<Request>) -> Vec<Answer> {
-        let (mut batches, mut count, mut used) = (Batches::default(), 0, Vec::new());
-        while let Some(Request { words, memory }) = requests.pop_front() {
-            if words.is_empty() {
-                continue;
-            }
-            let command = self.find(&words);
-            if let (Ok(command), None) = (&command, &self.queue)
-                && let Run::Keys(run) = command.run
-                && let Ok(Some(partition)) = one_partition(command.keys.among(&words))
-            {
-                batches.push(partition, count, Call { command, run, words });
-                count += 1;
-                used.push(memory);
-            } else if count > 0 {
-                requests.push_front(Request { words, memory });
-                break;
-            } else {
-                let answer = match command {
-                    Ok(command) => self.execute_next(command, words).await,
-                    Err(failure) => {
-                        self.invalidate_transaction();
-                        Err(failure)
-                    }
-                };
-                return vec![answer.into()];
-            }
-        }
-        self.execute_batches(batches).await
-    }
-
     /// Whether the client has to show an access token before it may do anything else.
     pub(super) fn must_authenticate(&self) -> bool {
         self.gateway.credentials.is_some() && self.token_checked.is_none()
-    }
-
-    /// The command that these words are, if the client may send it now.
-    fn find(&self, words: &[Bytes]) -> Result<&'static Command, Failure> {
-        let command = commands::find(words)?;
-        if self.must_authenticate() && command.access != Access::Anybody {
-            return Err(Failure::new("NOAUTH", "Authentication required."));
-        }
-        self.moved(command, words).map_or(Ok(command), Err)
-    }
-
-    /// Executes a command after all those before it.
-    async fn execute_next(
-        &mut self,
-        command: &'static Command,
-        words: Vec<Bytes>,
-    ) -> Result<Answer, Failure> {
-        if let Some(queue) = &mut self.queue {
-            if let Run::Keys(run) | Run::EachKey(run, _) = command.run {
-                let requests = &self.gateway.capacity.incomplete_requests;
-                let memory = requests.take(&self.handle, bytes_of(&words));
-                return queue.push(Call { command, run, words }, memory);
-            }
-            if !command.is_never_queued {
-                self.invalidate_transaction();
-                return Err(Failure::error("Command not allowed inside a transaction"));
-            }
-        }
-        match command.run {
-            Run::Keys(run) => self.execute(&Call { command, run, words }).await,
-            Run::EachKey(run, combine) => self.execute_split(Call { command, run, words }, combine).await,
-            Run::Connection(run) => run(self, &words),
-            Run::Cluster(run) => run(self, &words).await,
-        }
-    }
-
-    /// The transaction that is being queued will not be executed.
-    fn invalidate_transaction(&mut self) {
-        if let Some(queue) = &mut self.queue {
-            queue.is_invalid = true;
-        }
     }
 
     /// Sends further requests with this access token.

@@ -1,6 +1,7 @@
 //! Why a command failed, as clients of Redis read it: a code in capitals, then a text.
 
 use katakv_client::client::Error;
+use katakv_core::Refusal;
 use std::fmt::Display;
 
 /// An error reply.
@@ -20,9 +21,9 @@ impl Failure {
         Failure::new("ERR", why)
     }
 
-    /// Whether nobody has answered in time.
-    pub(super) fn is_unavailable(&self) -> bool {
-        self.0.starts_with(UNAVAILABLE)
+    /// Whether the nodes will never execute it as it is.
+    pub(super) fn is_refused(&self) -> bool {
+        self.0.starts_with("ERR refused: ")
     }
 
     /// Whether the access token does not allow the command.
@@ -57,6 +58,14 @@ impl From<Error> for Failure {
                 ),
             ),
             Error::OutcomeUnknown { .. } => Failure::new("UNKNOWN", error),
+            // The wire has no error for it, and the client names what each node has said.
+            Error::Unavailable { attempts } if attempts.contains(&Refusal::TooManyTtlKeys.to_string()) => {
+                Failure::new(
+                    "OOM",
+                    "the partition has as many keys with a time to live as `limits.ttl_keys_max` allows. Nothing was \
+                 changed. Raise that, or wait until some have expired",
+                )
+            }
             Error::Unavailable { .. } => Failure::new(UNAVAILABLE, error),
             Error::PermissionDenied { needed } => Failure::new(
                 DENIED,
@@ -80,9 +89,9 @@ mod tests {
         let attempts = "n0: cannot connect".to_owned();
         let failure = Failure::from(Error::Unavailable { attempts });
         assert!(
-            failure.is_unavailable() && failure.0.starts_with("CLUSTERDOWN "),
+            !failure.is_refused() && failure.0.starts_with("CLUSTERDOWN "),
             "{failure:?}"
         );
-        assert!(!Failure::syntax().is_unavailable());
+        assert!(Failure::from(Error::Invalid("no".into())).is_refused());
     }
 }

@@ -1,13 +1,13 @@
 //! The Redis protocol: clients of Redis can use this store as they are.
 //!
 //! Nodes and routers listen for them at an address of their own, and execute their commands as clients of the
-//! cluster. Each connection has a [`Session`](katakv_client::session::Session): it reads its own writes, and its reads
-//! never go back in time.
+//! cluster. Leaders answer its reads. Each connection has a [`Session`](katakv_client::session::Session), too: so it
+//! learns of a loss, and can read from followers without going back in time.
 //!
 //! - `request.rs`: bytes to commands; `answer.rs` and `failure.rs`: answers to bytes
 //! - `connection.rs`: what a connection remembers, and its loop; `queue.rs`: the commands of a transaction;
 //!   `outbox.rs`: answers that the client has yet to read
-//! - `topology.rs`: which server has which slots
+//! - `topology.rs`: which server has which slots; `settings.rs`: what an operator chooses
 //! - `commands/`: every command, each in one place
 //! - `commands/keyspace/`: reads the keys that commands need, and makes their changes as one transaction
 //!
@@ -23,10 +23,15 @@ mod failure;
 mod outbox;
 mod queue;
 mod request;
+mod settings;
 mod topology;
 
+pub use settings::{Reads, RedisSettings};
 pub use topology::RedisNodes;
 
+use commands::info::Statistics;
+use commands::keyspace::Turns;
+use commands::scripts::Scripts;
 use cursors::Cursors;
 use katakv_client::client::{Client, Cluster};
 use katakv_client::clock::Clock;
@@ -49,7 +54,11 @@ pub struct Gateway {
     credentials: Option<Credentials>,
     capacity: Arc<Capacity>,
     closing: Closing,
+    settings: RedisSettings,
     cursors: Cursors,
+    scripts: Scripts,
+    turns: Turns,
+    statistics: Statistics,
     clock: Arc<Clock>,
     started: Instant,
     /// Names this process to clients of Redis Cluster.
@@ -74,7 +83,11 @@ impl Gateway {
             credentials,
             capacity,
             closing,
+            settings: RedisSettings::default(),
             cursors: Cursors::default(),
+            scripts: Scripts::default(),
+            turns: Turns::default(),
+            statistics: Statistics::default(),
             clock,
             started: Instant::now(),
             id: (0..5).map(|_| format!("{:08x}", rng.random::<u32>())).collect(),
@@ -87,8 +100,8 @@ impl Gateway {
     }
 
     /// Serves until connections have to end, and returns when they have.
-    pub async fn run(self, listener: Listener) {
-        let gateway = Arc::new(self);
+    pub async fn run(self, settings: RedisSettings, listener: Listener) {
+        let gateway = Arc::new(Gateway { settings, ..self });
         let serve = |socket, handle, place| connection::serve(socket, handle, place, Arc::clone(&gateway));
         accept::run(listener, &gateway.capacity.places, gateway.closing.begun(), serve).await;
     }

@@ -19,17 +19,25 @@ pub(super) struct Queue {
     pub(super) is_invalid: bool,
     /// What they take.
     memory: Vec<Share>,
+    bytes: usize,
 }
 
 impl Queue {
-    /// Adds a command, and the memory that it takes until the transaction ends.
-    pub(super) fn push(&mut self, call: Call, memory: Option<Share>) -> Result<Answer, Failure> {
-        let queued: usize = self.calls.iter().map(|call| bytes_of(&call.words)).sum();
-        let is_too_large = self.calls.len() >= CALLS_MAX || queued + bytes_of(&call.words) > CALLS_BYTES_MAX;
+    /// Adds a command, and the memory that it takes until the transaction ends. The commands may be for so many
+    /// `partitions`.
+    pub(super) fn push(
+        &mut self,
+        call: Call,
+        memory: Option<Share>,
+        partitions: usize,
+    ) -> Result<Answer, Failure> {
+        let bytes = self.bytes + bytes_of(&call.words);
+        let is_too_large = self.calls.len() >= partitions * CALLS_MAX || bytes > partitions * CALLS_BYTES_MAX;
         let why = match memory {
             _ if is_too_large => "the transaction is too large. Split it",
             None => "no memory for the transaction: too many are open. Try again",
             Some(memory) => {
+                self.bytes = bytes;
                 self.calls.push(call);
                 self.memory.push(memory);
                 return Ok(Answer::Status("QUEUED"));

@@ -70,8 +70,7 @@ pub(super) async fn read(
     connection: &Arc<ConnectionHandle>,
     capacity: &Capacity,
 ) -> Result<Option<Request>, ReadError> {
-    let first = timeout(capacity.idle_timeout, reader.fill_buf()).await;
-    if first.map_err(|_| ConnectionError::Idle)??.is_empty() {
+    if reader.fill_buf().await?.is_empty() {
         return Ok(None);
     }
     let request = timeout(

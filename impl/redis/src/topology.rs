@@ -7,9 +7,12 @@ use super::answer::Answer;
 use super::commands::{Access, Command};
 use super::connection::Connection;
 use super::failure::Failure;
+use super::settings::Reads;
 use katakv_client::Address;
 use katakv_client::client::Cluster;
+use katakv_client::wire::Status;
 use katakv_core::{Bytes, NodeId, Partition, SLOTS, slot_of_key};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 /// The nodes, as clients of Redis reach them.
@@ -27,6 +30,8 @@ pub(super) struct Server {
     pub(super) id: String,
     pub(super) host: String,
     pub(super) port: u16,
+    /// Whether it has answered just now.
+    pub(super) is_up: bool,
 }
 
 /// Some slots, and who has them: the leader, then the others.
@@ -37,19 +42,21 @@ pub(super) struct Shard {
 
 impl RedisNodes {
     /// Where to send commands for `partition`, if another node leads it.
-    fn elsewhere(&self, cluster: &Cluster, partition: Partition) -> Option<&Address> {
-        let leader = cluster
-            .leaders
-            .get(partition)
-            .filter(|leader| *leader != self.own)?;
-        self.addresses.get(usize::from(leader.0))
+    fn elsewhere(&self, cluster: &Cluster, partition: Partition) -> Option<Server> {
+        self.server(
+            cluster
+                .leaders
+                .get(partition)
+                .filter(|leader| *leader != self.own)?,
+            true,
+        )
     }
 
     fn id(node: NodeId) -> String {
         format!("{:040x}", u64::from(node.0) + 1)
     }
 
-    fn server(&self, node: NodeId) -> Option<Server> {
+    fn server(&self, node: NodeId, is_up: bool) -> Option<Server> {
         let (host, port) = match self.addresses.get(usize::from(node.0))? {
             Address::Ip(address) => (address.ip().to_string(), address.port()),
             Address::Name(name, port) => (name.clone(), *port),
@@ -57,7 +64,12 @@ impl RedisNodes {
             Address::Unix(_) => return None,
         };
         let id = RedisNodes::id(node);
-        Some(Server { id, host, port })
+        Some(Server {
+            id,
+            host,
+            port,
+            is_up,
+        })
     }
 }
 
@@ -70,13 +82,41 @@ impl Connection {
         let partition = Partition::of_key(first);
         let is_answered_here = (self.reads_anywhere && command.access == Access::Reads)
             || keys.any(|key| Partition::of_key(key) != partition);
-        let address = nodes.elsewhere(&self.gateway.cluster, partition)?;
-        (!is_answered_here).then(|| Failure::new("MOVED", format_args!("{} {address}", slot_of_key(first))))
+        // Clients expect no brackets around an address of IPv6.
+        let Server { host, port, .. } = nodes.elsewhere(&self.gateway.cluster, partition)?;
+        (!is_answered_here)
+            .then(|| Failure::new("MOVED", format_args!("{} {host}:{port}", slot_of_key(first))))
     }
 
     pub(super) fn reads_anywhere(&mut self, anywhere: bool) -> Result<Answer, Failure> {
         self.reads_anywhere = anywhere;
+        self.reads = if anywhere {
+            Reads::Session
+        } else {
+            self.gateway.settings.reads
+        };
         Ok(Answer::OK)
+    }
+
+    /// Whether clients have to follow `MOVED`, in the words of Redis.
+    pub(super) fn mode(&self) -> &'static str {
+        if self.gateway.nodes.is_some() {
+            "cluster"
+        } else {
+            "standalone"
+        }
+    }
+
+    /// The partitions whose keys this server lists and counts. Clients of Redis Cluster add up what all masters say.
+    pub(super) async fn own_partitions(&self) -> Result<VecDeque<Partition>, Failure> {
+        let Some(nodes) = &self.gateway.nodes else {
+            return Ok(Partition::all().collect());
+        };
+        let mut own = VecDeque::new();
+        for (partition, leader) in self.leaders(Partition::all().collect()).await {
+            own.extend((leader?.node == nodes.own).then_some(partition));
+        }
+        Ok(own)
     }
 
     /// How this server is called in Redis Cluster.
@@ -88,13 +128,19 @@ impl Connection {
             .map_or_else(|| gateway.id.clone(), |nodes| RedisNodes::id(nodes.own))
     }
 
-    pub(super) fn shards(&self) -> Vec<Shard> {
+    /// `status` is what the nodes say of themselves, by their ids.
+    pub(super) fn shards(&self, status: &[Option<Status>]) -> Vec<Shard> {
         let gateway = &self.gateway;
         let Some(nodes) = &gateway.nodes else {
             let own = Server {
                 id: gateway.id.clone(),
-                host: self.own_address.ip().to_canonical().to_string(),
+                // The client will look for it in the certificate.
+                host: self
+                    .own_name
+                    .clone()
+                    .unwrap_or_else(|| self.own_address.ip().to_canonical().to_string()),
                 port: self.own_address.port(),
+                is_up: true,
             };
             return vec![Shard {
                 slots: 0..SLOTS,
@@ -103,13 +149,24 @@ impl Connection {
         };
         let shard = |partition: Partition| {
             let mut replicas = gateway.cluster.placement().replicas(partition);
-            let leader = gateway.cluster.leaders.get(partition);
-            replicas.sort_by_key(|node| Some(*node) != leader);
+            let serving = status.iter().flatten().filter_map(|node| {
+                let replica = node
+                    .partitions
+                    .iter()
+                    .find(|replica| replica.partition == partition && replica.serving)?;
+                Some((replica.epoch, node.node))
+            });
+            let leader = serving
+                .max()
+                .map(|(_, node)| node)
+                .or(gateway.cluster.leaders.get(partition));
+            let is_up = |node: NodeId| status.get(usize::from(node.0)).is_some_and(Option::is_some);
+            replicas.sort_by_key(|node| (Some(*node) != leader, !is_up(*node)));
             Shard {
                 slots: partition.slots(),
                 servers: replicas
                     .into_iter()
-                    .filter_map(|node| nodes.server(node))
+                    .filter_map(|node| nodes.server(node, is_up(node)))
                     .collect(),
             }
         };

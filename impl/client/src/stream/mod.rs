@@ -37,18 +37,20 @@ pub async fn accept(
     Ok(Some((reader, writer, Some(holder))))
 }
 
-/// Accepts a connection of somebody who needs no certificate: for HTTP, and for clients of Redis.
+/// Accepts a connection of somebody who needs no certificate: for HTTP, and for clients of Redis. With it comes the
+/// name by which the client has asked for this host, if it has.
 pub async fn accept_anyone(
     socket: Socket,
     credentials: Option<&Credentials>,
-) -> io::Result<(ReadHalf, WriteHalf)> {
-    match credentials {
-        None => socket.into_split(),
-        Some(credentials) => {
-            let accepting = TlsAcceptor::from(credentials.https()).accept(socket.into_duplex()?);
-            Ok(encrypted(accepting.await?))
-        }
-    }
+) -> io::Result<((ReadHalf, WriteHalf), Option<String>)> {
+    let Some(credentials) = credentials else {
+        return Ok((socket.into_split()?, None));
+    };
+    let stream = TlsAcceptor::from(credentials.https())
+        .accept(socket.into_duplex()?)
+        .await?;
+    let name = stream.get_ref().1.server_name().map(str::to_owned);
+    Ok((encrypted(stream), name))
 }
 
 /// Goes on with a connection that this process has opened. With credentials, the other end must show the

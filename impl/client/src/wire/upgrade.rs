@@ -3,7 +3,7 @@
 
 use super::greeting::Greeting;
 use super::{AccessToken, ClusterId, Error};
-use katakv_core::{Ailment, NodeId, UpgradeState, WireVersion};
+use katakv_core::{Ailment, NodeId, PARTITIONS, UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +51,8 @@ pub struct NodeVersions {
     pub ailment: Option<Ailment>,
     /// What the clock of its machine shows, in milliseconds since the Unix epoch. 0.1.0 does not say.
     pub unix_ms: Option<u64>,
+    /// How many keys with a TTL it has of each partition. 0.1.0 does not say.
+    pub ttl_keys: Option<[u32; PARTITIONS as usize]>,
 }
 
 impl NodeVersions {
@@ -61,6 +63,7 @@ impl NodeVersions {
         node: NodeId,
         state: UpgradeState,
         ailment: Option<Ailment>,
+        ttl_keys: [u32; PARTITIONS as usize],
     ) -> NodeVersions {
         let program = Greeting::OWN;
         NodeVersions {
@@ -70,6 +73,7 @@ impl NodeVersions {
             state,
             ailment,
             unix_ms: Some(katakv_platform::unix_ms()),
+            ttl_keys: Some(ttl_keys),
         }
     }
 }

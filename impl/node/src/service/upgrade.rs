@@ -5,6 +5,7 @@ use super::connection::Shared;
 use katakv_client::security::Holder;
 use katakv_client::wire::greeting::{Release, SPOKEN};
 use katakv_client::wire::{Error, NodeVersions, Role, UpgradeFrame, UpgradeRequest};
+use std::sync::atomic::Ordering;
 
 /// Executes the request, and returns the node's versions after it.
 pub(super) async fn execute(
@@ -35,5 +36,10 @@ pub(super) async fn execute(
         config.id,
         shared.upgrade.state(),
         shared.health.ailment(),
+        shared
+            .health
+            .ttl_keys
+            .each_ref()
+            .map(|count| count.load(Ordering::Relaxed)),
     ))
 }

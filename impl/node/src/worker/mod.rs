@@ -164,6 +164,7 @@ impl Worker {
         self.fire_timers()?;
         self.retry_deferred()?;
         self.expire_keys()?;
+        self.report_ttl_keys();
         self.transfer_leadership()?;
         self.hand_over_if_sick()?;
         self.balance_leaders()?;

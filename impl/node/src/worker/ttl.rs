@@ -7,6 +7,7 @@ use super::Worker;
 use crate::error::ServeError;
 use katakv_client::clock::Clock;
 use katakv_core::{Input, Op, Partition, RequestBody, Store};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -32,6 +33,13 @@ impl Worker {
         let new = body.ops().iter().filter(is_new).count();
         // A replica that does not serve leaves it to the leader.
         new == 0 || deadlines.len() + new <= self.ttl_keys_max || !node.serving()
+    }
+
+    pub(super) fn report_ttl_keys(&self) {
+        for partition in self.driver.partitions() {
+            let count = self.driver.node(partition).store().deadlines().len() as u32;
+            self.health.ttl_keys[usize::from(partition.0)].store(count, Ordering::Relaxed);
+        }
     }
 
     /// Lets the keys expire that are due, unless the disk has no room for the entry.

@@ -5,8 +5,12 @@ use crate::answer::Answer;
 use crate::connection::Connection;
 use crate::failure::Failure;
 use crate::topology::{Server, Shard};
-use katakv_core::{Bytes, SLOTS, slot_of_key};
-use std::collections::BTreeMap;
+use katakv_core::{Bytes, Partition, SLOTS, slot_of_key};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// A partition whose leader cannot be confirmed in this time has failed. It is longer than an election.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 pub(super) const COMMANDS: &[Command] = &[
     Command {
@@ -14,43 +18,86 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "SLOTS | SHARDS | NODES | INFO | MYID | KEYSLOT key",
         summary: "which server has which slots",
         arity: -2,
-        run: Run::Connection(describe),
+        run: Run::Cluster(|connection, words| Box::pin(describe(connection, words))),
         ..Command::BASE
     },
     Command {
         name: "READONLY",
-        summary: "this server answers reads for all slots",
+        summary: "any replica answers reads, under the session of this connection; and this server does so for all slots",
         run: Run::Connection(|connection, _| connection.reads_anywhere(true)),
         ..Command::BASE
     },
     Command {
         name: "READWRITE",
-        summary: "this server answers reads for its own slots only",
+        summary: "ends that",
         run: Run::Connection(|connection, _| connection.reads_anywhere(false)),
         ..Command::BASE
     },
 ];
 
-fn describe(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
-    let shards = connection.shards();
+async fn describe(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
     match (capitals(&words[1]).as_str(), &words[2..]) {
-        ("SLOTS", []) => Ok(Answer::List(shards.into_iter().map(slots).collect())),
-        ("SHARDS", []) => Ok(Answer::List(shards.into_iter().map(shard).collect())),
-        ("NODES", []) => Ok(Answer::text(nodes(&shards, &connection.id()))),
-        ("INFO", []) => {
-            let servers = shards.iter().flat_map(|shard| &shard.servers);
-            let servers: BTreeMap<_, _> = servers.map(|server| (&server.id, server)).collect();
-            let known = servers.len();
-            Ok(Answer::text(format!(
-                "cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:{SLOTS}\r\n\
-                 cluster_slots_ok:{SLOTS}\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:0\r\n\
-                 cluster_known_nodes:{known}\r\ncluster_size:{known}\r\n"
-            )))
-        }
+        ("SLOTS", []) => Ok(Answer::List(
+            shards(connection).await.into_iter().map(slots).collect(),
+        )),
+        ("SHARDS", []) => Ok(by_master(shards(connection).await)),
+        ("NODES", []) => Ok(Answer::text(nodes(&shards(connection).await, &connection.id()))),
+        ("INFO", []) => Ok(Answer::text(state(connection).await)),
         ("MYID", []) => Ok(Answer::text(connection.id())),
         ("KEYSLOT", [key]) => Ok(Answer::Integer(slot_of_key(key).into())),
         _ => Err(unknown_subcommand(words)),
     }
+}
+
+/// Each with its leader, and with those of its followers that lead nothing.
+///
+/// To libraries a server is a master or a replica, and never both. They also forget a server that is not named at all, and
+/// then know nobody to ask when the masters stop.
+async fn shards(connection: &Connection) -> Vec<Shard> {
+    let status = match connection.gateway.nodes {
+        Some(_) => connection.gateway.client.status().await.unwrap_or_default().nodes,
+        None => Vec::new(),
+    };
+    let mut shards = connection.shards(&status);
+    let masters = masters(&shards);
+    for shard in &mut shards {
+        let followers = shard.servers.split_off(shard.servers.len().min(1));
+        shard.servers.extend(
+            followers
+                .into_iter()
+                .filter(|server| !masters.contains(&server.id)),
+        );
+    }
+    shards
+}
+
+fn masters(shards: &[Shard]) -> BTreeSet<String> {
+    shards
+        .iter()
+        .filter_map(|shard| Some(shard.servers.first()?.id.clone()))
+        .collect()
+}
+
+/// The cluster is `ok` if every leader answers, and a majority confirms it.
+async fn state(connection: &Connection) -> String {
+    let mut probe = connection.fork();
+    probe.client = probe.client.with_timeout(PROBE_TIMEOUT);
+    let (leaders, shards) = tokio::join!(probe.leaders(Partition::all().collect()), shards(connection));
+    let serving = leaders.iter().filter(|(_, leader)| leader.is_ok());
+    let ok: usize = serving.map(|(partition, _)| partition.slots().len()).sum();
+    let failed = usize::from(SLOTS) - ok;
+    let known: BTreeSet<_> = shards
+        .iter()
+        .flat_map(|shard| &shard.servers)
+        .map(|server| &server.id)
+        .collect();
+    format!(
+        "cluster_enabled:1\r\ncluster_state:{}\r\ncluster_slots_assigned:{SLOTS}\r\ncluster_slots_ok:{ok}\r\n\
+         cluster_slots_pfail:0\r\ncluster_slots_fail:{failed}\r\ncluster_known_nodes:{}\r\ncluster_size:{}\r\n",
+        if failed == 0 { "ok" } else { "fail" },
+        known.len(),
+        masters(&shards).len(),
+    )
 }
 
 /// The first and the last slot.
@@ -58,61 +105,101 @@ fn ends(shard: &Shard) -> [u16; 2] {
     [shard.slots.start, shard.slots.end - 1]
 }
 
-/// Only the leader: each server leads some slots, and many libraries take it for a master or a replica, and not both.
+/// As in Redis, a replica that is down is left out.
 fn slots(shard: Shard) -> Answer {
     let ends = ends(&shard).map(|slot| Answer::Integer(slot.into()));
-    let server = |Server { id, host, port }| {
-        let port = Answer::Integer(port.into());
-        Answer::List(vec![
-            Answer::text(host),
+    let server = |(
+        place,
+        Server {
+            id,
+            host,
             port,
+            is_up,
+        },
+    )| {
+        let fields = [
+            Answer::text(host),
+            Answer::Integer(i64::from(port)),
             Answer::text(id),
             Answer::List(Vec::new()),
-        ])
+        ];
+        (place == 0 || is_up).then(|| Answer::List(fields.into()))
     };
     Answer::List(
         ends.into_iter()
-            .chain(shard.servers.into_iter().take(1).map(server))
+            .chain(shard.servers.into_iter().enumerate().filter_map(server))
             .collect(),
     )
 }
 
-fn shard(shard: Shard) -> Answer {
-    let ends = ends(&shard).map(|slot| Answer::Integer(slot.into()));
-    let server = |Server { id, host, port }| {
-        Answer::map([
-            ("id", Answer::text(id)),
-            ("port", Answer::Integer(i64::from(port))),
-            ("ip", Answer::text(host.clone())),
-            ("endpoint", Answer::text(host)),
-            ("role", Answer::text("master")),
-            ("replication-offset", Answer::Integer(0)),
-            ("health", Answer::text("online")),
-        ])
-    };
-    let servers = shard.servers.into_iter().take(1).map(server).collect();
-    Answer::map([
-        ("slots", Answer::List(ends.into())),
-        ("nodes", Answer::List(servers)),
-    ])
-}
-
-/// A line for each server, with the slots that it has. In Redis a server is either a master or a replica. Here each
-/// leads some partitions, so each is a master.
-fn nodes(shards: &[Shard], own: &str) -> String {
+/// Each server once: with the slots that it leads, or with the master whose replica it is.
+fn servers(shards: &[Shard]) -> BTreeMap<&str, (&Server, Option<&str>, Vec<[u16; 2]>)> {
     let mut servers = BTreeMap::new();
     for shard in shards {
         for (place, server) in shard.servers.iter().enumerate() {
-            let (_, slots) = servers.entry(&server.id).or_insert((server, String::new()));
-            if place == 0 {
-                let [first, last] = ends(shard);
-                *slots += &format!(" {first}-{last}");
-            }
+            let master = (place > 0).then(|| shard.servers[0].id.as_str());
+            let (.., slots) = servers
+                .entry(server.id.as_str())
+                .or_insert((server, master, Vec::new()));
+            slots.extend(master.is_none().then(|| ends(shard)));
         }
     }
-    let line = |(id, (Server { host, port, .. }, slots)): (&String, (&Server, String))| {
-        let myself = if id == own { "myself," } else { "" };
-        format!("{id} {host}:{port}@0 {myself}master - 0 0 0 connected{slots}\n")
+    servers
+}
+
+/// What Redis calls shards: a master with all its slots, and its replicas.
+fn by_master(shards: Vec<Shard>) -> Answer {
+    let servers = servers(&shards);
+    let described = |(server, master, _): &(&Server, Option<&str>, _)| {
+        Answer::map([
+            ("id", Answer::text(server.id.clone())),
+            ("port", Answer::Integer(server.port.into())),
+            ("ip", Answer::text(server.host.clone())),
+            ("endpoint", Answer::text(server.host.clone())),
+            (
+                "role",
+                Answer::text(if master.is_none() { "master" } else { "replica" }),
+            ),
+            (
+                "health",
+                Answer::text(if server.is_up { "online" } else { "fail" }),
+            ),
+        ])
     };
-    servers.into_iter().map(line).collect()
+    let masters = servers.iter().filter(|(_, (_, master, _))| master.is_none());
+    let shards = masters.map(|(id, own)| {
+        let slots = own.2.iter().flatten().map(|slot| Answer::Integer((*slot).into()));
+        let replicas = servers.values().filter(|(_, master, _)| *master == Some(id));
+        let nodes = [own].into_iter().chain(replicas).map(described);
+        Answer::map([
+            ("slots", Answer::List(slots.collect())),
+            ("nodes", Answer::List(nodes.collect())),
+        ])
+    });
+    Answer::List(shards.collect())
+}
+
+/// A line for each server. There is no bus between them, so its port, times and epoch are 0.
+fn nodes(shards: &[Shard], own: &str) -> String {
+    let line = |(server, master, slots): (&Server, Option<&str>, Vec<[u16; 2]>)| {
+        let Server {
+            id,
+            host,
+            port,
+            is_up,
+        } = server;
+        let myself = if id == own { "myself," } else { "" };
+        let (role, master) = master.map_or(("master", "-"), |master| ("slave", master));
+        let (fail, link) = if *is_up {
+            ("", "connected")
+        } else {
+            (",fail", "disconnected")
+        };
+        let slots: String = slots
+            .iter()
+            .map(|[first, last]| format!(" {first}-{last}"))
+            .collect();
+        format!("{id} {host}:{port}@0 {myself}{role}{fail} {master} 0 0 0 {link}{slots}\n")
+    };
+    servers(shards).into_values().map(line).collect()
 }

@@ -146,7 +146,7 @@ async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, F
         ("version", Answer::text(super::server::REDIS_VERSION)),
         ("proto", Answer::Integer(version)),
         ("id", Answer::Integer(connection.handle.id as i64)),
-        ("mode", Answer::text("standalone")),
+        ("mode", Answer::text(connection.mode())),
         ("role", Answer::text("master")),
         ("modules", Answer::List(Vec::new())),
     ]))

@@ -44,6 +44,14 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "the same",
         ..DELETE
     },
+    Command {
+        name: "DELEX",
+        syntax: "key [IFEQ value | IFNE value]",
+        summary: "removes a key if it has this value (IFEQ) or another one (IFNE); returns whether it did",
+        arity: -2,
+        run: Run::Keys(delete_if),
+        ..Command::WRITES
+    },
     EXISTS,
     Command {
         name: "TOUCH",
@@ -82,6 +90,23 @@ pub(super) const COMMANDS: &[Command] = &[
         ..RENAME
     },
 ];
+
+fn delete_if(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
+    let compared = match &words[2..] {
+        [] => None,
+        [test, other] if ["IFEQ", "IFNE"].contains(&capitals(test).as_str()) => {
+            Some((capitals(test) == "IFEQ", other))
+        }
+        _ => return Err(Failure::syntax().into()),
+    };
+    let found = view.get(&words[1])?;
+    let may_delete = found
+        .is_some_and(|found| compared.is_none_or(|(is_equal, other)| (found.bytes == *other) == is_equal));
+    if may_delete {
+        view.delete(&words[1]);
+    }
+    Ok(Answer::flag(may_delete))
+}
 
 fn delete(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     view.need(&words[1..])?;

@@ -4,12 +4,14 @@
 mod cluster;
 mod connection;
 mod expiry;
+pub(crate) mod info;
 mod keys;
 pub(crate) mod keyspace;
 mod numbers;
 mod pattern;
 mod replication;
 mod scans;
+pub(crate) mod scripts;
 mod server;
 mod sessions;
 mod strings;
@@ -85,9 +87,20 @@ impl Keys {
         step: 2,
     };
 
+    /// A script's: the word before them says how many they are.
+    const COUNTED: Keys = Keys {
+        first: 3,
+        last: 2,
+        step: 1,
+    };
+
     /// The keys among the words of a command.
     pub(super) fn among(self, words: &[Bytes]) -> impl Iterator<Item = &Bytes> {
         let end = match self.last {
+            _ if self == Keys::COUNTED => {
+                let count = decimal(&words[2]).and_then(|count| usize::try_from(count).ok());
+                3 + count.filter(|count| *count <= words.len() - 3).unwrap_or(0)
+            }
             last @ 0.. => last as usize + 1,
             last => words.len() + 1 - usize::from(last.unsigned_abs()),
         };
@@ -142,6 +155,10 @@ impl Command {
         ..Command::BASE
     };
 
+    pub(super) fn is_script(&self) -> bool {
+        self.keys == Keys::COUNTED
+    }
+
     fn accepts(&self, words: usize) -> bool {
         let least = usize::from(self.arity.unsigned_abs());
         let is_enough = if self.arity < 0 {
@@ -156,13 +173,14 @@ impl Command {
 }
 
 /// The commands, by what they are about.
-pub(super) const GROUPS: [(&str, &[Command]); 11] = [
+pub(super) const GROUPS: [(&str, &[Command]); 12] = [
     ("Values", strings::COMMANDS),
     ("Numbers", numbers::COMMANDS),
     ("Times to live", expiry::COMMANDS),
     ("Keys", keys::COMMANDS),
     ("All keys", scans::COMMANDS),
     ("Transactions", transactions::COMMANDS),
+    ("Scripts", scripts::COMMANDS),
     ("Copies", replication::COMMANDS),
     ("Sessions", sessions::COMMANDS),
     ("The connection", connection::COMMANDS),

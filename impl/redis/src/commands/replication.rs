@@ -67,6 +67,8 @@ async fn wait(connection: &mut Connection, followers: &Bytes, milliseconds: &Byt
     };
     // The client may have gone. So this connection may have to make room, like one without requests.
     connection.place.progress();
+    let gateway = connection.gateway.clone();
+    let _blocked = super::info::Member::of(&gateway.statistics.waiting);
     let mut waiting = JoinSet::new();
     for (partition, at) in connection.written.clone() {
         let client = connection.client.with_timeout(timeout.max(ANSWER_TIME));

@@ -5,10 +5,13 @@ use super::{Access, AnswerFuture, Command, Keys, Run, capitals};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, Combine};
 use crate::connection::Connection;
+use crate::cursors::Position;
 use crate::failure::Failure;
-use katakv_client::client::{Cursor, Partition, any_key_in};
+use crate::settings::Reads;
+use katakv_client::client::{Cursor, EntryId, Partition, any_key_in};
 use katakv_core::limits::{KEY_BYTES_MAX, SCAN_KEYS_MAX};
 use katakv_core::{Bytes, decimal};
+use std::collections::VecDeque;
 
 /// How many keys SCAN looks at, as in Redis.
 const COUNT: u32 = 10;
@@ -46,7 +49,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "DBSIZE",
         summary: "how many keys there are. It reads all of them",
         access: Access::Reads,
-        run: Run::Cluster(count),
+        run: Run::Cluster(size),
         ..Command::BASE
     },
     FLUSH,
@@ -75,22 +78,33 @@ async fn scan(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Fa
         }
     }
     let gateway = connection.gateway.clone();
-    let cursor = match String::from_utf8_lossy(&words[1]).parse::<u64>().ok() {
-        Some(0) => None,
+    let mut position = match String::from_utf8_lossy(&words[1]).parse::<u64>().ok() {
+        Some(0) => beginning(connection.own_partitions().await?),
         number => {
             let cursor = number.and_then(|number| gateway.cursors.get(number));
             let invalid = || Failure::error("invalid cursor. Begin again with 0");
-            Some(cursor.ok_or_else(invalid)?)
+            cursor.ok_or_else(invalid)?
         }
     };
     check_pattern(&pattern)?;
-    let (keys, next) = page(connection, literal_prefix(&pattern), cursor, count).await?;
+    let keys = page(
+        connection,
+        literal_prefix(&pattern),
+        &mut position,
+        count,
+        connection.reads,
+    )
+    .await?;
     let keys = if has_type {
         matching(&pattern, keys).await
     } else {
         Vec::new()
     };
-    let next = next.map_or(0, |next| gateway.cursors.keep(next));
+    let next = if position.partitions.is_empty() {
+        0
+    } else {
+        gateway.cursors.keep(position)
+    };
     Ok(Answer::List(vec![
         Answer::text(next.to_string()),
         Answer::List(keys.into_iter().map(Answer::Bytes).collect()),
@@ -106,7 +120,7 @@ pub(super) fn check_pattern(pattern: &Bytes) -> Result<(), Failure> {
 }
 
 /// The keys that match. Others work in between: this process may be a node.
-async fn matching(pattern: &[u8], keys: impl Iterator<Item = Bytes>) -> Vec<Bytes> {
+async fn matching(pattern: &[u8], keys: Vec<Bytes>) -> Vec<Bytes> {
     let mut found = Vec::new();
     for key in keys {
         if matches(pattern, &key) {
@@ -117,49 +131,97 @@ async fn matching(pattern: &[u8], keys: impl Iterator<Item = Bytes>) -> Vec<Byte
     found
 }
 
-/// The keys of a page, and where the next one begins.
+fn beginning(partitions: VecDeque<Partition>) -> Position {
+    Position {
+        partitions,
+        cursor: None,
+    }
+}
+
+/// The keys of the next page. `position` goes on.
 async fn page(
     connection: &mut Connection,
     prefix: &[u8],
-    cursor: Option<Cursor>,
+    position: &mut Position,
     count: u32,
-) -> Result<(impl ExactSizeIterator<Item = Bytes> + use<>, Option<Cursor>), Failure> {
-    let (client, session) = (connection.client.clone(), &mut connection.session);
-    let page = client.scan(session, prefix, cursor.as_ref(), count).await;
-    let page = page.map_err(|error| connection.failed(error))?;
-    Ok((page.items.into_iter().map(|(key, _)| key), page.next))
+    reads: Reads,
+) -> Result<Vec<Bytes>, Failure> {
+    let Some(partition) = position.partitions.front().copied() else {
+        return Ok(Vec::new());
+    };
+    let (client, session) = (&connection.client, &mut connection.session);
+    let page = async {
+        // A page comes from any replica that has what the session has seen. And a cursor has to name its cluster.
+        if reads == Reads::Leader {
+            client.get_newest(session, any_key_in(partition)).await?;
+        } else if session.cluster().is_none() {
+            client.get(session, any_key_in(partition)).await?;
+        }
+        let (after, at) = (None, EntryId::ZERO);
+        let first = session.cluster().map(|cluster| Cursor {
+            cluster,
+            partition,
+            after,
+            at,
+        });
+        client
+            .scan(
+                session,
+                prefix,
+                position.cursor.as_ref().or(first.as_ref()),
+                count,
+            )
+            .await
+    };
+    let page = page.await.map_err(|error| connection.failed(error))?;
+    position.cursor = page.next.filter(|next| next.partition == partition);
+    if position.cursor.is_none() {
+        position.partitions.pop_front();
+    }
+    Ok(page.items.into_iter().map(|(key, _)| key).collect())
 }
 
 fn list<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         let pattern = &words[1];
         check_pattern(pattern)?;
-        let (mut cursor, mut found) = (None, Vec::new());
-        loop {
-            let (keys, next) = page(connection, literal_prefix(pattern), cursor, SCAN_KEYS_MAX).await?;
+        let (mut position, mut found) = (beginning(connection.own_partitions().await?), Vec::new());
+        while !position.partitions.is_empty() {
+            let keys = page(
+                connection,
+                literal_prefix(pattern),
+                &mut position,
+                SCAN_KEYS_MAX,
+                connection.reads,
+            )
+            .await?;
             let matching = matching(pattern, keys).await;
             connection.take_reply_memory(matching.iter().map(|key| key.len() + size_of::<Answer>()).sum())?;
             found.extend(matching.into_iter().map(Answer::Bytes));
-            cursor = next;
-            if cursor.is_none() {
-                return Ok(Answer::List(found));
-            }
         }
+        Ok(Answer::List(found))
     })
 }
 
-fn count<'a>(connection: &'a mut Connection, _: &'a [Bytes]) -> AnswerFuture<'a> {
+fn size<'a>(connection: &'a mut Connection, _: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
-        let (mut cursor, mut count) = (None, 0);
-        loop {
-            let (keys, next) = page(connection, b"", cursor, SCAN_KEYS_MAX).await?;
-            count += keys.len() as i64;
-            cursor = next;
-            if cursor.is_none() {
-                return Ok(Answer::Integer(count));
-            }
-        }
+        let partitions = connection.own_partitions().await?;
+        Ok(Answer::Integer(count(connection, partitions).await? as i64))
     })
+}
+
+/// How many keys these partitions have.
+pub(super) async fn count(
+    connection: &mut Connection,
+    partitions: VecDeque<Partition>,
+) -> Result<usize, Failure> {
+    let (mut position, mut count) = (beginning(partitions), 0);
+    while !position.partitions.is_empty() {
+        count += page(connection, b"", &mut position, SCAN_KEYS_MAX, connection.reads)
+            .await?
+            .len();
+    }
+    Ok(count)
 }
 
 fn remove_all<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
@@ -174,17 +236,9 @@ fn remove_all<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerF
             [option] if ["ASYNC", "SYNC"].contains(&capitals(option).as_str()) => {}
             _ => return Err(Failure::syntax()),
         }
-        // Pages come from any replica. After this, the session has seen everything that was acknowledged before.
-        for key in Partition::all().map(any_key_in) {
-            let seen = connection
-                .client
-                .get_linearizable(&mut connection.session, key)
-                .await;
-            seen.map_err(|error| connection.failed(error))?;
-        }
-        let mut cursor = None;
-        loop {
-            let (keys, next) = page(connection, b"", cursor, SCAN_KEYS_MAX).await?;
+        let mut position = beginning(Partition::all().collect());
+        while !position.partitions.is_empty() {
+            let keys = page(connection, b"", &mut position, SCAN_KEYS_MAX, Reads::Leader).await?;
             let call = Call {
                 command: REMOVE,
                 run: |view, words| {
@@ -196,10 +250,7 @@ fn remove_all<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerF
             if let Answer::Failed(failure) = connection.execute_split(call, Combine::Ok).await? {
                 return Err(failure);
             }
-            cursor = next;
-            if cursor.is_none() {
-                return Ok(Answer::OK);
-            }
         }
+        Ok(Answer::OK)
     })
 }

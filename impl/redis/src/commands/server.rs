@@ -2,7 +2,7 @@
 
 use super::pattern::matches;
 use super::scans::check_pattern;
-use super::{Access, Command, GROUPS, Run, all, capitals, find, unknown_subcommand};
+use super::{Access, Command, GROUPS, Keys, Run, all, capitals, find, unknown_subcommand};
 use crate::answer::Answer;
 use crate::connection::Connection;
 use crate::failure::Failure;
@@ -38,9 +38,9 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "INFO",
         syntax: "[section ...]",
-        summary: "versions, addresses, and how long this process runs. `katakv status` shows the cluster",
+        summary: "this process: its versions, clients, memory and commands; and the keys. `katakv status` shows the cluster",
         arity: -1,
-        run: Run::Connection(|connection, words| Ok(Answer::text(information(connection, &words[1..])))),
+        run: Run::Cluster(super::info::run),
         ..Command::BASE
     },
     Command {
@@ -60,34 +60,6 @@ pub(super) const COMMANDS: &[Command] = &[
         ..Command::BASE
     },
 ];
-
-/// The sections that are asked for; all if none is.
-fn information(connection: &Connection, wanted: &[Bytes]) -> String {
-    let gateway = &connection.gateway;
-    let text = format!(
-        "# Server\r\nredis_version:{REDIS_VERSION}\r\nserver_name:katakv\r\nkatakv_version:{}\r\n\
-         redis_mode:standalone\r\nprocess_id:{}\r\nrun_id:{}\r\ntcp_port:{}\r\nuptime_in_seconds:{}\r\n\r\n\
-         # Persistence\r\nloading:0\r\naof_enabled:1\r\n\r\n\
-         # Replication\r\nrole:master\r\nconnected_slaves:2\r\n\r\n\
-         # Cluster\r\ncluster_enabled:1\r\n",
-        env!("CARGO_PKG_VERSION"),
-        std::process::id(),
-        gateway.id,
-        connection.own_address.port(),
-        gateway.started.elapsed().as_secs(),
-    );
-    let wanted: Vec<String> = wanted.iter().map(|section| capitals(section)).collect();
-    let has_all = |name: &String| ["ALL", "DEFAULT", "EVERYTHING"].contains(&name.as_str());
-    if wanted.is_empty() || wanted.iter().any(has_all) {
-        return text;
-    }
-    let is_wanted = |section: &&str| {
-        let title = section.lines().next().unwrap_or_default();
-        wanted.contains(&title.trim_start_matches("# ").to_ascii_uppercase())
-    };
-    let sections: Vec<&str> = text.trim_end().split("\r\n\r\n").filter(is_wanted).collect();
-    sections.iter().map(|section| format!("{section}\r\n")).collect()
-}
 
 fn describe(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
     let subcommand = words.get(1).map(|word| capitals(word)).unwrap_or_default();
@@ -140,13 +112,18 @@ fn short(command: &Command) -> Answer {
     };
     // Categories of access, hints, specifications of keys, subcommands.
     let others = std::iter::repeat_n(Answer::List(Vec::new()), 4);
+    // Clients have to ask `GETKEYS` for those of a script.
+    let (keys, flags) = match command.is_script() {
+        true => (Keys::NONE, vec![flag, "movablekeys"]),
+        false => (command.keys, vec![flag]),
+    };
     let known = [
         Answer::text(command.name.to_ascii_lowercase()),
         number(command.arity),
-        Answer::List(vec![Answer::Status(flag)]),
-        number(command.keys.first),
-        number(command.keys.last),
-        Answer::Integer(command.keys.step.into()),
+        Answer::List(flags.into_iter().map(Answer::Status).collect()),
+        number(keys.first),
+        number(keys.last),
+        Answer::Integer(keys.step.into()),
     ];
     Answer::List(known.into_iter().chain(others).collect())
 }

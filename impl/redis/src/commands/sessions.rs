@@ -4,16 +4,17 @@ use super::{AnswerFuture, Command, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
 use crate::connection::Connection;
 use crate::failure::Failure;
-use katakv_client::client::{AckLevel, EntryId, Partition, Session};
+use crate::settings::{Reads, level_named};
+use katakv_client::client::{EntryId, Partition, Session};
 use katakv_core::{Bytes, Fate};
 use std::str::FromStr;
 
 pub(super) const COMMANDS: &[Command] = &[Command {
     name: "KATAKV",
-    syntax: "TOKEN | SESSION token | CONFIRM | FATE partition entry | LEVEL [leader | quorum | all]",
+    syntax: "TOKEN | SESSION token | CONFIRM | FATE partition entry | LEVEL [leader | quorum | all] | READS [leader | session]",
     summary: "TOKEN: what this connection has seen. SESSION: goes on from such a token, of any connection. \
               CONFIRM: waits until the writes of the session are decided, and returns the lost ones. FATE: what \
-              became of a write. LEVEL: when writes are acknowledged",
+              became of a write. LEVEL: when writes are acknowledged. READS: whether a read includes the writes of everybody, or those of this session",
     arity: -2,
     run: Run::Cluster(run),
     ..Command::BASE
@@ -40,10 +41,16 @@ fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'
             }
             ("LEVEL", []) => Ok(Answer::text(connection.level.to_string())),
             ("LEVEL", [wanted]) => {
-                let wanted = String::from_utf8_lossy(wanted).to_ascii_lowercase();
-                let mut levels = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All].into_iter();
-                let level = levels.find(|level| level.to_string() == wanted);
-                connection.level = level.ok_or_else(|| Failure::error("a level is leader, quorum or all"))?;
+                connection.level = level_named(&String::from_utf8_lossy(wanted)).map_err(Failure::error)?;
+                Ok(Answer::OK)
+            }
+            ("READS", []) => Ok(Answer::text(format!("{:?}", connection.reads).to_lowercase())),
+            ("READS", [wanted]) => {
+                connection.reads = match capitals(wanted).as_str() {
+                    "LEADER" => Reads::Leader,
+                    "SESSION" => Reads::Session,
+                    _ => return Err(Failure::error("reads are of the leader or of the session")),
+                };
                 Ok(Answer::OK)
             }
             _ => Err(unknown_subcommand(words)),

@@ -27,8 +27,8 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "SET",
-        syntax: "key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT time | PXAT time | KEEPTTL]",
-        summary: "sets a key, if it does not exist (NX) or does (XX); GET returns the old value",
+        syntax: "key value [NX | XX | IFEQ value | IFNE value] [GET] [EX seconds | PX milliseconds | EXAT time | PXAT time | KEEPTTL]",
+        summary: "sets a key, if it does not exist (NX), does (XX), has this value (IFEQ) or has not (IFNE); GET returns the old value",
         arity: -3,
         run: Run::Keys(set),
         ..Command::WRITES
@@ -167,12 +167,16 @@ enum Expiry {
 
 fn set(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let (key, value) = (&words[1], &words[2]);
+    let mut compared = None;
     let (mut wanted, mut returns_old, mut expiry) = (None, false, None);
     let mut options = words[3..].iter();
     while let Some(option) = options.next() {
         match capitals(option).as_str() {
-            "NX" if wanted != Some(true) => wanted = Some(false),
-            "XX" if wanted != Some(false) => wanted = Some(true),
+            "NX" if wanted != Some(true) && compared.is_none() => wanted = Some(false),
+            "XX" if wanted != Some(false) && compared.is_none() => wanted = Some(true),
+            test @ ("IFEQ" | "IFNE") if wanted.is_none() && compared.is_none() => {
+                compared = Some((test == "IFEQ", options.next().ok_or_else(Failure::syntax)?));
+            }
             "GET" => returns_old = true,
             "KEEPTTL" if !matches!(expiry, Some(Expiry::At(_))) => expiry = Some(Expiry::Keep),
             unit @ ("EX" | "PX" | "EXAT" | "PXAT") if expiry.is_none() => {
@@ -191,10 +195,11 @@ fn set(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
         true => view.get(key)?.map(|value| value.bytes),
         false => None,
     };
-    let may_set = match wanted {
-        None => true,
-        Some(false) => view.is_absent(key),
-        Some(true) => view.get(key)?.is_some(),
+    let may_set = match (wanted, compared) {
+        (None, None) => true,
+        (_, Some((is_equal, other))) => view.get(key)?.is_some_and(|found| found.bytes == *other) == is_equal,
+        (Some(false), _) => view.is_absent(key),
+        (Some(true), _) => view.get(key)?.is_some(),
     };
     if may_set {
         let bytes = value.clone();

@@ -1,7 +1,8 @@
-//! Transactions. The keys of one must be in one partition.
+//! Transactions. The keys of one must be in one partition, unless a setting says otherwise.
 
 use super::{AnswerFuture, Command, Keys, Run};
 use crate::answer::Answer;
+use crate::commands::keyspace::{Call, one_partition};
 use crate::connection::Connection;
 use crate::failure::Failure;
 use katakv_client::client::Condition;
@@ -82,6 +83,20 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
             let why = "Transaction discarded because of previous errors.";
             return Err(Failure::new("EXECABORT", why));
         }
+        let keys = queue.calls.iter().flat_map(Call::keys);
+        if let Err(Failure(why)) = one_partition(keys.chain(watched.iter().map(|watched| &watched.key))) {
+            // No part could wait for the conditions of another.
+            return match (watched.is_empty(), connection.gateway.settings.split_transactions) {
+                (true, true) => connection
+                    .execute_by_partition(&queue.calls)
+                    .await
+                    .map(Answer::List),
+                (true, false) => Err(Failure(format!(
+                    "{why}, or set `redis.split_transactions = true`: then each partition executes its part atomically"
+                ))),
+                (false, _) => Err(Failure(why)),
+            };
+        }
         let answers = connection.execute_atomically(&queue.calls, &watched).await?;
         Ok(answers.map_or(Answer::NullList, Answer::List))
     })
@@ -103,7 +118,7 @@ fn watch<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture
             }
             let found = connection
                 .client
-                .get_linearizable(&mut connection.session, key.clone())
+                .get_newest(&mut connection.session, key.clone())
                 .await;
             let version = found.map_err(|error| connection.failed(error))?.version;
             let key = key.clone();

@@ -137,7 +137,7 @@ async fn only_the_replicas_of_a_partition_have_its_slots_the_leader_first() {
         own: NodeId(0),
         addresses,
     });
-    let last = connection.shards().pop().unwrap();
+    let last = connection.shards(&[]).pop().unwrap();
     let ports: Vec<u16> = last.servers.iter().map(|server| server.port).collect();
     assert_eq!(ports, [1, 5, 2]);
 }

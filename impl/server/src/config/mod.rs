@@ -20,7 +20,7 @@
 mod unknown_keys;
 mod values;
 
-use crate::server::{ConnectionBounds, ServerConfig};
+use crate::server::{ConnectionBounds, RedisSettings, ServerConfig};
 use katakv_client::Address;
 use katakv_client::client::ReadPreference;
 use katakv_client::placement::{Nodes, PlacementError};
@@ -95,6 +95,9 @@ pub struct ConfigFile {
     #[serde(default)]
     #[doc(hidden)]
     pub router: RouterSection,
+    /// How nodes and routers serve clients of Redis.
+    #[serde(default)]
+    pub redis: RedisSettings,
     #[serde(default)]
     #[doc(hidden)]
     pub security: SecuritySettings,
@@ -299,7 +302,7 @@ mod tests {
                 workers,
                 ..file.server(NodeId(0), PathBuf::new())
             };
-            (format!("{config:?}"), file.router.prefer)
+            (format!("{config:?}"), file.router.prefer, file.redis)
         };
         assert_eq!(server(EXAMPLE), server(MINIMAL));
         let example: ConfigFile = EXAMPLE.parse().unwrap();

@@ -26,7 +26,7 @@ use katakv_net::capacity::{BoundTooSmall, Capacity};
 use katakv_net::closing::Closing;
 use katakv_net::listener::{ListenError, Listener};
 use katakv_node::worker::panicked;
-use katakv_redis::Gateway;
+use katakv_redis::{Gateway, RedisSettings};
 use std::future::{Future, pending};
 use std::io;
 use std::sync::Arc;
@@ -111,6 +111,7 @@ pub struct Router {
     listeners: Vec<Listener>,
     /// For clients of Redis.
     redis: Vec<Listener>,
+    redis_settings: RedisSettings,
     http: Vec<Listener>,
 }
 
@@ -122,9 +123,19 @@ impl Router {
             credentials: config.credentials()?,
             listeners: Listener::bind_all(&config.listen).await?,
             redis: Listener::bind_all(&config.redis).await?,
+            redis_settings: RedisSettings::default(),
             http: Listener::bind_all(&config.http).await?,
             config,
         })
+    }
+
+    /// With other settings for clients of Redis.
+    #[must_use]
+    pub fn with_redis_settings(self, redis_settings: RedisSettings) -> Router {
+        Router {
+            redis_settings,
+            ..self
+        }
     }
 
     /// Where it listens, with the ports that the system has chosen.
@@ -147,6 +158,7 @@ impl Router {
             credentials,
             listeners,
             redis,
+            redis_settings,
             http,
         } = self;
         for address in &config.listen {
@@ -189,7 +201,7 @@ impl Router {
                 Closing::default(),
                 clock,
             );
-            tasks.spawn(gateway.run(listener));
+            tasks.spawn(gateway.run(redis_settings, listener));
         }
         let admission = Arc::new(Admission::default());
         for listener in listeners {

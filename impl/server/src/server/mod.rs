@@ -61,6 +61,7 @@ use katakv_node::upgrade::Upgrade;
 use katakv_node::worker::{self, WorkerContext};
 use katakv_node::{bounds, snapshots};
 use katakv_redis::{Gateway, RedisNodes};
+pub use katakv_redis::{Reads, RedisSettings};
 use std::future::Future;
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -77,8 +78,17 @@ use tokio::time::timeout;
 /// # Errors
 /// [`ServeError`], which says what to do.
 pub async fn serve(config: ServerConfig, stop: impl Future<Output = ()>) -> Result<(), ServeError> {
+    serve_with(config, RedisSettings::default(), stop).await
+}
+
+/// As [`serve`], with other settings for clients of Redis.
+pub async fn serve_with(
+    config: ServerConfig,
+    redis: RedisSettings,
+    stop: impl Future<Output = ()>,
+) -> Result<(), ServeError> {
     let listeners = Listener::bind_all(config.listen()?).await?;
-    run(config, listeners, stop).await
+    run(config, redis, listeners, stop).await
 }
 
 /// As [`serve`], with a listener that is already bound, so that the operating system can choose the port.
@@ -87,11 +97,18 @@ pub async fn serve_on(
     listener: TcpListener,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
-    run(config, vec![Listener::Tcp(Box::new(listener))], stop).await
+    run(
+        config,
+        RedisSettings::default(),
+        vec![Listener::Tcp(Box::new(listener))],
+        stop,
+    )
+    .await
 }
 
 async fn run(
     config: ServerConfig,
+    redis_settings: RedisSettings,
     listeners: Vec<Listener>,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
@@ -205,7 +222,7 @@ async fn run(
             closing.clone(),
             Arc::clone(&health.clock),
         );
-        accepting.spawn(gateway.run(listener));
+        accepting.spawn(gateway.run(redis_settings, listener));
     }
     let shared = Arc::new(Shared {
         config,

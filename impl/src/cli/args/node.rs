@@ -28,8 +28,15 @@ impl NodeArgs {
     /// The node's configuration. Without a file, its nodes have no addresses yet: `init` and `rebuild` need
     /// none.
     pub(crate) fn server_config(&self) -> Result<ServerConfig, CliError> {
-        let file = self.config.load()?;
-        let section = file.as_ref().map(|file| file.node.clone()).unwrap_or_default();
+        self.server_config_of(self.config.load()?.as_ref())
+    }
+
+    /// The same, from a file that is read already.
+    pub(crate) fn server_config_of(
+        &self,
+        file: Option<&katakv_server::config::ConfigFile>,
+    ) -> Result<ServerConfig, CliError> {
+        let section = file.map(|file| file.node.clone()).unwrap_or_default();
         let missing = |name: &str| {
             let message = format!("give --{name}, or set `{name}` in the file's [node] section");
             CliError::usage(message)

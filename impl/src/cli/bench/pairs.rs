@@ -5,7 +5,6 @@ use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::{Client, Error};
 use katakv_client::session::Session;
-use katakv_core::limits::TRANSACTION_PARTS_MAX;
 use katakv_core::{AckLevel, Op, PARTITIONS, Partition, Transaction};
 use katakv_node::disk_space::directory_bytes;
 use katakv_node::driver::Driver;
@@ -14,6 +13,9 @@ use serde::Serialize;
 use std::mem;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
+
+/// How many pairs are one transaction.
+const PAIRS_TOGETHER: usize = 64;
 
 /// How many transactions are in flight.
 const WRITERS: usize = 32;
@@ -87,7 +89,7 @@ async fn write(client: &Client, pairs: u64, level: AckLevel) -> Result<(), Error
             for op in (first..pairs).step_by(WRITERS).map(put) {
                 let transaction = &mut transactions[usize::from(Partition::of_key(op.key()).0)];
                 transaction.ops.push(op);
-                if transaction.ops.len() == TRANSACTION_PARTS_MAX {
+                if transaction.ops.len() == PAIRS_TOGETHER {
                     client
                         .transact(&mut session, mem::take(transaction), level)
                         .await?;

@@ -50,12 +50,14 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let stop = shutdown::requested(args.exit_with_parent)?;
-    let config = args.router_config(args.config.load()?.as_ref())?;
+    let file = args.config.load()?;
+    let config = args.router_config(file.as_ref())?;
     if config.listen.is_empty() {
         let message = "give --listen, or set `listen` in the file's [router] section";
         return Err(CliError::usage(message));
     }
     let router = Router::bind(config).await.map_err(CliError::failed)?;
+    let router = router.with_redis_settings(file.map(|file| file.redis).unwrap_or_default());
     router.run(stop).await.map_err(CliError::failed)?;
     Ok(Code::Ok)
 }

@@ -81,7 +81,9 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: Args) -> Result<Code, CliError> {
-    let mut config = args.node_args.server_config()?;
+    let file = args.node_args.config.load()?;
+    let mut config = args.node_args.server_config_of(file.as_ref())?;
+    let redis = file.map(|file| file.redis).unwrap_or_default();
     if !args.node.is_empty() {
         config.nodes = with_addresses(config.nodes.placement, &args.node)?;
     }
@@ -118,7 +120,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     block_on(config.workers.get().min(PARTITIONS.into()), async {
         let stop = shutdown::requested(args.exit_with_parent)?;
         let served = match check_directory(&config, args.moved).await {
-            Ok(()) => server::serve(config, stop).await,
+            Ok(()) => server::serve_with(config, redis, stop).await,
             Err(error) => Err(error),
         };
         result(served, &rebuild)

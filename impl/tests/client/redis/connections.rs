@@ -104,7 +104,7 @@ async fn a_transaction_that_is_too_large_is_refused_before_it_is_executed() {
     let (node, _router, address) = start().await;
     let mut client = RedisClient::connect(address).await;
     let (many, long) = ("SET k v".to_owned(), format!("SET k {}", "x".repeat(60_000)));
-    for (command, fit) in [(many, 64), (long, 17)] {
+    for (command, fit) in [(many, 1000), (long, 17)] {
         client.ask("MULTI").await;
         let answers = client.ask_together(&vec![command; fit + 1]).await;
         assert!(

@@ -176,7 +176,8 @@ const CONVERSATION: &[(&str, &str)] = &[
     ("SET bar 1", "QUEUED"),
     (
         "EXEC",
-        "CROSSSLOT Keys in request don't hash to the same partition. Give them the same {hash tag}",
+        "CROSSSLOT Keys in request don't hash to the same partition. Give them the same {hash tag}, or set \
+         `redis.split_transactions = true`: then each partition executes its part atomically",
     ),
     ("EXEC", "ERR EXEC without MULTI"),
     ("MULTI", "OK"),

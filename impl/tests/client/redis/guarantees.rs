@@ -29,6 +29,7 @@ async fn of_commands_that_come_together_only_one_tells_of_a_loss() {
     let node = node_with_a_loss().await;
     let (_router, address) = route_for_redis(node.as_all_nodes()).await;
     let mut client = RedisClient::connect(address).await;
+    client.ask("READONLY").await;
     assert_eq!(client.ask("GET k").await, "v");
     let answers = client
         .ask_together(&["GET k", "GET k", "GET k"].map(str::to_owned))
@@ -45,6 +46,7 @@ async fn a_lost_write_is_told_once_and_the_connection_goes_on() {
     let node = FakeNode::replying(0, [written(1, 5), Reply::Lost(lost(1, 4, 5)), value(2, 6)]).await;
     let (_router, address) = route_for_redis(node.as_all_nodes()).await;
     let mut client = RedisClient::connect(address).await;
+    client.ask("READONLY").await;
     assert_eq!(client.ask("SET k v").await, "OK");
     let answer = client.ask("GET k").await;
     assert!(answer.starts_with("LOST a failover has truncated"), "{answer}");
@@ -68,6 +70,7 @@ async fn a_loss_in_one_of_several_partitions_is_reported_once() {
     .await;
     let (_router, address) = route_for_redis(node.as_all_nodes()).await;
     let mut client = RedisClient::connect(address).await;
+    client.ask("READONLY").await;
     assert_eq!(client.ask("SET k v").await, "OK");
     let reads = ["GET k".to_owned(), format!("GET {}", key_elsewhere())];
     let answers = client.ask_together(&reads).await;
@@ -113,6 +116,7 @@ async fn the_values_of_one_command_do_not_go_back_in_time() {
     .await;
     let (_router, address) = route_for_redis(node.as_all_nodes()).await;
     let mut client = RedisClient::connect(address).await;
+    client.ask("READONLY").await;
     assert_eq!(client.ask("MGET {k}a {k}b {k}c").await, "[v v v]");
     assert_eq!(node.requests().len(), 4);
 }
@@ -224,6 +228,7 @@ async fn reads_that_come_together_include_what_the_connection_has_written() {
     let node = agreeable_node().await;
     let (_router, address) = route_for_redis(node.as_all_nodes()).await;
     let mut client = RedisClient::connect(address).await;
+    client.ask("READONLY").await;
     client.ask("SET k v").await;
     let elsewhere = key_elsewhere();
     let answers = client
@@ -267,4 +272,65 @@ async fn without_a_limit_a_client_waits_for_as_long_as_it_takes() {
     let mut client = RedisClient::connect(address).await;
     client.ask("SET k v").await;
     assert_eq!(client.ask("WAIT 2 0").await, "2");
+}
+
+/// The leader of the connection's own epoch has what that has seen. One of a later epoch may not.
+#[tokio::test]
+async fn a_read_of_the_leader_asks_about_the_session_only_after_a_failover() {
+    for (epoch, expected, requests) in [(1, "v", 2), (2, "LOST", 3)] {
+        let node = FakeNode::start(0, move |request, _| {
+            Reaction::Reply(match request {
+                RequestBody::LinearizableRead { .. } => value(epoch, 6),
+                RequestBody::Read { seen, .. } if *seen == id(1, 5) => Reply::Lost(lost(1, 4, 5)),
+                RequestBody::Read { .. } => value(2, 6),
+                _ => written(1, 5),
+            })
+        })
+        .await;
+        let (_router, address) = route_for_redis(node.as_all_nodes()).await;
+        let mut client = RedisClient::connect(address).await;
+        client.ask("SET k v").await;
+        assert!(client.ask("GET k").await.starts_with(expected));
+        assert_eq!(node.requests().len(), requests);
+        let mut client = RedisClient::connect(address).await;
+        client.ask("SET k v").await;
+        client.ask("PING").await;
+        let reads = [
+            "GET k".to_owned(),
+            "GET k".to_owned(),
+            format!("GET {}", key_elsewhere()),
+        ];
+        let answers = client.ask_together(&reads).await;
+        assert!(
+            answers[0].starts_with(expected) && answers[1..] == ["v", "v"],
+            "{answers:?}"
+        );
+    }
+}
+
+/// A leader of release 0.1.0 takes 64 changes at once.
+#[tokio::test]
+async fn many_keys_are_set_in_smaller_parts_if_the_leader_refuses_them() {
+    let node = FakeNode::start(0, |request, _| match request.ops().len() {
+        0..=64 => Reaction::Reply(written(1, 5)),
+        _ => Reaction::Other(katakv::wire::ClientReply::Failed(katakv::wire::Error::Invalid(
+            "too many".into(),
+        ))),
+    })
+    .await;
+    let (_router, address) = route_for_redis(node.as_all_nodes()).await;
+    let pairs: String = (0..100).map(|number| format!(" {{k}}{number} v")).collect();
+    assert_eq!(
+        RedisClient::connect(address)
+            .await
+            .ask(&format!("MSET{pairs}"))
+            .await,
+        "OK"
+    );
+    let sizes: Vec<usize> = node
+        .requests()
+        .iter()
+        .map(|request| request.ops().len())
+        .collect();
+    assert_eq!(sizes, [100, 64, 36]);
 }

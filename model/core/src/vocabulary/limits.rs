@@ -14,7 +14,7 @@ pub const VALUE_BYTES_MAX: usize = 1 << 20;
 pub const EXTENDED_BYTES_MAX: usize = 64 << 10;
 
 /// How many changes a transaction may have, and how many conditions.
-pub const TRANSACTION_PARTS_MAX: usize = 64;
+pub const TRANSACTION_PARTS_MAX: usize = 1000;
 
 /// How large a transaction may be, by [`Transaction::bytes`](crate::Transaction::bytes): any single change
 /// fits.
@@ -291,7 +291,10 @@ mod tests {
         let parts = |ops| Err(InvalidRequest::Parts { ops, conditions: 0 });
         assert_eq!(check(vec![], vec![]), parts(0));
         assert_eq!(check(vec![], vec![put(0); TRANSACTION_PARTS_MAX]), Ok(()));
-        assert_eq!(check(vec![], vec![put(0); TRANSACTION_PARTS_MAX + 1]), parts(65));
+        assert_eq!(
+            check(vec![], vec![put(0); TRANSACTION_PARTS_MAX + 1]),
+            parts(1001)
+        );
         let half = VALUE_BYTES_MAX / 2;
         assert_eq!(check(vec![], vec![put(half - 64); 2]), Ok(()));
         let largest = TRANSACTION_BYTES_MAX - PART_OVERHEAD_BYTES - "a".len();

@@ -47,7 +47,9 @@ pub struct Transaction {
 }
 
 /// How many conditions or changes are read. These are more than are allowed, so that the client learns the limit.
-const PARTS_READ_MAX: usize = 16 * limits::TRANSACTION_PARTS_MAX;
+/// Release 0.1.0 reads as many, so it can follow a leader that allows more than it does.
+const PARTS_READ_MAX: usize = 1024;
+const _: () = assert!(limits::TRANSACTION_PARTS_MAX < PARTS_READ_MAX);
 
 fn parts<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<T>, D::Error> {
     bounded_list(deserializer, PARTS_READ_MAX)

@@ -129,6 +129,7 @@ impl Cluster {
                     state: UpgradeState::at(FIRST),
                     ailment: None,
                     unix_ms: None,
+                    ttl_keys: None,
                 }
             }
             Answer::Silence | Answer::Reply(..) => return Err(AttemptError::UnexpectedReply),

@@ -90,6 +90,29 @@ impl Client {
         value(session, partition, response)
     }
 
+    /// As [`Client::get_linearizable`], but it asks the leader first. Mostly that answer shows by itself that it includes
+    /// what the session has seen: within an epoch there is one log. Only otherwise a session read follows.
+    #[doc(hidden)]
+    pub async fn get_newest(&self, session: &mut Session, key: Bytes) -> Result<GetResponse, Error> {
+        let partition = Partition::of_key(&key);
+        let body = RequestBody::LinearizableRead { key: key.clone() };
+        let response = self.read_after(session, partition, body).await?;
+        let (newest, seen) = (
+            value(&mut Session::default(), partition, response)?,
+            session.seen(partition),
+        );
+        let is_included = seen == EntryId::ZERO || seen.epoch == newest.at.epoch && seen <= newest.at;
+        if !is_included || session.in_doubt(partition).is_some() {
+            // Both states are committed, so the later one includes the other.
+            let own = self.get(session, key).await?;
+            if own.at > newest.at {
+                return Ok(own);
+            }
+        }
+        session.record_read(partition, newest.at);
+        Ok(newest)
+    }
+
     /// Reads `key` in whatever state the first replica has that answers, also while there is no leader. The
     /// answer says how old the state is, as far as that replica knows.
     pub async fn get_stale(&self, key: impl Into<Bytes>) -> Result<StaleGetResponse, Error> {

@@ -1,15 +1,13 @@
-//! Commands that have come together. Those on different partitions are executed at the same time. Those on
-//! one partition are executed in their order, as far as anybody can tell: their changes go into the log
-//! together, and their reads do not wait for each other.
+//! Commands that have come together. They are executed in their order, as far as anybody can tell. Changes of one
+//! partition that follow each other go into its log together, and reads do not wait for each other.
 
 use super::{Call, Connection, View};
 use crate::answer::Answer;
 use crate::commands::Access;
-use crate::commands::keyspace::Stop;
 use katakv_client::client::{Error, Partition};
 use katakv_core::Transaction;
 use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, transaction_bytes};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use tokio::task::JoinSet;
 
 /// Commands by partition, in their order, each with the place of its answer.
@@ -25,7 +23,19 @@ impl Batches {
 }
 
 impl Connection {
-    /// Executes the commands, and returns their answers in the order of their places.
+    /// Executes commands that have keys, each of one partition.
+    pub(crate) async fn execute_pipeline(&mut self, calls: Vec<Call>) -> Vec<Answer> {
+        if !self.gateway.settings.split_pipelines {
+            return self.execute_in_order(&calls).await;
+        }
+        let mut batches = Batches::default();
+        for (place, call) in calls.into_iter().enumerate() {
+            batches.push(call.partition().expect("it has a key"), place, call);
+        }
+        self.execute_batches(batches).await
+    }
+
+    /// Executes the commands of all partitions at the same time. Returns their answers in the order of their places.
     pub(crate) async fn execute_batches(&mut self, Batches(mut batches): Batches) -> Vec<Answer> {
         if batches.len() == 1
             && let Some((_, (_, calls))) = batches.pop_first()
@@ -41,27 +51,29 @@ impl Connection {
             });
         }
         let mut answers = BTreeMap::new();
-        for (partition, mut fork, places, found) in running.join_all().await {
-            self.session.take_over(partition, &fork.session);
-            // It has written something, or has reported a loss.
-            self.written.remove(&partition);
-            self.written.extend(fork.written.remove_entry(&partition));
+        for (partition, fork, places, found) in running.join_all().await {
+            self.take_over(partition, &fork);
             self.reply_memory.extend(fork.reply_memory);
             answers.extend(places.into_iter().zip(found));
         }
         answers.into_values().collect()
     }
 
-    /// Executes commands on one partition.
+    /// Goes on with what a fork has read and written in a partition, and without the losses that it has reported.
+    pub(super) fn take_over(&mut self, partition: Partition, fork: &Connection) {
+        self.session.take_over(partition, &fork.session);
+        self.written.remove(&partition);
+        self.written
+            .extend(fork.written.get(&partition).map(|at| (partition, *at)));
+    }
+
     async fn execute_in_order(&mut self, calls: &[Call]) -> Vec<Answer> {
         let mut answers = Vec::with_capacity(calls.len());
         while let left @ [next, ..] = &calls[answers.len()..] {
-            let reads = left
-                .iter()
-                .take_while(|call| call.command.access == Access::Reads);
-            let several = match reads.count() {
+            let reads_one = |call: &&Call| call.command.access == Access::Reads && call.keys().count() == 1;
+            let several = match left.iter().take_while(reads_one).count() {
                 0 | 1 => self.write_several(left).await,
-                count => self.read_several(&left[..count]).await,
+                count => Some(self.read_several(&left[..count]).await),
             };
             match several {
                 Some(several) => answers.extend(several),
@@ -69,33 +81,6 @@ impl Connection {
             }
         }
         answers
-    }
-
-    /// Answers commands that only read.
-    async fn read_several(&mut self, calls: &[Call]) -> Option<Vec<Answer>> {
-        let mut known = BTreeMap::new();
-        loop {
-            let mut missing = Vec::new();
-            let mut answers = Vec::with_capacity(calls.len());
-            for call in calls {
-                match (call.run)(&mut View::new(&known, true, self.gateway.now_ms()), &call.words) {
-                    Ok(answer) => answers.push(answer),
-                    Err(Stop::Failed(failure)) => answers.push(Answer::Failed(failure)),
-                    Err(Stop::Missing(keys)) => missing.extend(keys),
-                }
-            }
-            if missing.is_empty() {
-                return Some(answers);
-            }
-            let mut distinct = BTreeSet::new();
-            missing.retain(|key| distinct.insert(key.clone()));
-            if let Err(failure) = self.load(missing, false, &mut known).await {
-                // The client learns of a loss once, and the other commands are executed after that. If nobody answers,
-                // they would only wait as long.
-                let failed = if failure.is_unavailable() { calls.len() } else { 1 };
-                return Some(vec![Answer::Failed(failure); failed]);
-            }
-        }
     }
 
     /// Makes the changes of the first commands as one transaction, if there are several that do not depend on
@@ -122,10 +107,11 @@ impl Connection {
 fn independent_changes(calls: &[Call], now_ms: u64) -> (Vec<Answer>, Transaction) {
     let (mut parts, mut bytes) = (0, 0);
     let fitting = calls.iter().take_while(|call| {
-        let keys = call.command.keys.among(&call.words).count();
+        let keys = call.keys().count();
         parts += keys;
         bytes += transaction_bytes(keys, &call.words);
-        parts <= TRANSACTION_PARTS_MAX && bytes <= TRANSACTION_BYTES_MAX
+        let may_join = call.partition() == calls[0].partition() && !call.command.is_script();
+        may_join && parts <= TRANSACTION_PARTS_MAX && bytes <= TRANSACTION_BYTES_MAX
     });
     let (mut count, nothing) = (fitting.count(), BTreeMap::new());
     loop {
@@ -160,13 +146,18 @@ mod tests {
     #[test]
     fn commands_go_together_until_one_depends_on_what_is_there() {
         for (together, next) in [
-            (&["SET a 1", "SET b 2 EX 9", "GET a", "MGET b a"][..], "GET c"),
-            (&["SET a 1", "INCR a", "APPEND a 0", "GET a"], "INCR b"),
-            (&["SET a 1", "DEL a", "SETNX a 2"], "SETNX b 2"),
+            (
+                &["SET a 1", "SET {a}b 2 EX 9", "GET a", "MGET {a}b a"][..],
+                "GET {a}c",
+            ),
+            (&["SET a 1", "INCR a", "APPEND a 0", "GET a"], "INCR {a}b"),
+            (&["SET a 1", "DEL a", "SETNX a 2"], "SETNX {a}b 2"),
+            (&["SET a 1"], "SET b 2"),
+            (&["SET a 1"], "EVAL return 1 a"),
             (&["SET a 1"], "SET a 1 EX never"),
         ] {
             let mut calls: Vec<Call> = together.iter().map(|text| call(text)).collect();
-            calls.extend([call(next), call("SET d 4")]);
+            calls.extend([call(next), call("SET {a}d 4")]);
             let (answers, transaction) = independent_changes(&calls, 0);
             assert_eq!(answers.len(), together.len(), "{together:?}, {next}");
             assert!(transaction.conditions.is_empty() && !transaction.ops.is_empty());
@@ -175,7 +166,7 @@ mod tests {
 
     #[test]
     fn as_many_go_together_as_fit_into_a_transaction() {
-        let small: Vec<Call> = (0..200).map(|number| call(&format!("SET a {number}"))).collect();
+        let small: Vec<Call> = (0..2000).map(|number| call(&format!("SET a {number}"))).collect();
         assert_eq!(independent_changes(&small, 0).0.len(), TRANSACTION_PARTS_MAX);
         let large = "x".repeat(TRANSACTION_BYTES_MAX / 4);
         let large: Vec<Call> = (0..9).map(|_| call(&format!("SET a {large}"))).collect();

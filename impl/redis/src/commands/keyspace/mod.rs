@@ -1,38 +1,71 @@
 //! Executes commands on keys: reads what they need, and makes their changes as one transaction. If another
 //! client has changed one of the keys in between, they run again.
 //!
-//! `view.rs` is what a command sees; `split.rs` is for commands whose keys are in several partitions, and
+//! `view.rs` is what a command sees, and `reads.rs` gets that; `split.rs` is for commands whose keys are in several partitions, and
 //! `batches.rs` for commands that have come together.
 
 mod batches;
+mod reads;
 mod split;
 mod view;
 
-pub(crate) use batches::Batches;
+use batches::Batches;
+pub(crate) use reads::READS_MAX;
 pub(crate) use split::Combine;
-pub(crate) use view::{Stop, Value, View};
+pub(crate) use view::{Known, Stop, Value, View};
 
 use super::{Access, Command, OnKeys};
 use crate::answer::Answer;
 use crate::connection::Connection;
 use crate::failure::Failure;
-use katakv_client::client::{Condition, Error, GetResponse, Partition};
-use katakv_core::{Bytes, Transaction};
+use crate::settings::Reads;
+use katakv_client::client::{Condition, Error, Partition};
+use katakv_core::limits::TRANSACTION_PARTS_MAX;
+use katakv_core::{Bytes, Transaction, slot_of_key};
 use std::collections::BTreeMap;
 use std::slice;
-use tokio::task::JoinSet;
-use tokio::time::Instant;
-use view::Known;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::time::{Instant, timeout};
 
-/// How many keys of a partition a client reads at the same time. With more, others would wait for them.
-const READS_MAX: usize = 64;
+/// Commands of this process that depend on the same keys take turns. Otherwise all but one would run again, each time.
+/// It is no lock: their conditions decide.
+pub(crate) struct Turns(Vec<Arc<Mutex<()>>>);
+
+impl Default for Turns {
+    fn default() -> Turns {
+        Turns((0..1024).map(|_| Arc::default()).collect())
+    }
+}
+
+impl Turns {
+    /// The one before may wait for a partition that does not serve.
+    const WAIT_MAX: Duration = Duration::from_secs(1);
+
+    async fn wait(&self, key: &Bytes) -> Option<OwnedMutexGuard<()>> {
+        let turn = Arc::clone(&self.0[usize::from(slot_of_key(key)) % self.0.len()]);
+        timeout(Turns::WAIT_MAX, turn.lock_owned()).await.ok()
+    }
+}
 
 /// A command on keys, with its name and arguments.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub(crate) command: &'static Command,
     pub(crate) run: OnKeys,
     pub(crate) words: Vec<Bytes>,
+}
+
+impl Call {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.command.keys.among(&self.words)
+    }
+
+    /// That of its first key.
+    fn partition(&self) -> Option<Partition> {
+        self.keys().next().map(|key| Partition::of_key(key))
+    }
 }
 
 impl Connection {
@@ -54,9 +87,33 @@ impl Connection {
         let is_write = calls.iter().any(|call| call.command.access == Access::Writes);
         let mut known = BTreeMap::new();
         // Then the replicas can say what they made of a value.
-        let mut is_alone = calls.len() == 1 && conditions.is_empty();
+        let script = calls.iter().find(|call| call.command.is_script());
+        let mut is_alone = calls.len() == 1 && conditions.is_empty() && script.is_none();
+        let reads = if is_write { Reads::Leader } else { self.reads };
+        let (mut contended, mut turn) = (script.and_then(|script| script.keys().next().cloned()), None);
         loop {
-            let (answers, mut transaction) = self.run_commands(calls, is_alone, is_write, &mut known).await?;
+            if let Some(key) = contended.take().filter(|_| turn.is_none()) {
+                turn = Some(self.gateway.turns.wait(&key).await);
+            }
+            let (answers, mut transaction) = match self.run_commands(calls, is_alone, &known).await? {
+                Ok(ran) => ran,
+                Err(_)
+                    if script.is_some()
+                        && (known.len() > TRANSACTION_PARTS_MAX || Instant::now() >= deadline) =>
+                {
+                    return Err(Failure::new(
+                        "TRYAGAIN",
+                        "the script keeps needing other keys. Name them in KEYS",
+                    ));
+                }
+                Err(missing) => {
+                    self.load(missing, reads, &mut known).await?;
+                    continue;
+                }
+            };
+            if script.is_some() {
+                self.take_reply_memory(answers.iter().map(Answer::bytes).sum())?;
+            }
             // One command that only reads says of each key what it was at a moment of its own. Anything else must have
             // been true at one moment.
             let is_one_moment = transaction.conditions.len() <= 1 || calls.len() == 1 && !is_write;
@@ -81,6 +138,8 @@ impl Connection {
                         return Err(Failure::new("TRYAGAIN", "other clients keep changing these keys"));
                     }
                     let key = transaction.conditions.swap_remove(place).key;
+                    // A key that was only taken to be absent is no sign of others.
+                    contended = known.contains_key(&key).then(|| key.clone());
                     known.insert(key, version.map_or(Known::Read(None), Known::Exists));
                 }
                 // It was alone, so the replicas have decided. As in Redis, this is the answer to one command.
@@ -92,27 +151,21 @@ impl Connection {
         }
     }
 
-    /// Runs the commands, and reads what they need. Returns their answers and changes.
     async fn run_commands(
-        &mut self,
+        &self,
         calls: &[Call],
         is_alone: bool,
-        is_write: bool,
-        known: &mut BTreeMap<Bytes, Known>,
-    ) -> Result<(Vec<Answer>, Transaction), Failure> {
-        loop {
-            let mut view = View::new(known, is_alone, self.gateway.now_ms());
-            let run = |call: &Call| match (call.run)(&mut view, &call.words) {
-                Ok(answer) => Ok(answer),
-                // As in Redis, the other commands of a transaction are executed.
-                Err(Stop::Failed(failure)) => Ok(Answer::Failed(failure)),
-                Err(Stop::Missing(keys)) => Err(keys),
-            };
-            match calls.iter().map(run).collect() {
-                Ok(answers) => return Ok((answers, view.into_transaction())),
-                Err(missing) => self.load(missing, is_write, known).await?,
-            }
+        known: &BTreeMap<Bytes, Known>,
+    ) -> Result<Ran, Failure> {
+        let now_ms = self.gateway.now_ms();
+        if !calls.iter().any(|call| call.command.is_script()) {
+            return Ok(run(calls, View::new(known, is_alone, now_ms)));
         }
+        let (calls, known) = (calls.to_vec(), known.clone());
+        self.gateway
+            .scripts
+            .apart(move || run(&calls, View::new(&known, is_alone, now_ms)))
+            .await
     }
 
     /// Makes the changes of a transaction, and returns what an increment or an extension made.
@@ -126,57 +179,25 @@ impl Connection {
             .extend(partition.map(|partition| (partition, written.at)));
         Ok(written.value)
     }
+}
 
-    /// Reads these keys, which must be in one partition.
-    async fn load(
-        &mut self,
-        mut keys: Vec<Bytes>,
-        is_write: bool,
-        known: &mut BTreeMap<Bytes, Known>,
-    ) -> Result<(), Failure> {
-        one_partition(keys.iter().chain(known.keys()))?;
-        if keys.is_empty() {
-            return Ok(());
+/// The answers and the changes of commands, or the keys that have to be read first.
+type Ran = Result<(Vec<Answer>, Transaction), Vec<Bytes>>;
+
+fn run(calls: &[Call], mut view: View<'_>) -> Ran {
+    let (mut answers, mut missing) = (Vec::new(), Vec::new());
+    for call in calls {
+        match (call.run)(&mut view, &call.words) {
+            Ok(answer) => answers.push(answer),
+            // As in Redis, the other commands of a transaction are executed.
+            Err(Stop::Failed(failure)) => answers.push(Answer::Failed(failure)),
+            // The others say what they need, so that all is read together.
+            Err(Stop::Missing(keys)) => missing.extend(keys),
         }
-        let first = keys.remove(0);
-        // It settles what the session has in doubt. Then the others can go together.
-        let found = self.read(&first, is_write).await;
-        known.insert(first, found.map_err(|error| self.failed(error))??.into());
-        for keys in keys.chunks(READS_MAX) {
-            let mut reads = JoinSet::new();
-            for (place, key) in keys.iter().cloned().enumerate() {
-                let mut fork = self.fork();
-                reads.spawn(async move {
-                    let found = fork.read(&key, is_write).await;
-                    (place, key, found, fork.reply_memory)
-                });
-            }
-            let mut all = reads.join_all().await;
-            all.sort_unstable_by_key(|(place, ..)| *place);
-            for (_, key, mut found, memory) in all {
-                self.reply_memory.extend(memory);
-                let partition = Partition::of_key(&key);
-                // Another replica may have answered, and the session does not go back in time.
-                if matches!(&found, Ok(Ok(found)) if found.at < self.session.seen(partition)) {
-                    found = self.read(&key, is_write).await;
-                }
-                let found = found.map_err(|error| self.failed(error))??;
-                self.session.record_read(partition, found.at);
-                known.insert(key, found.into());
-            }
-        }
-        Ok(())
     }
-
-    /// Reads a key. Its value takes memory as soon as it is there. The inner error says that too little is left.
-    async fn read(&mut self, key: &Bytes, is_write: bool) -> Result<Result<GetResponse, Failure>, Error> {
-        let (client, session) = (&self.client, &mut self.session);
-        let found = match is_write {
-            true => client.get_linearizable(session, key.clone()).await?,
-            false => client.get(session, key.clone()).await?,
-        };
-        let bytes = found.value.as_ref().map_or(0, |value| value.len());
-        Ok(self.take_reply_memory(bytes).map(|()| found))
+    match missing.is_empty() {
+        true => Ok((answers, view.into_transaction())),
+        false => Err(missing),
     }
 }
 

@@ -1,10 +1,12 @@
 //! Commands with many keys, which may be in several partitions. Each partition gets its part of the command as
 //! one transaction, or several if there are many keys. There is no moment at which all of them are executed.
 
-use super::{Batches, Call};
+use super::{Batches, Call, one_partition};
 use crate::answer::Answer;
+use crate::commands::Run;
 use crate::connection::Connection;
 use crate::failure::Failure;
+use futures_util::future::join_all;
 use katakv_client::client::Partition;
 use katakv_core::Bytes;
 use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, transaction_bytes};
@@ -30,20 +32,114 @@ struct Part {
     places: Vec<usize>,
 }
 
+/// How many changes a transaction may have at a leader of release 0.1.0.
+const FORMER_PARTS_MAX: usize = 64;
+
 impl Connection {
     /// Executes a command with many keys: its parts in different partitions at the same time.
     pub(crate) async fn execute_split(&mut self, call: Call, combine: Combine) -> Result<Answer, Failure> {
-        let Call { command, run, words } = call;
-        let (mut batches, mut places) = (Batches::default(), Vec::new());
-        for (partition, part) in parts(&words, command.keys.step.into()) {
-            let words = part.words;
-            batches.push(partition, places.len(), Call { command, run, words });
-            places.push(part.places);
+        self.execute_parts(&call, combine, TRANSACTION_PARTS_MAX).await
+    }
+
+    async fn execute_parts(
+        &mut self,
+        call: &Call,
+        combine: Combine,
+        keys_max: usize,
+    ) -> Result<Answer, Failure> {
+        let (mut batches, parts) = (
+            Batches::default(),
+            parts(&call.words, call.command.keys.step.into(), keys_max),
+        );
+        for (place, (partition, part)) in parts.iter().enumerate() {
+            batches.push(*partition, place, part.of(call));
         }
-        let answers = self.execute_batches(batches).await;
-        let mut count = 0;
-        let mut list = BTreeMap::new();
-        for (answer, places) in answers.into_iter().zip(places) {
+        let mut answers = Vec::new();
+        for (mut answer, (_, part)) in self.execute_batches(batches).await.into_iter().zip(parts) {
+            if part.places.len() > FORMER_PARTS_MAX
+                && matches!(&answer, Answer::Failed(failure) if failure.is_refused())
+            {
+                answer = Box::pin(self.execute_parts(&part.of(call), combine, FORMER_PARTS_MAX))
+                    .await
+                    .into();
+            }
+            answers.push((answer, part.places));
+        }
+        combine.all(answers)
+    }
+
+    /// Executes a transaction whose keys are in several partitions: each gets its commands, or its parts of them, as one
+    /// transaction. If that fails, these commands have its error.
+    pub(crate) async fn execute_by_partition(&mut self, calls: &[Call]) -> Result<Vec<Answer>, Failure> {
+        // Each call with the place of the whole one, and of its keys in that.
+        type Pieces = (Vec<Call>, Vec<(usize, Vec<usize>)>);
+        let mut partitions: BTreeMap<Option<Partition>, Pieces> = BTreeMap::new();
+        for (whole, call) in calls.iter().enumerate() {
+            let mut add = |partition, call, places| {
+                let (calls, all_places) = partitions.entry(partition).or_default();
+                calls.push(call);
+                all_places.push((whole, places));
+            };
+            match call.command.run {
+                Run::EachKey(..) => {
+                    for (partition, part) in
+                        parts(&call.words, call.command.keys.step.into(), TRANSACTION_PARTS_MAX)
+                    {
+                        add(Some(partition), part.of(call), part.places);
+                    }
+                }
+                _ if call.command.is_script() && call.partition().is_none() => {
+                    return Err(Failure::several_partitions());
+                }
+                _ => add(one_partition(call.keys())?, call.clone(), Vec::new()),
+            }
+        }
+        let mut running = Vec::new();
+        for (partition, (calls, places)) in partitions {
+            let mut fork = self.fork();
+            running.push(async move {
+                (
+                    fork.execute_atomically(&calls, &[]).await,
+                    partition,
+                    places,
+                    fork,
+                )
+            });
+        }
+        let mut pieces = vec![Vec::new(); calls.len()];
+        for (answers, partition, places, fork) in join_all(running).await {
+            if let Some(partition) = partition {
+                self.take_over(partition, &fork);
+            }
+            self.reply_memory.extend(fork.reply_memory);
+            let answers = answers.map_or_else(
+                |failure| vec![Answer::Failed(failure); places.len()],
+                Option::unwrap_or_default,
+            );
+            for (answer, (whole, places)) in answers.into_iter().zip(places) {
+                pieces[whole].push((answer, places));
+            }
+        }
+        let whole = |(call, mut pieces): (&Call, Vec<(Answer, Vec<usize>)>)| match call.command.run {
+            Run::EachKey(_, combine) => combine.all(pieces).into(),
+            _ => pieces.pop().map_or(Answer::Null, |(answer, _)| answer),
+        };
+        Ok(calls.iter().zip(pieces).map(whole).collect())
+    }
+}
+
+impl Part {
+    fn of(&self, whole: &Call) -> Call {
+        let words = self.words.clone();
+        Call { words, ..*whole }
+    }
+}
+
+impl Combine {
+    /// The answer to a command from those to its parts, each with the places of its keys.
+    fn all(self, answers: Vec<(Answer, Vec<usize>)>) -> Result<Answer, Failure> {
+        let (mut count, mut list) = (0, BTreeMap::new());
+        for (answer, places) in answers {
             match answer {
                 Answer::Integer(number) => count += number,
                 Answer::List(items) => list.extend(places.into_iter().zip(items)),
@@ -51,7 +147,7 @@ impl Connection {
                 _ => {}
             }
         }
-        Ok(match combine {
+        Ok(match self {
             Combine::Sum => Answer::Integer(count),
             Combine::Ok => Answer::OK,
             Combine::List => Answer::List(list.into_values().collect()),
@@ -60,7 +156,7 @@ impl Connection {
 }
 
 /// The parts of a command, by partition. Each key comes with the `step - 1` words after it.
-fn parts(words: &[Bytes], step: usize) -> Vec<(Partition, Part)> {
+fn parts(words: &[Bytes], step: usize, keys_max: usize) -> Vec<(Partition, Part)> {
     let Some((name, arguments)) = words.split_first() else {
         return Vec::new();
     };
@@ -70,8 +166,7 @@ fn parts(words: &[Bytes], step: usize) -> Vec<(Partition, Part)> {
         let bytes = transaction_bytes(1, group);
         let partition = Partition::of_key(&group[0]);
         let part = open.entry(partition).or_default();
-        let is_full =
-            part.places.len() == TRANSACTION_PARTS_MAX || part.bytes + bytes > TRANSACTION_BYTES_MAX;
+        let is_full = part.places.len() == keys_max || part.bytes + bytes > TRANSACTION_BYTES_MAX;
         if is_full && !part.places.is_empty() {
             full.push((partition, std::mem::take(part)));
         }
@@ -93,14 +188,14 @@ mod tests {
     #[test]
     fn each_part_fits_into_a_transaction_of_one_partition() {
         let large: Bytes = vec![0; TRANSACTION_BYTES_MAX / 3].into();
-        let pairs = (0..2_000).flat_map(|number| {
+        let pairs = (0..20_000).flat_map(|number| {
             let value = if number < 20 { large.clone() } else { "1".into() };
             [format!("key:{number}").into(), value]
         });
         let words: Vec<Bytes> = std::iter::once("MSET".into()).chain(pairs).collect();
-        let (mut places, all) = (Vec::new(), parts(&words, 2));
+        let (mut places, all) = (Vec::new(), parts(&words, 2, TRANSACTION_PARTS_MAX));
         assert!(
-            all.len() < 2 * 2_000 / TRANSACTION_PARTS_MAX,
+            all.len() < 2 * 20_000 / TRANSACTION_PARTS_MAX,
             "they are as large as possible"
         );
         for (partition, part) in all {
@@ -113,6 +208,6 @@ mod tests {
             places.extend(part.places);
         }
         places.sort_unstable();
-        assert!(places.into_iter().eq(0..2_000));
+        assert!(places.into_iter().eq(0..20_000));
     }
 }

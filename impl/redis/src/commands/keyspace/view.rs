@@ -7,6 +7,7 @@
 use crate::answer::Answer;
 use crate::failure::Failure;
 use katakv_client::client::{GetResponse, put_with_ttl};
+use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, transaction_bytes};
 use katakv_core::{Bytes, Condition, EntryId, Op, Transaction, decimal};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -34,7 +35,7 @@ pub(crate) struct Value {
 
 /// What is known of a key.
 #[derive(Clone, Debug)]
-pub(super) enum Known {
+pub(crate) enum Known {
     /// It was read: its value and version, unless it does not exist.
     Read(Option<(Value, EntryId)>),
     /// It exists, as a condition has shown that did not hold.
@@ -65,10 +66,15 @@ pub(crate) struct View<'a> {
     seen: BTreeMap<Bytes, Option<EntryId>>,
     changed: BTreeMap<Bytes, Option<Value>>,
     ops: Vec<Op>,
+    /// What they count in a transaction.
+    bytes: usize,
 }
 
+/// What the commands have changed until some moment.
+pub(crate) struct Changes(BTreeMap<Bytes, Option<Value>>, usize, usize);
+
 impl<'a> View<'a> {
-    pub(super) fn new(known: &'a BTreeMap<Bytes, Known>, is_alone: bool, now_ms: u64) -> View<'a> {
+    pub(crate) fn new(known: &'a BTreeMap<Bytes, Known>, is_alone: bool, now_ms: u64) -> View<'a> {
         View {
             known,
             now_ms,
@@ -76,6 +82,7 @@ impl<'a> View<'a> {
             seen: BTreeMap::new(),
             changed: BTreeMap::new(),
             ops: Vec::new(),
+            bytes: 0,
         }
     }
 
@@ -129,12 +136,14 @@ impl<'a> View<'a> {
             Some(at) if at <= self.now_ms => return self.delete(key),
             Some(at) => put_with_ttl(key.clone(), bytes, Duration::from_millis(at - self.now_ms)),
         });
+        self.bytes += transaction_bytes(1, [key, &value.bytes]);
         self.changed.insert(key.clone(), Some(value));
     }
 
     /// Gives `key` another value. It still expires when it would have.
     pub(crate) fn replace(&mut self, key: &Bytes, bytes: Bytes) -> Result<(), Stop> {
         let expires_ms = self.get(key)?.and_then(|value| value.expires_ms);
+        self.bytes += transaction_bytes(1, [key, &bytes]);
         self.ops.push(Op::Replace {
             key: key.clone(),
             value: bytes.clone(),
@@ -184,13 +193,28 @@ impl<'a> View<'a> {
         Ok(Answer::Integer(length))
     }
 
+    pub(crate) fn changes(&self) -> Changes {
+        Changes(self.changed.clone(), self.ops.len(), self.bytes)
+    }
+
+    /// Forgets the later changes. What was seen stays a condition.
+    pub(crate) fn go_back(&mut self, Changes(changed, ops, bytes): Changes) {
+        (self.changed, self.bytes) = (changed, bytes);
+        self.ops.truncate(ops);
+    }
+
+    /// Whether a transaction may have as much as was seen and changed.
+    pub(crate) fn fits(&self) -> bool {
+        self.ops.len().max(self.seen.len()) <= TRANSACTION_PARTS_MAX && self.bytes <= TRANSACTION_BYTES_MAX
+    }
+
     /// Whether the commands would do the same, whatever the keys were before.
     pub(super) fn is_independent(&self) -> bool {
         self.seen.is_empty()
     }
 
     /// The changes, if all keys are still as the commands have seen them.
-    pub(super) fn into_transaction(self) -> Transaction {
+    pub(crate) fn into_transaction(self) -> Transaction {
         let conditions = self
             .seen
             .into_iter()

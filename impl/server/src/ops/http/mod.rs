@@ -85,7 +85,7 @@ async fn serve(
         // Another one has its place. If it stayed, silent connections would use up the files of the process.
         closed = connection.closing() => return Err(closed),
     };
-    let Ok(Ok((reader, writer))) = accepted else {
+    let Ok(Ok(((reader, writer), _))) = accepted else {
         return Ok(());
     };
     let answer = service_fn(move |request: Request<Incoming>| {

@@ -56,6 +56,9 @@ pub(crate) struct Args {
     /// --data
     #[arg(long)]
     tls: bool,
+    /// Accept MULTI of Redis with keys of several partitions, as `redis.split_transactions` does. Caches need this
+    #[arg(long)]
+    split_transactions: bool,
 }
 
 /// The router, thirty nodes, and two more ports come after it.
@@ -67,6 +70,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let stop = shutdown::requested_in_terminal()?;
     let layout = Layout::prepare(args.data, args.port, args.nodes, args.tls)?;
+    if args.split_transactions {
+        let file = layout.data.join("cluster.toml");
+        let added = std::fs::read_to_string(&file)
+            .and_then(|text| std::fs::write(&file, text + "\n[redis]\nsplit_transactions = true\n"));
+        added.map_err(|error| CliError::failed(format!("cannot write {}: {error}", file.display())))?;
+    }
     let mut children = Children::start(&layout, &recording(args.record.as_deref()))?;
     let data = layout.data.display();
     print::note(format_args!(

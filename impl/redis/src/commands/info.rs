@@ -1,0 +1,165 @@
+//! `INFO`. Each figure is measured, or it is left out.
+
+use super::server::REDIS_VERSION;
+use super::{AnswerFuture, capitals, scans};
+use crate::answer::Answer;
+use crate::connection::Connection;
+use katakv_core::{Bytes, Partition};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+/// How long `INFO` waits for the keys to be counted. Libraries send it when they connect.
+const COUNT_TIMEOUT: Duration = Duration::from_millis(500);
+/// So few keys are counted each time. With more, the next count comes after a pause of so many times the last one.
+const FEW_KEYS: usize = 10_000;
+const PAUSE_FACTOR: u32 = 50;
+
+/// What the clients of this process do.
+#[derive(Default)]
+pub(crate) struct Statistics {
+    pub(crate) clients: AtomicU64,
+    /// Those in `WAIT`.
+    pub(crate) waiting: AtomicU64,
+    pub(crate) connections: AtomicU64,
+    pub(crate) commands: AtomicU64,
+    counting: Arc<tokio::sync::Mutex<()>>,
+    counted: Mutex<Option<Counted>>,
+}
+
+/// One of those that a figure counts, for as long as it lives.
+pub(crate) struct Member<'a>(&'a AtomicU64);
+
+impl Member<'_> {
+    pub(crate) fn of(figure: &AtomicU64) -> Member<'_> {
+        figure.fetch_add(1, Ordering::Relaxed);
+        Member(figure)
+    }
+}
+
+impl Drop for Member<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Counted {
+    keys: usize,
+    /// Nodes of 0.1.0 do not say.
+    with_ttl: Option<u32>,
+    at: Instant,
+    took: Duration,
+}
+
+pub(super) fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+    Box::pin(async move {
+        let wanted: Vec<String> = words[1..].iter().map(|section| capitals(section)).collect();
+        let is_wanted = |title: &str| {
+            let names = ["ALL", "DEFAULT", "EVERYTHING", title];
+            wanted.is_empty()
+                || wanted
+                    .iter()
+                    .any(|word| names.iter().any(|name| name.eq_ignore_ascii_case(word)))
+        };
+        let mut sections = sections(connection);
+        if is_wanted("Keyspace") {
+            sections.push(("Keyspace", keyspace(connection).await.unwrap_or_default()));
+        }
+        let text = |(title, lines): (&str, String)| format!("# {title}\n{lines}").replace('\n', "\r\n");
+        let sections = sections.into_iter().filter(|(title, _)| is_wanted(title));
+        Ok(Answer::text(sections.map(text).collect::<Vec<_>>().join("\r\n")))
+    })
+}
+
+fn sections(connection: &Connection) -> Vec<(&'static str, String)> {
+    let (gateway, figures) = (&connection.gateway, &connection.gateway.statistics);
+    let [clients, waiting, connections, commands] = [
+        &figures.clients,
+        &figures.waiting,
+        &figures.connections,
+        &figures.commands,
+    ]
+    .map(|figure| figure.load(Ordering::Relaxed));
+    let server = format!(
+        "redis_version:{REDIS_VERSION}\nserver_name:katakv\nkatakv_version:{}\nredis_mode:{}\nprocess_id:{}\n\
+         run_id:{}\ntcp_port:{}\nuptime_in_seconds:{}\n",
+        env!("CARGO_PKG_VERSION"),
+        connection.mode(),
+        std::process::id(),
+        gateway.id,
+        connection.own_address.port(),
+        gateway.started.elapsed().as_secs(),
+    );
+    let memory = resident_bytes().map(|bytes| format!("used_memory:{bytes}\nused_memory_rss:{bytes}\n"));
+    vec![
+        ("Server", server),
+        (
+            "Clients",
+            format!("connected_clients:{clients}\nblocked_clients:{waiting}\n"),
+        ),
+        ("Memory", memory.unwrap_or_default()),
+        // It does not listen while it loads, and every write goes to a log.
+        ("Persistence", "loading:0\naof_enabled:1\n".into()),
+        (
+            "Stats",
+            format!("total_connections_received:{connections}\ntotal_commands_processed:{commands}\n"),
+        ),
+        ("Replication", "role:master\n".into()),
+        ("Cluster", "cluster_enabled:1\n".into()),
+    ]
+}
+
+fn resident_bytes() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    Some(kib.split_whitespace().next()?.parse::<u64>().ok()? << 10)
+}
+
+/// The keys as of the last count. That reads all of them, so it goes on in the background, and is not done often.
+async fn keyspace(connection: &Connection) -> Option<String> {
+    let figures = &connection.gateway.statistics;
+    let recount = async {
+        let counting = Arc::clone(&figures.counting).lock_owned().await;
+        let is_recent = |last: Counted| last.keys > FEW_KEYS && last.at.elapsed() < PAUSE_FACTOR * last.took;
+        if !figures.counted.lock().is_some_and(is_recent) {
+            let mut fork = connection.fork();
+            // A loss is for the client's own commands to find.
+            fork.session = Default::default();
+            let count = async move {
+                let counted = count(&mut fork).await;
+                *fork.gateway.statistics.counted.lock() = counted;
+                drop(counting);
+            };
+            drop(tokio::spawn(count).await);
+        }
+    };
+    drop(timeout(COUNT_TIMEOUT, recount).await);
+    let Counted {
+        keys, with_ttl, at, ..
+    } = (*figures.counted.lock()).filter(|counted| counted.keys > 0)?;
+    let expires = with_ttl.map_or(String::new(), |count| format!(",expires={count}"));
+    Some(format!(
+        "db0:keys={keys}{expires}\nkatakv_keys_counted_seconds_ago:{}\n",
+        at.elapsed().as_secs()
+    ))
+}
+
+async fn count(connection: &mut Connection) -> Option<Counted> {
+    let started = Instant::now();
+    let partitions = connection.own_partitions().await.ok()?;
+    let keys = scans::count(connection, partitions.clone()).await.ok()?;
+    let nodes = connection.gateway.cluster.versions().await.nodes;
+    let of = |partition: &Partition| {
+        let counts = nodes.iter().flatten().filter_map(|node| node.ttl_keys);
+        counts.map(|counts| counts[usize::from(partition.0)]).max()
+    };
+    Some(Counted {
+        keys,
+        with_ttl: partitions.iter().map(of).sum(),
+        at: Instant::now(),
+        took: started.elapsed(),
+    })
+}

@@ -1,0 +1,106 @@
+//! The scripts that this process knows, and the threads on which they run.
+
+use super::{EVAL, capitals};
+use crate::failure::Failure;
+use katakv_core::Bytes;
+use parking_lot::Mutex;
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::thread;
+use tokio::sync::{Semaphore, oneshot};
+
+/// How much the known scripts take. Beyond that the oldest are forgotten, and their clients load them again.
+const KNOWN_BYTES_MAX: usize = 16 << 20;
+/// What one takes beside its text.
+const OVERHEAD_BYTES: usize = 200;
+/// How many run at the same time.
+const RUNNING_MAX: usize = 4;
+/// Lua allows 200 nested calls of C, and some of them have large buffers.
+const STACK_BYTES: usize = 16 << 20;
+
+pub(crate) struct Scripts {
+    known: Mutex<Known>,
+    running: Arc<Semaphore>,
+}
+
+#[derive(Default)]
+struct Known {
+    sources: BTreeMap<String, Bytes>,
+    oldest_first: VecDeque<String>,
+    bytes: usize,
+}
+
+impl Default for Scripts {
+    fn default() -> Scripts {
+        Scripts {
+            known: Mutex::default(),
+            running: Arc::new(Semaphore::new(RUNNING_MAX)),
+        }
+    }
+}
+
+pub(super) fn sha1(bytes: &[u8]) -> String {
+    hex::encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, bytes))
+}
+
+impl Scripts {
+    /// Returns its name.
+    pub(super) fn keep(&self, source: &Bytes) -> String {
+        let (name, mut known) = (sha1(source), self.known.lock());
+        if known.sources.insert(name.clone(), source.clone()).is_none() {
+            known.oldest_first.push_back(name.clone());
+            known.bytes += source.len() + OVERHEAD_BYTES;
+        }
+        while known.bytes > KNOWN_BYTES_MAX
+            && let Some(oldest) = known.oldest_first.pop_front()
+            && let Some(source) = known.sources.remove(&oldest)
+        {
+            known.bytes -= source.len() + OVERHEAD_BYTES;
+        }
+        name
+    }
+
+    pub(super) fn get(&self, name: &[u8]) -> Option<Bytes> {
+        let name = String::from_utf8_lossy(name).to_ascii_lowercase();
+        self.known.lock().sources.get(&name).cloned()
+    }
+
+    pub(super) fn clear(&self) {
+        *self.known.lock() = Known::default();
+    }
+
+    /// Keeps the script of an `EVAL`, and makes an `EVAL` of an `EVALSHA` whose script is known.
+    pub(crate) fn resolve(&self, words: &mut [Bytes]) {
+        if capitals(&words[0]) == EVAL.name {
+            self.keep(&words[1]);
+        } else if let Some(source) = self.get(&words[1]) {
+            (words[0], words[1]) = (EVAL.name.into(), source);
+        }
+    }
+
+    /// Does `work` on a thread of its own. This process may be a node, whose peers must not wait for a script.
+    pub(crate) async fn apart<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Failure> {
+        if !katakv_platform::current().has_threads() {
+            return Ok(work());
+        }
+        let (permit, (done, result)) = (
+            Arc::clone(&self.running).acquire_owned().await,
+            oneshot::channel(),
+        );
+        let thread = thread::Builder::new()
+            .name("script".into())
+            .stack_size(STACK_BYTES);
+        // If it does not start, `done` is dropped.
+        let _ = thread.spawn(move || drop((done.send(work()), permit)));
+        result.await.map_err(|_| {
+            Failure::new(
+                "TRYAGAIN",
+                "the system has no thread for the script. Nothing was changed",
+            )
+        })
+    }
+}

@@ -1,0 +1,92 @@
+//! Which command a request is, and how it is executed.
+
+use super::Connection;
+use crate::answer::Answer;
+use crate::commands::keyspace::{Call, one_partition};
+use crate::commands::{self, Access, Command, Run};
+use crate::failure::Failure;
+use crate::request::{Request, bytes_of};
+use katakv_core::{Bytes, PARTITIONS};
+use std::collections::VecDeque;
+
+impl Connection {
+    /// Answers the first requests: those on keys of one partition each, or one other.
+    pub(super) async fn answer_first(&mut self, requests: &mut VecDeque<Request>) -> Vec<Answer> {
+        let (mut calls, mut used) = (Vec::new(), Vec::new());
+        while let Some(Request { mut words, memory }) = requests.pop_front() {
+            if words.is_empty() {
+                continue;
+            }
+            let command = self.find(&words);
+            if command.as_ref().is_ok_and(|command| command.is_script()) {
+                self.gateway.scripts.resolve(&mut words);
+            }
+            if let (Ok(command), None) = (&command, &self.queue)
+                && let Run::Keys(run) = command.run
+                && let Ok(Some(_)) = one_partition(command.keys.among(&words))
+            {
+                calls.push(Call { command, run, words });
+                used.push(memory);
+            } else if !calls.is_empty() {
+                requests.push_front(Request { words, memory });
+                break;
+            } else {
+                let answer = match command {
+                    Ok(command) => self.execute_next(command, words).await,
+                    Err(failure) => {
+                        self.invalidate_transaction();
+                        Err(failure)
+                    }
+                };
+                return vec![answer.into()];
+            }
+        }
+        self.execute_pipeline(calls).await
+    }
+
+    /// The command that these words are, if the client may send it now.
+    pub(super) fn find(&self, words: &[Bytes]) -> Result<&'static Command, Failure> {
+        let command = commands::find(words)?;
+        if self.must_authenticate() && command.access != Access::Anybody {
+            return Err(Failure::new("NOAUTH", "Authentication required."));
+        }
+        self.moved(command, words).map_or(Ok(command), Err)
+    }
+
+    /// Executes a command after all those before it.
+    pub(super) async fn execute_next(
+        &mut self,
+        command: &'static Command,
+        words: Vec<Bytes>,
+    ) -> Result<Answer, Failure> {
+        if let Some(queue) = &mut self.queue {
+            if let Run::Keys(run) | Run::EachKey(run, _) = command.run {
+                let requests = &self.gateway.capacity.incomplete_requests;
+                let memory = requests.take(&self.handle, bytes_of(&words));
+                let partitions = if self.gateway.settings.split_transactions {
+                    PARTITIONS
+                } else {
+                    1
+                };
+                return queue.push(Call { command, run, words }, memory, partitions.into());
+            }
+            if !command.is_never_queued {
+                self.invalidate_transaction();
+                return Err(Failure::error("Command not allowed inside a transaction"));
+            }
+        }
+        match command.run {
+            Run::Keys(run) => self.execute(&Call { command, run, words }).await,
+            Run::EachKey(run, combine) => self.execute_split(Call { command, run, words }, combine).await,
+            Run::Connection(run) => run(self, &words),
+            Run::Cluster(run) => run(self, &words).await,
+        }
+    }
+
+    /// The transaction that is being queued will not be executed.
+    fn invalidate_transaction(&mut self) {
+        if let Some(queue) = &mut self.queue {
+            queue.is_invalid = true;
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! How the port behaves: the section `[redis]` of the configuration.
+
+use katakv_core::AckLevel;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+
+/// How a node or a router serves clients of Redis. It is the section `[redis]` of the configuration file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct RedisSettings {
+    /// What the reads of a new connection include.
+    pub reads: Reads,
+    /// When its writes are acknowledged.
+    #[serde(deserialize_with = "level")]
+    pub level: AckLevel,
+    /// A transaction may have keys of several partitions. Each executes its part atomically.
+    pub split_transactions: bool,
+    /// The commands of a pipeline keep their order only within each partition.
+    pub split_pipelines: bool,
+}
+
+/// What a read includes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Reads {
+    /// Every write that was acknowledged to anybody at level `quorum`. The leader answers.
+    Leader,
+    /// What this connection has written and read. Any replica answers.
+    Session,
+}
+
+impl Default for RedisSettings {
+    fn default() -> RedisSettings {
+        RedisSettings {
+            reads: Reads::Leader,
+            level: AckLevel::Quorum,
+            split_transactions: false,
+            split_pipelines: false,
+        }
+    }
+}
+
+pub(crate) fn level_named(name: &str) -> Result<AckLevel, &'static str> {
+    let mut levels = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All].into_iter();
+    let level = levels.find(|level| level.to_string().eq_ignore_ascii_case(name));
+    level.ok_or("a level is leader, quorum or all")
+}
+
+fn level<'de, D: Deserializer<'de>>(deserializer: D) -> Result<AckLevel, D::Error> {
+    level_named(&String::deserialize(deserializer)?).map_err(D::Error::custom)
+}
