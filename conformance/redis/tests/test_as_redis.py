@@ -1,0 +1,99 @@
+"""The same commands go to Redis and to this store, and get the same answers. SEEDS=500 tries more of them."""
+
+import os
+import random
+import subprocess
+
+import pytest
+from conftest import Cluster, Connection, ask, free_ports, until
+
+TOGETHER = ["{t}a", "{t}b", "{t}c"]
+VALUES = ["0", "7", "-3", "word", "", "9223372036854775807", "1.5"]
+SCRIPTS = [
+    "return redis.call('incrby', KEYS[1], ARGV[1])",
+    "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0",
+    "redis.call('set', KEYS[2], ARGV[1]) return {redis.pcall('incr', KEYS[1]), redis.call('mget', unpack(KEYS)), 2.5}",
+    "redis.call('append', KEYS[1], 'x') redis.call('decr', KEYS[2]) return redis.call('set', KEYS[2], #ARGV[1], 'nx')",
+]
+
+
+def command(draw, keys):
+    key, value, number = draw.choice(keys), draw.choice(VALUES), draw.randint(-4, 9)
+    one, other = draw.choice(TOGETHER), draw.choice(TOGETHER)
+    options = draw.sample(["NX", "XX", "GET", "KEEPTTL"], draw.randint(0, 2))
+    # Far away, and whole seconds: the clocks do not matter.
+    deadline = 2_100_000_000 + 1000 * draw.randrange(10**5)
+    return draw.choice([
+        ("GET", key), ("GET", key), ("STRLEN", key), ("TYPE", key), ("GETDEL", key),
+        ("SET", key, value, *options), ("SETNX", key, value), ("GETSET", key, value), ("APPEND", key, value),
+        ("INCR", key), ("DECRBY", key, number), ("GETRANGE", key, draw.randint(0, 3), number),
+        ("SETRANGE", key, number, value), ("MGET", key, one), ("MSET", key, value, one, number), ("DEL", key, one),
+        ("EXISTS", key, one, key), ("MSETNX", one, value, other, number), ("RENAME", one, other),
+        ("RENAMENX", one, other), ("COPY", one, other), ("EXPIRE", key, deadline % 10**8 + 1000, draw.choice(["NX", "XX"])),
+        ("PERSIST", key), ("EXPIRE", key, 0), ("GETEX", key, "PERSIST"),
+        ("EVAL", draw.choice(SCRIPTS), 2, one, other, value),
+    ])  # fmt: skip
+
+
+def alike(answer):
+    """Of an error only its code. Redis gives a number of Lua beyond 64 bits whatever sign the processor does."""
+    if answer == -(2**63):
+        return 2**63 - 1
+    if isinstance(answer, list):
+        return [alike(item) for item in answer]
+    return answer.split()[0] if isinstance(answer, str) else answer
+
+
+@pytest.mark.parametrize("name", ["plain", "for_caches"])
+def test_random_pipelines(name, request, processes):
+    ours, theirs = Connection(request.getfixturevalue(name).port), Connection(processes.redis())
+    keys = [*TOGETHER, "x", "y", "z"]
+    for seed in range(int(os.environ.get("SEEDS", "40"))):
+        draw, commands = random.Random(seed), [("FLUSHALL",)]
+        for _ in range(80):
+            if draw.random() < 0.1:
+                queued = [command(draw, TOGETHER if name == "plain" else keys) for _ in range(draw.randint(1, 5))]
+                commands += [("MULTI",), *queued, ("EXEC",)]
+            else:
+                commands.append(command(draw, keys))
+        commands += [("DBSIZE",), ("MGET", *keys), *[("PERSIST", key) for key in keys]]
+        for place, (got, expected) in enumerate(zip(ours.pipeline(commands), theirs.pipeline(commands))):
+            assert alike(got) == alike(expected), f"seed {seed}: {commands[max(0, place - 6) : place + 1]}"
+
+
+def fields(text):
+    return dict(line.split(":", 1) for line in text.decode().split() if ":" in line)
+
+
+def described(port):
+    """What a server says of its cluster, without the names and numbers that depend on it."""
+    shards = [dict(zip(shard[::2], shard[1::2])) for shard in ask(port, "CLUSTER", "SHARDS")]
+    servers = [dict(zip(node[::2], node[1::2])) for shard in shards for node in shard[b"nodes"]]
+    lines = [line.split() for line in ask(port, "CLUSTER", "NODES").decode().splitlines()]
+    state, hello = fields(ask(port, "CLUSTER", "INFO")), ask(port, "HELLO", 2)
+    return {
+        "slots": sum(last + 1 - first for first, last, *_ in ask(port, "CLUSTER", "SLOTS")),
+        "shards": sorted((server[b"role"], server[b"health"], server[b"ip"]) for server in servers),
+        "nodes": sorted((len(line[0]), line[2], line[3], line[7]) for line in lines),
+        "state": [state[f"cluster_{key}"] for key in ("state", "slots_ok", "slots_fail", "known_nodes", "size")],
+        "mode": [fields(ask(port, "INFO"))["redis_mode"], hello[hello.index(b"mode") + 1]],
+        "slot": ask(port, "CLUSTER", "KEYSLOT", "a{b}c"),
+    }
+
+
+def test_a_cluster_describes_itself_as_redis_cluster_does(processes):
+    options = ["--cluster-enabled", "yes", "--cluster-node-timeout", 1000, "--cluster-config-file"]
+    ports = [processes.redis(*options, f"{bus}.conf", "--cluster-port", bus) for bus in free_ports(3)]
+    servers = processes.children[1:]
+    create = ["redis-cli", "--cluster", "create", *[f"127.0.0.1:{port}" for port in ports], "--cluster-yes"]
+    subprocess.run(create, check=True, capture_output=True)
+    cluster = Cluster(processes, host="127.0.0.1")
+    cluster.lead(lambda partition: partition % 3)
+    until(lambda: fields(ask(ports[0], "CLUSTER", "INFO"))["cluster_state"] == "ok")
+    assert described(cluster.ports[0]) == described(ports[0])
+    ours = set(fields(ask(cluster.ports[0], "INFO"))) - set(fields(ask(ports[0], "INFO")))
+    assert ours == {"server_name", "katakv_version"}
+    for process in servers + cluster.nodes[1:]:
+        process.kill()
+    for port in (ports[0], cluster.ports[0], cluster.port):
+        until(lambda port=port: fields(ask(port, "CLUSTER", "INFO"))["cluster_state"] == "fail")
