@@ -13,6 +13,8 @@ use tokio::sync::oneshot;
 const EPOCH: Duration = Duration::from_secs(1_767_225_600);
 /// How long a slow disk takes at most for one sync.
 const SLOW_DISK_MAX: Duration = Duration::from_millis(500);
+/// And one whose power is about to fail: so the log and the tables overtake each other.
+const AIMED_DISK_MAX: Duration = Duration::from_millis(150);
 /// How wrong a wrong clock is.
 const DAY: Duration = Duration::from_secs(86_400);
 /// For how long a node may run on after it has met damage.
@@ -242,6 +244,7 @@ impl Host {
             };
             match fault.kind {
                 FaultKind::SlowDisk => slow_down(Some(SLOW_DISK_MAX.mul_f64(fault.severity))),
+                FaultKind::AimedPowerFailure => slow_down(Some(AIMED_DISK_MAX)),
                 FaultKind::HungDisk => slow_down(None),
                 FaultKind::FailingDisk => disk.failures = DISK_FAILURES_MAX * fault.severity,
                 FaultKind::DamagedTable => disk.damage = DISK_FAILURES_MAX * fault.severity,

@@ -43,6 +43,8 @@ pub(super) struct State {
     pub(super) page_cache: PageCache,
     /// Names of files that were removed or renamed.
     pub(super) vacated: BTreeSet<PathBuf>,
+    /// Files that were removed since their directory was last synced.
+    pub(super) removed: BTreeSet<PathBuf>,
     tables: BTreeMap<PathBuf, tree::Shared>,
     pub(super) disk: DiskFaults,
     /// Whether its file system can be written past the page cache.
@@ -111,6 +113,7 @@ impl Machine {
                 files: empty_disk(seed),
                 page_cache: PageCache::default(),
                 vacated: BTreeSet::new(),
+                removed: BTreeSet::new(),
                 tables: BTreeMap::new(),
                 disk: DiskFaults::NONE,
                 has_direct_writes: seed.is_multiple_of(2),
@@ -174,6 +177,7 @@ impl Machine {
         state.files.set_now(state.unix_time);
         state.page_cache = PageCache::default();
         state.tables.clear();
+        state.removed.clear();
     }
 
     /// What was written and not synced is lost, or a part of it.
@@ -183,6 +187,12 @@ impl Machine {
         state.files.crash();
         let _files = state.files.enter();
         state.page_cache.lose_power(&mut state.rng);
+        // They are all back now. A real disk may have any of the removals, in whatever order they were made.
+        for path in std::mem::take(&mut state.removed) {
+            if state.rng.random() && fs::remove_file(&path).is_ok() {
+                fs::sync_dir(path.parent().unwrap_or(&path)).expect("it had the file");
+            }
+        }
     }
 
     /// Whether a power failure may have left half a write, and nobody has repaired that.

@@ -88,7 +88,7 @@ impl Disk for Simulated {
         // The simulated file system confuses two files of one name until their directory is synced. A real one may sync
         // that at any time.
         if mode != Mode::Read && current(|machine| machine.vacated.contains(path)) {
-            fs::sync_dir(path.parent().unwrap_or(path))?;
+            sync_directory(path.parent().unwrap_or(path))?;
             current(|machine| machine.vacated.remove(path));
         }
         Ok(Box::new(File::open(path, mode)?))
@@ -128,13 +128,14 @@ impl Disk for Simulated {
             let entry = entry?;
             self.rename(&entry.path(), &to.join(entry.file_name()))?;
         }
-        fs::sync_dir(to)?;
+        sync_directory(to)?;
         fs::remove_dir(from)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         check_power()?;
         current(|machine| machine.vacated.insert(path.to_owned()));
+        current(|machine| machine.removed.insert(path.to_owned()));
         fs::remove_file(path)
     }
 
@@ -159,7 +160,7 @@ impl Disk for Simulated {
 
     fn sync(&self, path: &Path) -> io::Result<()> {
         match fs::metadata(path)?.is_dir() {
-            true => check_power().and_then(|()| fs::sync_dir(path)),
+            true => check_power().and_then(|()| sync_directory(path)),
             false => self.open(path, Mode::Read)?.sync_all(),
         }
     }
@@ -184,10 +185,15 @@ impl Disk for Simulated {
         if !fs::exists(&file) {
             disk::directory::create(dir)?;
             self.open(&file, Mode::Create)?.sync_all()?;
-            fs::sync_dir(dir)?;
+            sync_directory(dir)?;
         }
         Ok(Box::new(MemoryTree(machine::tables(dir))))
     }
+}
+
+fn sync_directory(dir: &Path) -> io::Result<()> {
+    current(|machine| machine.removed.retain(|file| file.parent() != Some(dir)));
+    fs::sync_dir(dir)
 }
 
 struct LockedDirectory(PathBuf);

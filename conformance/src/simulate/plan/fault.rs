@@ -86,7 +86,8 @@ const POWER_FAILS: Duration = Duration::from_millis(40);
 /// For how long a node runs at the end of an aimed power failure, and has been away before at least.
 pub(super) const AIMING: Duration = Duration::from_millis(1500);
 /// After which moments the power may fail, and within how many disk calls.
-const AIMS: [Mechanism; 4] = [
+const AIMS: [Mechanism; 5] = [
+    Mechanism::Purge,
     Mechanism::LogRepair,
     Mechanism::SnapshotStaged,
     Mechanism::SnapshotInstalled,

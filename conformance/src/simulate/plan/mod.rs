@@ -125,7 +125,9 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
     let kinds = FaultKind::value_variants().iter().copied();
     let kinds = kinds.filter(|kind| !matches!(kind, FaultKind::WrongClock | FaultKind::BlockedOutput));
     let count = rng.random_range(1..=6);
-    let kinds = kinds.choose_multiple(rng, count);
+    let mut kinds = kinds.choose_multiple(rng, count);
+    // It has many places to hit.
+    kinds.extend(rng.random_ratio(1, 3).then_some(FaultKind::AimedPowerFailure));
     let mut faults = Vec::new();
     while faults.len() < FAULTS_MAX && rng.random_ratio(9, 10) {
         let kind = *kinds.choose(rng).expect("there is a kind");
