@@ -4,36 +4,34 @@
 //! carries what they have sent.
 //!
 //! - `host.rs`: a machine, and what has happened to it;
-//! - `process.rs`: what runs there.
+//! - `process.rs`: what runs there;
+//! - `packets.rs`: what becomes of what they send.
 
 mod host;
+mod packets;
 mod process;
 #[cfg(test)]
 mod tests;
 
 use super::history::History;
 use super::plan::{Fault, FaultKind, Plan};
-use crate::simulate::machines::{Fate, Network, Power};
+use crate::simulate::machines::{Network, Power};
 use host::{Host, Role};
 use katakv_client::client::{AckLevel, Partition};
 use katakv_client::placement::Nodes;
 use katakv_platform::Mechanism;
 use katakv_server::server::ServerConfig;
+use packets::{fate, machine};
 use process::Target;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// How long a step is, and how long a packet takes at least.
 const STEP: Duration = Duration::from_millis(10);
-/// The longest time that slow packets take.
-const SLOW_PACKET_MAX: Duration = Duration::from_millis(300);
-/// What share of the packets is lost at most.
-const LOSS_MAX: f64 = 0.2;
 /// How long after the last fault everything must be answered.
 const RECOVERY: Duration = Duration::from_secs(3);
 const RECOVERED: Duration = Duration::from_secs(60);
@@ -369,32 +367,4 @@ impl<'a> Cluster<'a> {
         };
         self.hosts[number].start(main, Some(stop));
     }
-}
-
-fn machine(address: IpAddr) -> usize {
-    match address {
-        IpAddr::V4(address) => usize::from(address.octets()[3]) - 1,
-        IpAddr::V6(_) => unreachable!("the network has no such address"),
-    }
-}
-
-/// What becomes of a packet.
-fn fate(active: &[&Fault], nodes: usize, from: usize, to: usize, rng: &mut StdRng) -> Fate {
-    let mut takes = Duration::ZERO;
-    for fault in active {
-        let is_lost = match fault.kind {
-            FaultKind::CutLink => (fault.machine, fault.other) == (from, to),
-            FaultKind::CutFromPeers => from.max(to) < nodes && [from, to].contains(&fault.machine),
-            FaultKind::PacketLoss => rng.random_bool(fault.severity * LOSS_MAX),
-            FaultKind::SlowNetwork => {
-                takes += SLOW_PACKET_MAX.mul_f64(fault.severity * rng.random::<f64>());
-                false
-            }
-            _ => fault.isolates(from) || fault.isolates(to),
-        };
-        if is_lost && from != to {
-            return Fate::Lost;
-        }
-    }
-    Fate::Arrives(takes)
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::data_dir::DataDir;
+use crate::simulate::machines::Fate;
 use crate::simulate::plan::{LeftOut, Seed};
 
 const NODES: usize = 3;

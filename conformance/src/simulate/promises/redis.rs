@@ -93,7 +93,7 @@ fn executed_twice(operations: &[RedisOperation]) -> Option<String> {
 /// Operations of which each must come before the next one, and the last one before the first.
 fn circle(operations: &[RedisOperation]) -> Option<Vec<usize>> {
     // In each of these orders, an operation comes before all whose place is higher than the one that it leaves.
-    let mut orders: BTreeMap<(&str, usize), Vec<(usize, [i64; 2])>> = BTreeMap::new();
+    let mut orders: BTreeMap<_, Vec<(usize, [i64; 2])>> = BTreeMap::new();
     for (number, operation) in operations.iter().enumerate() {
         let Some((ended, Ok(_))) = operation.answer else {
             continue;

@@ -132,8 +132,11 @@ fn slots(shard: Shard) -> Answer {
     )
 }
 
-/// Each server once: with the slots that it leads, or with the master whose replica it is.
-fn servers(shards: &[Shard]) -> BTreeMap<&str, (&Server, Option<&str>, Vec<[u16; 2]>)> {
+/// A server, with the master whose replica it is, or with the slots that it leads.
+type Listed<'a> = (&'a Server, Option<&'a str>, Vec<[u16; 2]>);
+
+/// Each server once.
+fn servers(shards: &[Shard]) -> BTreeMap<&str, Listed<'_>> {
     let mut servers = BTreeMap::new();
     for shard in shards {
         for (place, server) in shard.servers.iter().enumerate() {
@@ -150,7 +153,7 @@ fn servers(shards: &[Shard]) -> BTreeMap<&str, (&Server, Option<&str>, Vec<[u16;
 /// What Redis calls shards: a master with all its slots, and its replicas.
 fn by_master(shards: Vec<Shard>) -> Answer {
     let servers = servers(&shards);
-    let described = |(server, master, _): &(&Server, Option<&str>, _)| {
+    let described = |(server, master, _): &Listed<'_>| {
         Answer::map([
             ("id", Answer::text(server.id.clone())),
             ("port", Answer::Integer(server.port.into())),
@@ -181,7 +184,7 @@ fn by_master(shards: Vec<Shard>) -> Answer {
 
 /// A line for each server. There is no bus between them, so its port, times and epoch are 0.
 fn nodes(shards: &[Shard], own: &str) -> String {
-    let line = |(server, master, slots): (&Server, Option<&str>, Vec<[u16; 2]>)| {
+    let line = |(server, master, slots): Listed<'_>| {
         let Server {
             id,
             host,

@@ -1,7 +1,7 @@
 //! `katakv lockstep`.
 
 use crate::cli::exit::{CliError, Code};
-use katakv_core::{Input, PARTITIONS, REPLICAS};
+use katakv_core::{Input, PARTITIONS, Partition, REPLICAS, RequestBody};
 use katakv_node::lockstep::{Command, Lockstep, PROTOCOL};
 use serde_json::{Value, json};
 use std::error::Error;
@@ -95,10 +95,18 @@ fn check(command: &Command) -> Result<(), Box<dyn Error>> {
         {
             Err(format!("there are {PARTITIONS} partitions, counted from 0").into())
         }
-        Command::Handle(partition, Input::Requests(requests)) => Ok(requests
-            .iter()
-            .try_for_each(|request| request.body.check(*partition))
-            .map_err(|error| error.to_string())?),
+        // The keys of the model are in any partition.
+        Command::Handle(partition, Input::Requests(requests)) => {
+            let own = |body: &RequestBody| {
+                body.keys()
+                    .next()
+                    .map_or(*partition, |key| Partition::of_key(key))
+            };
+            let checked = requests
+                .iter()
+                .try_for_each(|request| request.body.check(own(&request.body)));
+            Ok(checked.map_err(|error| error.to_string())?)
+        }
         _ => Ok(()),
     }
 }

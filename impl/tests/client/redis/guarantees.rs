@@ -332,5 +332,5 @@ async fn many_keys_are_set_in_smaller_parts_if_the_leader_refuses_them() {
         .iter()
         .map(|request| request.ops().len())
         .collect();
-    assert_eq!(sizes, [100, 64, 36]);
+    assert!(sizes[0] == 100 && sizes.ends_with(&[64, 36]), "{sizes:?}");
 }

@@ -158,7 +158,10 @@ impl Connection {
         known: &BTreeMap<Bytes, Known>,
     ) -> Result<Ran, Failure> {
         let now_ms = self.gateway.now_ms();
-        if !calls.iter().any(|call| call.command.is_script()) {
+        // A script does not begin before it has its keys.
+        let is_read = |key: &Bytes| matches!(known.get(key), Some(Known::Read(_)));
+        let waits = |call: &Call| calls.len() == 1 && !call.keys().all(is_read);
+        if calls.iter().all(|call| !call.command.is_script() || waits(call)) {
             return Ok(run(calls, View::new(known, is_alone, now_ms)));
         }
         let (calls, known) = (calls.to_vec(), known.clone());

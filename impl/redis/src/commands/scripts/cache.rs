@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::mpsc::{Sender, channel};
 use std::thread;
 use tokio::sync::{Semaphore, oneshot};
 
@@ -22,7 +23,11 @@ const STACK_BYTES: usize = 16 << 20;
 pub(crate) struct Scripts {
     known: Mutex<Known>,
     running: Arc<Semaphore>,
+    /// The threads that wait for work. Starting one takes longer than most scripts.
+    idle: Arc<Mutex<Vec<Sender<Work>>>>,
 }
+
+type Work = Box<dyn FnOnce() + Send>;
 
 #[derive(Default)]
 struct Known {
@@ -36,6 +41,7 @@ impl Default for Scripts {
         Scripts {
             known: Mutex::default(),
             running: Arc::new(Semaphore::new(RUNNING_MAX)),
+            idle: Arc::default(),
         }
     }
 }
@@ -79,7 +85,7 @@ impl Scripts {
         }
     }
 
-    /// Does `work` on a thread of its own. This process may be a node, whose peers must not wait for a script.
+    /// Does `work` on another thread. This process may be a node, whose peers must not wait for a script.
     pub(crate) async fn apart<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -91,11 +97,14 @@ impl Scripts {
             Arc::clone(&self.running).acquire_owned().await,
             oneshot::channel(),
         );
-        let thread = thread::Builder::new()
-            .name("script".into())
-            .stack_size(STACK_BYTES);
-        // If it does not start, `done` is dropped.
-        let _ = thread.spawn(move || drop((done.send(work()), permit)));
+        let idle = self.idle.lock().pop();
+        let (thread, idle) = (idle.unwrap_or_else(start_thread), Arc::clone(&self.idle));
+        let again = thread.clone();
+        let _ = thread.send(Box::new(move || {
+            let result = work();
+            idle.lock().push(again);
+            drop((permit, done.send(result)));
+        }));
         result.await.map_err(|_| {
             Failure::new(
                 "TRYAGAIN",
@@ -103,4 +112,14 @@ impl Scripts {
             )
         })
     }
+}
+
+/// It ends with its senders. If it does not start, the work that is sent to it is dropped.
+fn start_thread() -> Sender<Work> {
+    let (sender, works) = channel::<Work>();
+    let thread = thread::Builder::new()
+        .name("script".into())
+        .stack_size(STACK_BYTES);
+    drop(thread.spawn(move || works.into_iter().for_each(|work| work())));
+    sender
 }
