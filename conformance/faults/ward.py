@@ -87,10 +87,15 @@ class Ward(Cluster):
         """Waits until each partition has taken an increment, and a new session has read it. No command may fail."""
         began = time.monotonic()
 
+        def read_from_a_follower(counter: str) -> int:
+            session = self.redis()
+            session.readonly()
+            return int(session.get(counter) or 0)
+
         def serve(partition: int) -> None:
             counter = key(partition, "counter")
             value = self.redis().incr(counter)
-            until("a new session reads it", lambda: int(self.redis().get(counter) or 0) == value)
+            until("a new session reads it", lambda: read_from_a_follower(counter) == value)
 
         with ThreadPoolExecutor(len(PARTITIONS)) as threads:
             list(threads.map(serve, PARTITIONS))

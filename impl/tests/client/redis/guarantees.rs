@@ -334,3 +334,36 @@ async fn many_keys_are_set_in_smaller_parts_if_the_leader_refuses_them() {
         .collect();
     assert!(sizes[0] == 100 && sizes.ends_with(&[64, 36]), "{sizes:?}");
 }
+
+/// Otherwise another client could see the second one without the first.
+#[tokio::test]
+async fn writes_to_several_partitions_go_in_their_order() {
+    let node = agreeable_node().await;
+    let (_router, address) = route_for_redis(node.as_all_nodes()).await;
+    let mut client = RedisClient::connect(address).await;
+    for _ in 0..2 {
+        client.ask("PING").await;
+    }
+    let keys = ["k".to_owned(), key_elsewhere().to_string(), "k".to_owned()];
+    client
+        .ask_together(&keys.clone().map(|key| format!("SET {key} 1")))
+        .await;
+    let requests = node.requests();
+    let written = requests
+        .iter()
+        .flat_map(RequestBody::keys)
+        .map(|key| key.to_string());
+    assert_eq!(written.collect::<Vec<_>>(), keys);
+}
+
+/// The second one may have been answered before the first.
+#[tokio::test]
+async fn reads_of_several_partitions_are_confirmed() {
+    let node = agreeable_node().await;
+    let (_router, address) = route_for_redis(node.as_all_nodes()).await;
+    let mut client = RedisClient::connect(address).await;
+    client.ask("PING").await;
+    let reads = ["GET k".to_owned(), format!("GET {}", key_elsewhere())];
+    assert_eq!(client.ask_together(&reads).await, ["v", "v"]);
+    assert_eq!(node.requests().len(), 3);
+}
