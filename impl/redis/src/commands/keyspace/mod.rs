@@ -86,8 +86,8 @@ impl Connection {
         // What decides about a write has to be true now, and not only for this session.
         let is_write = calls.iter().any(|call| call.command.access == Access::Writes);
         let mut known = BTreeMap::new();
-        // Then the replicas can say what they made of a value.
         let script = calls.iter().find(|call| call.command.is_script());
+        // Then the replicas can say what they made of a value.
         let mut is_alone = calls.len() == 1 && conditions.is_empty() && script.is_none();
         let reads = if is_write { Reads::Leader } else { self.reads };
         let (mut contended, mut turn) = (script.and_then(|script| script.keys().next().cloned()), None);

@@ -1,7 +1,8 @@
 //! How much a script may take.
 
 use std::cell::Cell;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 pub(super) const MEMORY_BYTES_MAX: usize = 32 << 20;
 /// After how many instructions the time is checked. One of them can copy all of the memory.
@@ -17,6 +18,7 @@ pub(super) const TOO_MUCH_MEMORY: &str = "it takes more than 32 MiB";
 
 /// What one run has taken.
 pub(super) struct Bounds {
+    /// By the clock of the runtime, which in a simulation stands still meanwhile.
     started: Instant,
     instructions: Cell<u32>,
     /// Why it has to end. From then on it cannot catch errors.
