@@ -11,7 +11,7 @@ use katakv_conformance::seeded_bugs::catalog::{ALL, SeededBug};
 use katakv_conformance::seeded_bugs::divergence::ShrunkDivergence;
 use katakv_conformance::seeded_bugs::layers::{Layer, SEEDS_FILE};
 use katakv_conformance::seeded_bugs::matrix::{self, Matrix, Row};
-use katakv_model::process::terminal::note;
+use katakv_model_lib::process::terminal::note;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};

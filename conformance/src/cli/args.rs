@@ -6,8 +6,8 @@ use crate::simulate::plan::{Part, Seed};
 use crate::validate::excerpt::Place;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
-use katakv_model::Scope;
-use katakv_model::scopes::{self, ScopeError};
+use katakv_model_lib::Scope;
+use katakv_model_lib::scopes::{self, ScopeError};
 use std::ffi::OsString;
 use std::path::PathBuf;
 

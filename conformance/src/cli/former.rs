@@ -2,7 +2,7 @@
 
 use crate::validate::Report;
 use anyhow::anyhow;
-use katakv_model::process::terminal::note;
+use katakv_model_lib::process::terminal::note;
 use serde_json::Value;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;

@@ -1,9 +1,9 @@
 //! What a check returns.
 
 use crate::seeded_bugs::matrix::Matrix;
-use katakv_model::process::terminal::say;
-use katakv_model::search::check::Verdict;
-use katakv_model::show::junit::Case;
+use katakv_model_lib::process::terminal::say;
+use katakv_model_lib::search::check::Verdict;
+use katakv_model_lib::show::junit::Case;
 use serde_json::{Value, json};
 
 /// The result of one check.

@@ -3,7 +3,7 @@
 use super::args::REPLAYED;
 use super::main_job::found;
 use crate::validate::coverage::{self, NOT_COMPARED, TransitionCounts};
-use katakv_model::Scope;
+use katakv_model_lib::Scope;
 use serde_json::{Value, json};
 
 /// The comparison, as a table, in a line, and for programs.

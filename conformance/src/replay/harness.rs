@@ -3,8 +3,8 @@
 
 use crate::replay::edge_class::EdgeClass;
 use crate::replay::real::{Mismatch, RealCluster};
-use katakv_model::process::panic_guard::guard_panic;
-use katakv_model::{Action, System, Trace};
+use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_lib::{Action, System, Trace};
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Display};
 use std::path::{Path, PathBuf};

@@ -8,7 +8,7 @@ use crate::replay::divergence_page;
 use crate::replay::harness::{Divergence, replay_on};
 use crate::replay::traces::save;
 use anyhow::Context;
-use katakv_model::Trace;
+use katakv_model_lib::Trace;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::{fmt, fs, slice};

@@ -4,8 +4,8 @@ use super::catalog::ALL;
 use super::divergence::ShrunkDivergence;
 use super::layers::Layer;
 use anyhow::{Context, ensure};
-use katakv_model::diagram::TraceSteps;
-use katakv_model::report;
+use katakv_model_lib::diagram::TraceSteps;
+use katakv_model_lib::report;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::Path;
@@ -159,7 +159,7 @@ impl fmt::Display for Matrix {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_model::Trace;
+    use katakv_model_lib::Trace;
 
     fn row(bug: &str, caught_by: &[Layer], reproducible: Option<bool>) -> Row {
         let shortest = |reproducible| ShrunkDivergence {

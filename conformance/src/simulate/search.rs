@@ -4,7 +4,7 @@ use super::plan::{FaultKind, LeftOut, Seed};
 use super::run::{Run, run, run_twice};
 use crate::replay::traces::Shard;
 use crate::validate::coverage::TransitionCounts;
-use katakv_model::process::terminal::ParallelProgress;
+use katakv_model_lib::process::terminal::ParallelProgress;
 use katakv_platform::Mechanism;
 use std::collections::BTreeMap;
 use std::sync::Mutex;

@@ -8,7 +8,7 @@ use super::properties::{Before, PropertyChecks, StepTaken};
 use super::replica::restart::{KeptPromises, Restart};
 use super::replica::{ModelNode, RecordedNode, ReplayedReplica, members, position};
 use katakv_core::{EntryId, Input, Log, Message, NodeId, REPLICAS, RequestBody, RequestId, StoreData};
-use katakv_model::DynRules;
+use katakv_model_lib::DynRules;
 use katakv_node::event_log::Checksum;
 
 #[derive(Default)]
@@ -220,7 +220,7 @@ impl Group {
         }
         let undone = self.find(id).and_then(|replica| replica.expected.first());
         undone.map_or(Ok(()), |effect| {
-            Err(EventError::Undone(katakv_model::diagram::effect_text(effect)))
+            Err(EventError::Undone(katakv_model_lib::diagram::effect_text(effect)))
         })
     }
 

@@ -38,7 +38,7 @@ use group::Group;
 use katakv_client::placement::NODES_MAX;
 use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, PARTITIONS, Partition};
-use katakv_model::DynRules;
+use katakv_model_lib::DynRules;
 use katakv_node::event_log::{EventLogError, EventLogReader};
 use node::NodeReplay;
 use properties::{NOT_CHECKED, PROPERTIES};

@@ -1,9 +1,5 @@
-//! The model of KataKV: three replicas of one partition, their disks, a network and clients. Searches check
-//! every state.
-//!
-//! The replicas run `katakv_core::step`, the same function that the server runs. The model is everything
-//! around it. A [`Scope`] bounds the world, a [`System`] is a scope with the rules of the protocol, and a
-//! search visits every [`State`]:
+//! The model checker of KataKV. A [`Scope`] bounds a world of three replicas, their disks, a network and clients. A
+//! [`System`] is a scope with the rules of the protocol, and a search visits every [`State`]:
 //!
 //! ```
 //! use katakv_core::Sound;
@@ -17,49 +13,16 @@
 //! The same system also runs as Stateright actors: [`actors`]. `check::exhaust(Actors::new(system), ..)`
 //! searches them.
 //!
-//! | folder | what it holds |
-//! |---|---|
-//! | [`world`] | replicas, disks, the network, clients, the router, and the ledger |
-//! | [`transitions`] | what can happen next, and which state it leads to |
-//! | [`actors`] | replicas, clients and the router as Stateright actors |
-//! | [`properties`] | what must hold in every state, and the witnesses: what must happen somewhere |
-//! | [`scopes`] | the bounded worlds that are searched |
-//! | [`mutants`] | deliberately wrong protocols, each of which a property must catch |
-//! | [`search`] | exhaustive search, shortest paths, random walks, recoverability, coverage |
-//! | [`trace`] | paths through a scope, as JSON and as sentences |
-//! | [`diagram`], [`report`], [`show`] | pictures, the page of a run, tables, Stateright's Explorer |
-//! | [`process`] | Ctrl-C, memory figures, output to the terminal |
-//!
-//! Replicas keep their names along a [`Trace`]. States that differ only in those names share a digest and
-//! count once.
+//! This crate has the program, and the expressions of [`search::question`]. Everything else comes from
+//! [`katakv_model_lib`], so that the conformance suite is built without them.
 
-pub mod actors;
-pub mod diagram;
-pub mod mutants;
-pub mod process;
-pub mod properties;
-pub mod report;
-pub mod scopes;
-pub mod search;
-pub mod show;
-pub mod trace;
-pub mod transitions;
-pub mod world;
+#[doc(inline)]
+pub use katakv_model_lib::*;
 
-pub use search::random_walks::Walks;
-pub use trace::{ReplayError, Trace};
-pub use transitions::action::{Action, Expects, Loss, StoreAfterCrash};
-pub use transitions::perform::Transition;
-pub use transitions::step_cache::ReplicaStep;
-pub use transitions::system::{MEMBERS, System};
-pub use world::client::{CLIENT, Client, Script};
-pub use world::disk::Disk;
-pub use world::history::History;
-pub use world::ledger::{Ack, IdempotentWrites, Ledger};
-pub use world::network::{Envelope, Msg, Network, NetworkKind};
-pub use world::renaming::Renaming;
-pub use world::replica::{DynRules, Event, Replica};
-pub use world::router::Router;
-pub use world::scope::{Disks, Scope, Start, Stop};
-pub use world::scope_set::ScopeSet;
-pub use world::state::State;
+/// Searches: exhaustive ones, shortest paths, random walks, recoverability, coverage, and a user's own question.
+pub mod search {
+    #[doc(inline)]
+    pub use katakv_model_lib::search::*;
+
+    pub mod question;
+}

@@ -7,7 +7,7 @@ mod suite;
 use super::changes::{Bodies, Change, change_at, insert};
 use super::workspace::{Build, Workspace, root};
 use anyhow::{Context, ensure};
-use katakv_model::process::terminal::note;
+use katakv_model_lib::process::terminal::note;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

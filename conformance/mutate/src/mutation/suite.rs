@@ -5,7 +5,7 @@
 use crate::changes::{ACTIVE, REACHED};
 use crate::run::passes;
 use anyhow::{Context, ensure};
-use katakv_model::process::terminal::{ParallelProgress, note};
+use katakv_model_lib::process::terminal::{ParallelProgress, note};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -2,7 +2,7 @@
 //! own count is not used.
 
 use katakv_core::{AckLevel, Epoch, NodeId, REPLICAS, Timer};
-use katakv_model::{Action, Scope, Start};
+use katakv_model_lib::{Action, Scope, Start};
 
 pub struct Budget {
     scope: Scope,

@@ -11,7 +11,7 @@ use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, REPLICAS, Record, Request,
     RequestBody, RequestId, Snapshot, SnapshotData, Timer,
 };
-use katakv_model::{Action, Disks, DynRules, Loss, Msg, Scope, State, System, Transition};
+use katakv_model_lib::{Action, Disks, DynRules, Loss, Msg, Scope, State, System, Transition};
 use katakv_node::lockstep::Done;
 use std::collections::BTreeSet;
 use std::fs;
@@ -83,7 +83,7 @@ impl RealCluster {
         expected: &Transition,
     ) -> Result<(), Mismatch> {
         let (id, partition) = (action.node(), self.partition);
-        if id == katakv_model::CLIENT || matches!(action, Action::ClientRequest { .. }) {
+        if id == katakv_model_lib::CLIENT || matches!(action, Action::ClientRequest { .. }) {
             // The client and its router are the model's. What the nodes answer them is compared.
             return Ok(());
         }
@@ -262,7 +262,7 @@ mod tests {
     use super::*;
     use katakv_client::wire::{NodeFrame, PeerFrame, frame};
     use katakv_core::Sound;
-    use katakv_model::scopes;
+    use katakv_model_lib::scopes;
 
     const VOTER: NodeId = NodeId(1);
 

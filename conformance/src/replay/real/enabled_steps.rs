@@ -26,8 +26,8 @@ use katakv_core::{
     Effect, EntryId, Log, Membership, Message, NodeId, Partition, Payload, REPLICAS, Reply, Snapshot,
     SnapshotData, Store,
 };
-use katakv_model::mutants::protocol::MemNode;
-use katakv_model::{Action, Loss, Msg, Scope};
+use katakv_model_lib::mutants::protocol::MemNode;
+use katakv_model_lib::{Action, Loss, Msg, Scope};
 
 pub struct EnabledSteps {
     budget: Budget,

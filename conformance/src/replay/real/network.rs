@@ -3,7 +3,7 @@
 use katakv_client::wire::NodeFrame;
 use katakv_client::wire::frame::{self, FrameError};
 use katakv_core::{Message, NodeId, Partition};
-use katakv_model::NetworkKind;
+use katakv_model_lib::NetworkKind;
 
 /// Everything that was sent and may still arrive.
 pub struct SimulatedNetwork {

@@ -10,8 +10,8 @@ use katakv_core::{
     Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, SnapshotData,
     Store, StoreData, Timer,
 };
-use katakv_model::mutants::protocol::MemNode;
-use katakv_model::{DynRules, StoreAfterCrash};
+use katakv_model_lib::mutants::protocol::MemNode;
+use katakv_model_lib::{DynRules, StoreAfterCrash};
 use katakv_node::lockstep::{Done, Flushed, LockstepError, Setup};
 use katakv_storage::store::Stores;
 use std::collections::BTreeMap;
@@ -317,7 +317,7 @@ mod tests {
     const P: Partition = Partition(0);
 
     fn node(data_dir: &Path) -> RealNode {
-        RealNode::new(data_dir, NodeId(0), katakv_model::Scope::BASE.limits, None).unwrap()
+        RealNode::new(data_dir, NodeId(0), katakv_model_lib::Scope::BASE.limits, None).unwrap()
     }
 
     /// A later record says which ones were synced before it. Recovery would take a crash among those for damage.

@@ -9,7 +9,7 @@ pub mod transition;
 use crate::replay::edge_class::EdgeClass;
 use crate::replay::graph::Graph;
 use katakv_core::{Effect, Sound};
-use katakv_model::{Scope, State, System};
+use katakv_model_lib::{Scope, State, System};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use transition::{Cause, ReplicaStatus, TransitionKind};
@@ -154,7 +154,7 @@ pub fn render(rows: &[Row]) -> String {
 mod tests {
     use super::*;
     use katakv_core::NodeId;
-    use katakv_model::scopes;
+    use katakv_model_lib::scopes;
 
     /// As if production had taken each edge of a small scope once.
     #[test]

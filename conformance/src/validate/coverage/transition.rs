@@ -8,7 +8,7 @@ use crate::replay::edge_class::EdgeClass;
 use katakv_core::{
     Effect, EntryId, Epoch, Index, Input, Log, Message, Node, RequestBody, Role, Store, Timer,
 };
-use katakv_model::{Action, StoreAfterCrash};
+use katakv_model_lib::{Action, StoreAfterCrash};
 use std::any::TypeId;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -196,7 +196,7 @@ mod tests {
     use katakv_core::{
         Base, Entries, EpochHistory, HardState, NodeId, Record, Refusal, Reply, RequestId, Sound, Tail,
     };
-    use katakv_model::{System, scopes};
+    use katakv_model_lib::{System, scopes};
 
     /// With entries up to 5, of which 4 are committed and 3 applied.
     const BEFORE: ReplicaStatus = ReplicaStatus {
@@ -305,7 +305,7 @@ mod tests {
         let (mut new, mut serving) = (0, 0);
         let system = System::new(scopes::find("tiny").unwrap(), &Sound);
         Graph::walk(&system, |_, _, transition| {
-            for node in katakv_model::MEMBERS {
+            for node in katakv_model_lib::MEMBERS {
                 let node = transition.state.replica(node).node();
                 match ReplicaRole::of(node) {
                     ReplicaRole::NewLeader => {

@@ -120,7 +120,7 @@ impl CheckCounts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_model::properties;
+    use katakv_model_lib::properties;
     use std::collections::BTreeSet;
 
     #[test]

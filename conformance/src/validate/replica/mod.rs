@@ -18,8 +18,8 @@ use katakv_core::{
     Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, NodeId, REPLICAS, Record, Recovery,
     Snapshot, SnapshotData, Sound, Store, Timer, step,
 };
-use katakv_model::DynRules;
-use katakv_model::process::panic_guard::guard_panic;
+use katakv_model_lib::DynRules;
+use katakv_model_lib::process::panic_guard::guard_panic;
 use katakv_node::event_log::Checksum;
 use std::collections::{BTreeSet, VecDeque};
 use store::RewindableStore;

@@ -1,23 +1,18 @@
 //! A user's own question: where is this true? It is the name of a witness, or an expression in
 //! [CEL](https://cel.dev) over the [facts] of a state.
 
-use crate::process::memory;
-use crate::properties::witnesses::{self, Seen};
-use crate::search::progress::{POLL, Progress};
-use crate::search::shortest::{self, Visit};
-use crate::show::suggest;
-use crate::transitions::action::Action;
-use crate::transitions::system::System;
-use crate::world::facts;
-use crate::world::replica::DynRules;
-use crate::world::scope::Scope;
-use crate::world::state::State;
 use cel::parser::{Expression, Parser};
 use cel::{Context, Value};
-use std::collections::{HashMap, HashSet};
-use std::ops::ControlFlow;
+use katakv_model_lib::properties::witnesses::{self, Witness};
+use katakv_model_lib::search::{check::Progress, find};
+use katakv_model_lib::show::suggest;
+use katakv_model_lib::world::facts;
+use katakv_model_lib::{DynRules, Scope, State, System};
+use std::collections::HashMap;
 use std::thread;
-use std::time::Instant;
+
+#[doc(inline)]
+pub use find::Answer;
 
 const BYTES_MAX: usize = 1_000;
 const DEPTH_MAX: u16 = 32;
@@ -42,18 +37,8 @@ pub struct Question {
 }
 
 enum Asks {
-    Witness(Seen),
+    Witness(&'static Witness),
     Expression { parsed: Expression, wanted: bool },
-}
-
-/// What a search has found.
-pub enum Answer {
-    /// The shortest path there.
-    Found(Vec<Action>),
-    /// Every state of the scope was seen: so many.
-    Unreachable(usize),
-    /// A limit has ended the search here.
-    NotExhausted(Progress),
 }
 
 impl Question {
@@ -61,7 +46,7 @@ impl Question {
     pub fn new(text: &str) -> Result<Question, QuestionError> {
         match witnesses::all().find(|witness| witness.name.eq_ignore_ascii_case(text.trim())) {
             Some(witness) => Ok(Question {
-                asks: Asks::Witness(witness.seen),
+                asks: Asks::Witness(witness),
                 names_a_replica: false,
             }),
             None => Question::of_expression(text, true),
@@ -99,51 +84,18 @@ impl Question {
         &self,
         mut scope: Scope,
         rules: &'static DynRules,
-        mut progress: impl FnMut(&Progress),
+        progress: impl FnMut(&Progress),
     ) -> Result<Answer, QuestionError> {
         scope.symmetry &= !self.names_a_replica;
         let system = System::new(scope, rules);
-        let (context, mut asked) = (Context::default(), HashSet::new());
-        let mut is_it = |met: &Visit<'_>| match &self.asks {
-            Asks::Witness(Seen::InState(seen)) => Ok(met.is_new && seen(&system, met.state)),
-            Asks::Witness(Seen::InStep(seen)) => Ok(met.step.as_ref().is_some_and(|(_, step)| seen(step))),
-            // Most states differ from an earlier one only in what is in flight.
-            Asks::Expression { parsed, wanted } => Ok(met.is_new
-                && asked.insert((met.state.property_digest, met.state.ledger.spent()))
-                && evaluate(parsed, &context, &system, met.state)? == *wanted),
-        };
-        let (started, mut polled) = (Instant::now(), Instant::now());
-        let (mut states, mut unique, mut answer) = (0, 0, None);
-        shortest::breadth_first(&system, |met| {
-            states += 1;
-            unique += usize::from(met.is_new);
-            answer = is_it(&met)
-                .map(|is_it| is_it.then(|| Answer::Found(met.path())))
-                .transpose();
-            if answer.is_none()
-                && (unique > scope.stop.states_max || states % 64 == 0 && polled.elapsed() >= POLL)
-            {
-                polled = Instant::now();
-                let so_far = Progress {
-                    unique,
-                    states,
-                    queue: met.step.as_ref().map(|(from, _)| unique - from),
-                    depth: met.path().len(),
-                    seconds: started.elapsed().as_secs_f64(),
-                    seconds_max: scope.stop.seconds_max,
-                    memory_mib: memory::resident_mib(),
-                };
-                progress(&so_far);
-                answer = so_far
-                    .exceeds(&scope.stop)
-                    .then_some(Ok(Answer::NotExhausted(so_far)));
+        match &self.asks {
+            Asks::Witness(witness) => Ok(find::witness(&system, witness, progress)),
+            Asks::Expression { parsed, wanted } => {
+                let context = Context::default();
+                let is_it = |state: &State| Ok(evaluate(parsed, &context, &system, state)? == *wanted);
+                find::by_facts(&system, is_it, progress)
             }
-            match answer {
-                Some(_) => ControlFlow::Break(()),
-                None => ControlFlow::Continue(()),
-            }
-        });
-        answer.unwrap_or(Ok(Answer::Unreachable(unique)))
+        }
     }
 }
 

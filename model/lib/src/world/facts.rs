@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 pub const NAMES: [&str; 8] = ["n0", "n1", "n2", "nodes", "acks", "writes", "crashes", "losses"];
 
 /// The value of one of [`NAMES`]. It depends only on what properties read, and on what is spent of the budgets.
-pub(crate) fn of(system: &System, state: &State, name: &str) -> Value {
+pub fn of(system: &System, state: &State, name: &str) -> Value {
     let (ledger, node) = (&state.ledger, |id| node(system, state, id));
     match name {
         "n0" => node(NodeId(0)),

@@ -6,7 +6,7 @@
 //! | `stateright_model` | the system as a Stateright model, which `check` searches |
 //! | `observed`, `progress` | what a search has seen so far, and how far it is |
 //! | `shortest` | breadth-first search for the shortest path to a state |
-//! | `question` | the shortest path to where a user's expression is true |
+//! | `find` | the same, with progress and within the limits of a scope |
 //! | `verdicts` | the verdict on a property over several scopes |
 //! | `random_walks` | random walks that a seed reproduces |
 //! | `recoverability` | from which states the replicas can recover |
@@ -15,11 +15,11 @@
 
 pub mod check;
 pub mod coverage;
+pub mod find;
 pub mod matrix;
 pub mod mutant_search;
 pub(crate) mod observed;
 pub(crate) mod progress;
-pub mod question;
 pub(crate) mod random_walks;
 pub mod recoverability;
 pub mod shortest;
