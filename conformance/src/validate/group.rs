@@ -91,7 +91,11 @@ impl Group {
             Some(ended) => {
                 let before = ReplicaStatus::of(&ended.node);
                 let (replica, restart) = match ended.restart(recorded, gap) {
-                    Err(EventError::BadRestart(_)) if self.replicas.restored[position] => {
+                    // A new replica does not trust its empty disk, so `init` on a lost one is no fault of the node.
+                    Err(EventError::BadRestart(_))
+                        if self.replicas.restored[position] || recorded.is_new() =>
+                    {
+                        self.replicas.restored[position] = true;
                         ReplayedReplica::first(recorded)?
                     }
                     restarted => restarted?,

@@ -5,9 +5,9 @@ use super::excerpt::{Place, without_data};
 use super::properties::client_replies::Asked;
 use super::recording::network::Envelope;
 use super::recording::reader::{EventReader, Next};
-use super::replica::RecordedNode;
 use super::replica::expected::checksum_of;
 use super::replica::restart::Restart;
+use super::replica::{RecordedNode, rules_of};
 use super::{Cluster, Rejection};
 use katakv_core::{Input, Message, NodeId, Partition, RequestId};
 use katakv_node::event_log::{End, Event, EventLogError};
@@ -131,6 +131,7 @@ impl NodeReplay {
                 }
                 let group = cluster.group(partition)?;
                 let restart = group.restart(&replica, self.gap_before_start)?;
+                group.replica(id)?.rules = rules_of(self.reader.version);
                 if cluster.watch.counts(partition) {
                     self.keep(partition, None, None, cluster);
                 }

@@ -41,6 +41,17 @@ pub trait Rules {
         unanswered == 0
     }
 
+    /// Whether a replica with an empty disk asks if its cluster has begun, before it takes part. The disk may be a lost one.
+    fn doubts_empty_disk(&self) -> bool {
+        true
+    }
+
+    /// The vote of a replica with an empty disk, in an epoch that had begun before it started. It may have voted in it,
+    /// so it takes itself for its choice, and grants no other.
+    fn vote_of_empty_disk(&self, own: NodeId) -> Option<NodeId> {
+        Some(own)
+    }
+
     /// Whether the entry at `index` promotes the learner that it names, when the log is committed up to
     /// `commit`. Before it is committed, the other two replicas have promised nothing about it.
     fn promotes(&self, index: Index, commit: Index) -> bool {

@@ -64,6 +64,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 self.node.id()
             );
         }
+        match self.is_new_to(from) {
+            true => self.receive_as_new(from, &message),
+            false => self.receive_as_member(from, message),
+        }
+    }
+
+    fn receive_as_member(&mut self, from: NodeId, message: Message) {
         // A later epoch ends whatever this replica was doing. Messages of earlier epochs get no answer.
         if message.epoch() > self.node.epoch() {
             self.rules.reached(Branch::LaterEpochEntered);

@@ -108,6 +108,8 @@ scripts! {
     rebuild_skipped_promotion
     rebuild_skipped_promotion_not_compacted
     rebuild_twice
+    first_start
+    first_start_after_a_loss
     recall
     recall_after_a_probe
     recall_after_a_snapshot

@@ -190,8 +190,8 @@ impl EnabledSteps {
             }
             // One at a time: the next disk is lost only after the first replica is rebuilt.
             if left.losses.0 > 0 && (are_whole || left.losses_at_once) {
-                let is_possible = |loss: &&Loss| match loss {
-                    Loss::Disk => true,
+                let is_possible = |loss: &&Loss| match *loss {
+                    Loss::Disk | &Loss::ALL_RECORDS => true,
                     Loss::Record => real.records.durable().0 > 1,
                     Loss::Latest(records) => {
                         let before = real.records.hard_before((*records).into());

@@ -108,6 +108,7 @@ impl Host {
     /// `katakv init`.
     pub fn initialize(&mut self, config: ServerConfig) {
         self.command(move || Driver::init(&config.data, config.driver()));
+        (self.is_damaged, self.may_be_damaged) = (false, false);
     }
 
     /// `katakv rebuild`.

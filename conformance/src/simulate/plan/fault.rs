@@ -16,7 +16,7 @@ pub enum FaultKind {
     Blackout,
     /// A node is stopped in good order.
     Stop,
-    /// A node loses its disk, and is rebuilt.
+    /// A node loses its disk, and is rebuilt or started as a new one.
     LostDisk,
     /// A node's disk goes back to what it held earlier.
     OldDisk,
@@ -159,6 +159,11 @@ impl Fault {
         }
     }
 
+    /// Whether the operator runs `init` on a lost disk, and not `rebuild`.
+    pub fn is_taken_for_new(&self) -> bool {
+        self.draw(100) % 2 == 1
+    }
+
     /// After which moment an aimed power failure comes, and after how many disk calls.
     pub fn aim(&self) -> (Mechanism, u32) {
         let drawn = self.draw(AIMS.len() * AIMED_CALLS);
@@ -234,6 +239,9 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
         FaultKind::PowerFailure => format!("{machine} loses power"),
         FaultKind::Blackout => "all nodes lose power".into(),
         FaultKind::Stop => format!("{machine} is stopped"),
+        FaultKind::LostDisk if fault.is_taken_for_new() => {
+            format!("{machine} loses its disk, and is started as a new node")
+        }
         FaultKind::LostDisk => format!("{machine} loses its disk, and is rebuilt"),
         FaultKind::OldDisk => format!(
             "{machine} goes back to the disk of this moment at the end; {third} is cut off, and then {other} is paused"

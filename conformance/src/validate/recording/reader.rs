@@ -22,6 +22,8 @@ pub struct EventReader {
     next: Option<Event>,
     /// How the open file ended, if it says so.
     pub end: Option<End>,
+    /// The version of the file that was opened last.
+    pub version: u32,
     closed: Vec<EventLog>,
     /// The last inspected event: its file, and its number there, counted from 0.
     pub position: (Rc<Path>, usize),
@@ -56,6 +58,7 @@ impl EventReader {
             open: None,
             next: None,
             end: None,
+            version: 0,
             closed: Vec::new(),
         })
     }
@@ -71,7 +74,7 @@ impl EventReader {
                     return Ok(Next::End);
                 };
                 self.position = (path.as_path().into(), 0);
-                self.open = Some(EventLogReader::open(&path)?);
+                self.version = self.open.insert(EventLogReader::open(&path)?).version();
                 self.end = None;
                 continue;
             };

@@ -16,7 +16,7 @@ use expected::ExpectedEffects;
 use katakv_client::wire::limits;
 use katakv_core::{
     Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, NodeId, REPLICAS, Record, Recovery,
-    Snapshot, SnapshotData, Sound, Store, Timer, step,
+    Rules, Snapshot, SnapshotData, Sound, Store, Timer, step,
 };
 use katakv_model_lib::DynRules;
 use katakv_model_lib::process::panic_guard::guard_panic;
@@ -40,6 +40,25 @@ pub struct ReplayedReplica {
     pub expected: ExpectedEffects,
     /// The effects of the last step.
     pub effects: Vec<Effect>,
+    /// The protocol of the program that has recorded it.
+    pub rules: &'static dyn Rules,
+}
+
+/// The protocol of event logs up to version 8.
+struct TrustsEmptyDisk;
+
+impl Rules for TrustsEmptyDisk {
+    fn doubts_empty_disk(&self) -> bool {
+        false
+    }
+}
+
+/// The protocol of an event log of this version.
+pub fn rules_of(version: u32) -> &'static dyn Rules {
+    match version {
+        ..=8 => &TrustsEmptyDisk,
+        _ => &Sound,
+    }
 }
 
 impl ReplayedReplica {
@@ -55,6 +74,7 @@ impl ReplayedReplica {
             armed: None,
             expected,
             effects,
+            rules: &Sound,
         }
     }
 
@@ -104,9 +124,9 @@ impl ReplayedReplica {
             _ => {}
         }
         self.effects.clear();
-        let (node, effects) = (&mut self.node, &mut self.effects);
+        let (rules, node, effects) = (self.rules, &mut self.node, &mut self.effects);
         let take_step = || match mutant {
-            None => step(&Sound, node, input, effects),
+            None => step(rules, node, input, effects),
             Some(mutant) => wrong_step(mutant, node, input, effects),
         };
         guard_panic(take_step).ok_or(EventError::Assertion)?;

@@ -3,7 +3,8 @@
 //! An empty directory does not say why it is empty. If a node took a lost disk for a new one, it would vote a
 //! second time in an epoch, and forget writes that it has acknowledged (see `rebuild.rs` of the core). So a
 //! node serves only from a directory that an operator has initialized once, with [`Driver::init`] or
-//! [`Driver::rebuild`]. It must be whole, and no copy of the directory where the node has run (`origin.rs`).
+//! [`Driver::rebuild`]. It must be whole, and no copy of the directory where the node has run (`origin.rs`). If the
+//! operator takes a lost disk for a new one, the replicas find out from their peers (`first_start.rs` of the core).
 
 use super::{Driver, DriverConfig, OpenError, origin, version_file};
 use katakv_codec as codec;
@@ -43,6 +44,22 @@ impl Driver {
     /// [`OpenError::AlreadyInitialized`], if it is not empty. Then nothing is changed. What an earlier attempt has left
     /// does not count.
     pub fn init(dir: &Path, config: DriverConfig) -> Result<(), OpenError> {
+        Driver::init_with(dir, config, false)
+    }
+
+    /// As [`Driver::init`]. The node will begin a partition only when both other replicas have said that they are new, too.
+    ///
+    /// # Errors
+    /// As [`Driver::init`].
+    pub fn init_waiting_for_all(dir: &Path, config: DriverConfig) -> Result<(), OpenError> {
+        Driver::init_with(dir, config, true)
+    }
+
+    pub(crate) fn waits_for_all(dir: &Path) -> bool {
+        directory::exists(&dir.join(WAITS_FOR_ALL))
+    }
+
+    fn init_with(dir: &Path, config: DriverConfig, waits_for_all: bool) -> Result<(), OpenError> {
         if !is_unfinished(dir) && !directory::is_empty(dir).map_err(OpenError::directory(dir))? {
             return Err(OpenError::AlreadyInitialized { dir: dir.to_owned() });
         }
@@ -54,6 +71,13 @@ impl Driver {
             .and_then(|()| directory::remove(&dir.join("store")))
             .map_err(OpenError::directory(dir))?;
         Driver::open(dir, config, &mut Vec::new())?;
+        if waits_for_all {
+            let mark = dir.join(WAITS_FOR_ALL);
+            let marked = disk()
+                .write(&mark, &[])
+                .and_then(|()| directory::sync_name(&mark));
+            marked.map_err(OpenError::directory(dir))?;
+        }
         origin::mark(dir)
             .and_then(|()| disk().remove_file(&unfinished))
             .map_err(OpenError::directory(dir))
@@ -97,6 +121,9 @@ impl Driver {
 
 /// In a directory that [`Driver::init`] is making.
 const UNFINISHED: &str = "unfinished";
+
+/// In a directory of [`Driver::init_waiting_for_all`].
+const WAITS_FOR_ALL: &str = "waits-for-all";
 
 /// Whether [`Driver::init`] has begun to make `dir`, and has not come to its end. No node has run there.
 fn is_unfinished(dir: &Path) -> bool {

@@ -20,9 +20,9 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 const MAGIC: [u8; 8] = *b"katakvTP";
-/// The version of the events and of everything in them. It changes when the bytes of any do.
-const VERSION: u32 = 8;
-/// That of 0.1.0, which lacks only `Input::StepDown`.
+/// The version of the events and of everything in them. It changes when the bytes of any do, or the protocol.
+const VERSION: u32 = 9;
+/// That of 0.1.0, whose events have the same bytes.
 const VERSION_7: u32 = 7;
 const FILE_HEADER_BYTES: u64 = 12;
 
@@ -151,6 +151,7 @@ impl EventLogWriter {
 /// Reads one file, event by event.
 #[derive(Debug)]
 pub struct EventLogReader {
+    version: u32,
     path: PathBuf,
     file: BufReader<File>,
     /// Where the next block begins.
@@ -178,7 +179,8 @@ impl EventLogReader {
             .strip_prefix(&MAGIC)
             .and_then(|version| version.try_into().ok());
         match version.map(u32::from_le_bytes) {
-            Some(VERSION_7..=VERSION) => Ok(EventLogReader {
+            Some(version @ VERSION_7..=VERSION) => Ok(EventLogReader {
+                version,
                 path: path.to_owned(),
                 file,
                 offset: FILE_HEADER_BYTES,
@@ -244,6 +246,11 @@ impl EventLogReader {
     /// Whether the file ends within a block.
     pub fn is_truncated(&self) -> bool {
         self.is_truncated
+    }
+
+    /// The version of the file.
+    pub fn version(&self) -> u32 {
+        self.version
     }
 
     /// The file.

@@ -15,7 +15,7 @@
 //! `start.rs` starts the workers. `timers.rs` are the replicas' timers, `ttl.rs` expires keys, and
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
-//! `lag.rs` knows whether a follower is far behind.
+//! `lag.rs` knows whether a follower is far behind. `first_start.rs` lets new replicas wait for their peers.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
 //! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
 //! partitions, and `backpressure.rs` slows down clients that the node cannot keep up with.
@@ -27,6 +27,7 @@ mod compaction;
 pub(crate) mod deferred;
 mod effects;
 mod events;
+mod first_start;
 mod idle;
 mod lag;
 mod leaders;
@@ -58,6 +59,7 @@ use balance::Balance;
 use batches::Batches;
 use compaction::CompactionProgress;
 use deferred::{DeferredRequest, DeferredRequests};
+use first_start::FirstStart;
 use idle::PacedTimers;
 use katakv_core::{Input, PARTITIONS, Partition, Refusal, Request, RequestId, Role};
 use katakv_storage::wal::WalHandle;
@@ -91,6 +93,7 @@ struct Worker {
     peer_connections: Vec<Arc<PeerConnection>>,
     repeated_acks: RepeatedAcks,
     timers: PacedTimers,
+    first_start: FirstStart,
     /// Wakes the worker at the next deadline. It stays registered: a new timer for each iteration would wake
     /// the runtime each time.
     alarm: Pin<Box<Sleep>>,
@@ -294,8 +297,16 @@ impl Worker {
     fn fire_timers(&mut self) -> Result<(), ServeError> {
         let now = Instant::now();
         while let Some((partition, timer)) = self.timers.pop_due(now) {
-            self.handle(partition, Input::Timeout(timer))?;
+            let Some(missing) = self.first_start.waits_for(self.driver.node(partition), now) else {
+                self.handle(partition, Input::Timeout(timer))?;
+                continue;
+            };
+            self.timers.arm(&self.driver, &self.health, partition, timer, now);
+            for peer in missing {
+                self.handle(partition, Input::Connected { peer })?;
+            }
         }
+        self.first_start.report(&self.driver);
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! Starts the workers: opens the node, and divides its partitions among several tasks.
 
 use super::compaction::{CompactionProgress, WalUsage};
+use super::first_start::FirstStart;
 use super::leaders::{Leaders, Watchers};
 use super::timers::{Pace, Timers};
 use super::{
@@ -180,6 +181,7 @@ pub(super) fn open(
         active_transfers: Arc::clone(&active_transfers),
         scans: scans.clone(),
         open_scans: [0; PARTITIONS as usize],
+        first_start: FirstStart::new(&driver, Driver::waits_for_all(&config.data)),
         driver,
         wal: Arc::clone(&wal),
         events,

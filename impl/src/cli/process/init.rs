@@ -9,7 +9,8 @@ use katakv_storage::disk::directory;
 /// Create the data directory of a new node
 ///
 /// Run this once per node, before the first `serve`. `serve` never creates a directory itself: an empty one
-/// could be a lost disk, and a node that has lost its data must not vote.
+/// could be a lost disk, and a node that has lost its data must not vote. A new node asks the others first. If
+/// their cluster has begun, it is rebuilt from them, as after `katakv rebuild`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -18,6 +19,12 @@ Example:
 pub(crate) struct InitArgs {
     #[command(flatten)]
     node: NodeArgs,
+    /// Begin a new cluster only when all other replicas have said that they are new, too
+    ///
+    /// Without this, two new nodes begin after five seconds without the third, which may have the data of two lost disks.
+    /// Use it wherever a script runs `init` on each empty disk.
+    #[arg(long)]
+    wait_for_all: bool,
 }
 
 /// Replace the data directory of a node whose data is lost or damaged
@@ -38,7 +45,11 @@ pub(crate) struct RebuildArgs {
 
 pub(crate) fn init(args: InitArgs) -> Result<Code, CliError> {
     let config = args.node.server_config()?;
-    Driver::init(&config.data, config.driver()).map_err(CliError::failed)?;
+    let init = match args.wait_for_all {
+        true => Driver::init_waiting_for_all,
+        false => Driver::init,
+    };
+    init(&config.data, config.driver()).map_err(CliError::failed)?;
     print::note(format_args!("created {} in {}", config.id, config.data.display()));
     Ok(Code::Ok)
 }

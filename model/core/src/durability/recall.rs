@@ -48,7 +48,8 @@ use serde::{Deserialize, Serialize};
 /// What a replica has found on its disk, until both peers have said what it had promised to them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Recall {
-    hard: HardState,
+    /// Of a new replica: what it may have had, by the answers so far.
+    pub(super) hard: HardState,
     /// It also has what the replica has acknowledged since in the same epoch.
     log: EpochHistory,
     /// Whose answer is missing, in the order of `Config::peers`.
@@ -134,9 +135,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// An election timeout has passed, and answers are missing.
     pub(crate) fn ask_again(&mut self) {
         self.rules.reached(Branch::AskedAgain);
+        let counts = !self.is_new_and_alone();
         if let Some(recall) = &mut self.node.recall {
-            recall.attempts = recall.attempts.saturating_add(1);
+            recall.attempts = recall.attempts.saturating_add(counts.into());
         }
+        self.begin_if_new();
         for peer in self.node.config.peers {
             self.on_connected(peer);
         }
@@ -185,7 +188,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn on_promised(&mut self, from: NodeId, promise: Promise, last: EntryId) {
         let (is_voter, is_recalling) = (self.node.membership().is_voter(), self.node.is_recalling());
         let keeps_now = keeps(&promise, &self.node.hard, |index| self.node.log.epoch_at(index));
-        let (Some(recall), Some(place)) = (&mut self.node.recall, self.node.config.place_of(from)) else {
+        let Some(recall) = &self.node.recall else {
             return self.rules.reached(Branch::RecalledAlready);
         };
         let has_kept = match promise.epoch > recall.hard.epoch && !is_recalling {
@@ -197,15 +200,26 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if !is_voter || !has_kept {
             return self.rebuild_itself(last);
         }
-        recall.unanswered[place] = false;
-        if recall.unanswered == [false; REPLICAS - 1] {
-            self.node.recall = None;
+        self.answered(from);
+        self.end_recall();
+    }
+
+    pub(super) fn answered(&mut self, peer: NodeId) {
+        if let (Some(recall), Some(place)) = (&mut self.node.recall, self.node.config.place_of(peer)) {
+            recall.unanswered[place] = false;
         }
+    }
+
+    /// Forgets the questions, if all are answered.
+    pub(super) fn end_recall(&mut self) {
+        self.node
+            .recall
+            .take_if(|recall| recall.unanswered == [false; REPLICAS - 1]);
     }
 
     /// The disk has gone back: the replica lacks a promise, or may lack one. It becomes a learner with the log that it
     /// has. The entries in it are real, and a learner may begin with any of them.
-    fn rebuild_itself(&mut self, last_of_peer: EntryId) {
+    pub(super) fn rebuild_itself(&mut self, last_of_peer: EntryId) {
         self.rules.reached(Branch::PromiseForgotten);
         self.follow(None);
         // Held votes and acknowledgements must not be sent: a learner makes no promises.

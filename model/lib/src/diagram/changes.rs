@@ -134,6 +134,7 @@ fn faults(changes: &mut Changes, action: &Action, before: &Replica, after: &Repl
         Action::Lose { loss, .. } => match loss {
             Loss::Disk => fault("disk lost", ": it rebuilds as a learner"),
             Loss::Record => fault("disk damaged", ": it rebuilds as a learner"),
+            &Loss::ALL_RECORDS => fault("disk lost", ": it starts as a new replica"),
             Loss::Latest(_) => fault("disk went back", " to an earlier state, and restart"),
         },
         _ => {}

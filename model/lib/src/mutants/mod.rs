@@ -125,6 +125,8 @@ pub const ALL: &[Mutant] = &[
     recalls::votes_not_remembered::MUTANT,
     recalls::sent_taken_for_synced::MUTANT,
     recalls::rebuild_id_used_again::MUTANT,
+    recalls::empty_disks::INIT_IS_BELIEVED,
+    recalls::empty_disks::EMPTY_DISK_VOTES_AGAIN,
     reads::no_token_check::MUTANT,
     reads::no_owner_check::MUTANT,
     reads::reads_keep_old_token::MUTANT,

@@ -69,8 +69,9 @@ fn listed_entries(state: &State) -> impl Iterator<Item = EntryId> {
 /// as good as lost.
 fn electable_holder(state: &State, id: EntryId) -> Option<NodeId> {
     let is_no_voter = |replica: &Replica| {
-        let id = replica.node().id();
-        state.ledger.is_rebuilding(id) || has_forgotten(state, id)
+        let (node, id) = (replica.node(), replica.node().id());
+        let starts_over = state.ledger.has_gone_back(id) && (node.is_new() || !node.membership().is_voter());
+        state.ledger.is_rebuilding(id) || has_forgotten(state, id) || starts_over
     };
     let is_electable = |holder: &&Arc<Replica>| {
         let logs = [holder.node().log(), holder.disk().log()];

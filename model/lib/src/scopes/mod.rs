@@ -24,7 +24,8 @@ const FILES: &[(&str, &str)] = &files! {
     "transfers-and-elections" "sick-leader" "quarantine" "quarantine-snapshot" "refusals" "rebuild"
     "rebuild-crash" "rebuild-reads" "rebuild-twice" "rebuild-snapshot" "rebuild-damage" "rebuild-quorum"
     "rebuild-maintenance" "restored" "restored-later" "restored-twice" "recall" "recall-snapshot"
-    "recall-unanswered" "retries" "client-evicted" "retried-conflict" "retried-crash" "retried-duplicating"
+    "recall-unanswered" "init" "init-early" "init-twice" "first-start"
+    "retries" "client-evicted" "retried-conflict" "retried-crash" "retried-duplicating"
     "retried-rebuild" "retried-restored" "retried-transfer" "increments" "increments-crash" "retried-snapshot"
     "retried-refusals" "router" "expiry" "clocks" "expiry-crash" "expiry-snapshot"
 };

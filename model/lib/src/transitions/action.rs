@@ -95,6 +95,11 @@ pub enum Loss {
     Latest(u8),
 }
 
+impl Loss {
+    /// All of them: the disk is lost, and its replica is not rebuilt but started as a new one, as by `katakv init`.
+    pub const ALL_RECORDS: Loss = Loss::Latest(u8::MAX);
+}
+
 /// What a crash does to the store that committed entries are applied to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum StoreAfterCrash {
@@ -246,6 +251,7 @@ impl fmt::Display for Action {
             Action::Lose { loss, .. } => match loss {
                 Loss::Disk => write!(f, "{node} loses its disk, and is rebuilt"),
                 Loss::Record => write!(f, "{node} crashes, finds a synced record damaged, and is rebuilt"),
+                &Loss::ALL_RECORDS => write!(f, "{node} loses its disk, and is started as a new replica"),
                 Loss::Latest(1) => write!(f, "the disk of {node} goes back by one synced record"),
                 Loss::Latest(records) => {
                     write!(f, "the disk of {node} goes back by {records} synced records")

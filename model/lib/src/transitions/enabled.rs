@@ -150,7 +150,7 @@ impl System {
             return;
         }
         let is_possible = |loss: &Loss| match loss {
-            Loss::Disk => true,
+            Loss::Disk | &Loss::ALL_RECORDS => true,
             Loss::Record => replica.disk().before(DAMAGE_DEPTH).is_some(),
             Loss::Latest(records) => may_go_back(replica, *records),
         };

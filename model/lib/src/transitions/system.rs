@@ -203,7 +203,12 @@ impl System {
 
     /// A replica at its first start.
     pub(crate) fn first_start(&self, id: NodeId) -> Replica {
-        let corruptible = self.scope.losses.1.iter().any(|loss| *loss != Loss::Disk);
+        let corruptible = self
+            .scope
+            .losses
+            .1
+            .iter()
+            .any(|loss| ![Loss::Disk, Loss::ALL_RECORDS].contains(loss));
         Replica::new(Config::new(id, MEMBERS, self.scope.limits), corruptible)
     }
 

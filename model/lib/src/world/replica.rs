@@ -174,6 +174,10 @@ impl Replica {
     fn lose(&mut self, rules: &DynRules, loss: Loss, rebuild_id: u64, effects: &mut Vec<Effect>) {
         let config = *self.node.config();
         let cut = match loss {
+            Loss::ALL_RECORDS => {
+                self.disk = Disk::new(config.limits.quarantine, self.disk.is_corruptible());
+                Some(self.disk.crash(0))
+            }
             Loss::Latest(records) => self.disk.go_back(records),
             Loss::Record if rules.cuts_damage() => self.disk.go_back(DAMAGE_DEPTH),
             Loss::Record | Loss::Disk => None,

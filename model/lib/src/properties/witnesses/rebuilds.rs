@@ -33,6 +33,11 @@ pub(super) const WITNESSES: &[Witness] = &[
         |step| step.becomes_learner() && matches!(step.delivered(), Some((_, _, Message::Promised { .. }))),
     ),
     Witness::in_step(
+        "a new replica finds that its cluster has begun",
+        "a whole disk needs no rebuild",
+        |step| step.becomes_learner() && step.replica().is_some_and(|(before, _)| before.node().is_new()),
+    ),
+    Witness::in_step(
         "a restarted replica has kept its promises",
         "a whole disk needs no rebuild",
         |step| {
