@@ -90,8 +90,13 @@ impl Health {
     }
 
     /// Whether one of these replicas is a fit peer.
-    pub(crate) fn has_fit_peer(&self, replicas: &[NodeId]) -> bool {
+    fn has_fit_peer(&self, replicas: &[NodeId]) -> bool {
         replicas.iter().any(|peer| self.of(*peer) == PeerHealth::Fit)
+    }
+
+    /// The same, or none of them answers: then this node is the one that is cut off, and they may well be fit.
+    pub(crate) fn may_have_fit_peer(&self, replicas: &[NodeId]) -> bool {
+        self.has_fit_peer(replicas) || replicas.iter().all(|peer| self.of(*peer) == PeerHealth::Silent)
     }
 
     /// Whether this node is sick, and another one of these replicas can do its work.

@@ -3,6 +3,7 @@
 
 use super::evidence::{Evidence, partition};
 use crate::simulate::history::{Answer, Operation, Read, Request};
+use crate::simulate::plan::{Fault, FaultKind};
 use katakv_client::client::{AckLevel, Error, Partition};
 use std::time::Duration;
 
@@ -38,11 +39,17 @@ fn deadline(evidence: &Evidence<'_>, operation: &Operation) -> Option<Duration> 
     (calm_since <= began && deadline <= faults[0].ends).then_some(deadline)
 }
 
-/// Whether it may be the write at level `leader` of a client that had no id yet, which a leader took as it fell sick.
-/// Such a write is sent only once.
+/// Whether it may be the write at level `leader` of a client that had no id yet, which a leader took as it fell sick or
+/// ended. Such a write is sent only once. One that has an id is in doubt only after the client's whole timeout.
 fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
     let faults = evidence.excuses.lasting.map_or(&[][..], |(_, faults)| faults);
-    let is_at_onset = |begins: Duration| begins.abs_diff(operation.began.time) < BOUND;
+    let began = operation.began.time;
+    let is_given_up_at_once = operation.ended.is_some_and(|ended| ended.time < began + BOUND);
+    let may_strike = |fault: &Fault| {
+        // These end their node at any time, again and again.
+        let recurs = matches!(fault.kind, FaultKind::FailingDisk | FaultKind::DamagedTable);
+        fault.begins.abs_diff(began) < BOUND || (recurs && fault.is_active(began) && is_given_up_at_once)
+    };
     matches!(
         operation.request,
         Request::Write {
@@ -50,7 +57,7 @@ fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
             ..
         }
     ) && operation.is_in_doubt()
-        && faults.iter().any(|fault| is_at_onset(fault.begins))
+        && faults.iter().any(may_strike)
 }
 
 /// A write that a session's read does not include, although it was committed long before.

@@ -123,7 +123,7 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
         shared.capacity.counters.reached(Bound::DiskSpace);
         // Then another node leads, or is about to. `DiskFull` would make the client give up.
         let replicas = shared.config.nodes.placement.replicas(*partition);
-        let refusal = match shared.disk_space.is_low() && shared.health.has_fit_peer(&replicas) {
+        let refusal = match shared.disk_space.is_low() && shared.health.may_have_fit_peer(&replicas) {
             true => Refusal::Busy,
             false => Refusal::DiskFull,
         };
