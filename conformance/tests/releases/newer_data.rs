@@ -96,6 +96,6 @@ fn an_event_log_of_a_later_format() {
         &samples,
         "katakv-conformance",
         &["validate events"],
-        ["version 200", "reads up to 8"],
+        ["version 200", "reads up to 9"],
     );
 }

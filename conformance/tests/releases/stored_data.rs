@@ -191,7 +191,7 @@ fn an_event_log_from_before_0_1_0_is_refused_with_both_versions() {
         .unwrap_err()
         .to_string();
     assert!(
-        error.contains("version 3, where this build reads up to 8"),
+        error.contains("version 3, where this build reads up to 9"),
         "{error}"
     );
 }

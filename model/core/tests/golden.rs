@@ -75,6 +75,8 @@ scripts! {
     expiry_with_a_slow_clock
     extend
     fate
+    first_start
+    first_start_after_a_loss
     increment
     leader_acks_bounded
     leader_cut_off
@@ -108,8 +110,6 @@ scripts! {
     rebuild_skipped_promotion
     rebuild_skipped_promotion_not_compacted
     rebuild_twice
-    first_start
-    first_start_after_a_loss
     recall
     recall_after_a_probe
     recall_after_a_snapshot

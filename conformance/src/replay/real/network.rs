@@ -99,9 +99,11 @@ impl SimulatedNetwork {
         }
     }
 
-    /// `node` has restarted. Its peers close its old connections.
+    /// `node` has restarted. Its peers close its old connections. As in the model, an earlier question may still arrive.
     pub fn break_connections_from(&mut self, node: NodeId) {
-        self.envelopes.retain(|envelope| envelope.from != node);
+        self.envelopes.retain(|envelope| {
+            envelope.from != node || matches!(envelope.message, Message::Restarted { .. })
+        });
     }
 
     pub fn drop_stale(&mut self, is_stale: impl Fn(&Envelope) -> bool) {

@@ -48,6 +48,7 @@ pub struct Before {
     epoch: Epoch,
     is_transferring: bool,
     is_voter: bool,
+    is_new: bool,
     compacted: EntryId,
     receives_message: bool,
     /// The epoch of the leader that asks it to campaign.
@@ -72,6 +73,7 @@ impl Before {
             epoch: node.epoch(),
             is_transferring: node.transfer_target().is_some(),
             is_voter: node.membership().is_voter(),
+            is_new: node.is_new(),
             compacted: node.log().compacted(),
             receives_message: matches!(input, Input::Receive { .. }),
             transfer_epoch,

@@ -49,7 +49,7 @@ impl Rebuilding {
 
     pub fn check(&self, step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
         let id = step.node.id();
-        if step.before.is_voter && !step.replicas.restored[position(step.node)] {
+        if step.before.is_voter && !step.before.is_new && !step.replicas.restored[position(step.node)] {
             let stays = step.node.membership().is_voter();
             checks.require(Property::NoNeedlessRebuild, stays, || {
                 format!("{id} becomes a learner, with everything on its disk that it had synced")

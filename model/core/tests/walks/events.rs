@@ -108,7 +108,8 @@ impl Event {
 fn counts(cluster: &Cluster, at: NodeId) -> bool {
     let replica = cluster.replica(at);
     let durable = replica.synced.iter().filter_map(|record| record.hard).next_back();
-    replica.node.membership().is_voter() && durable.is_none_or(|hard| hard.membership.is_voter())
+    let asks = replica.node.config().limits.recall_attempts > 0;
+    replica.node.membership().is_voter() && durable.map_or(!asks, |hard| hard.membership.is_voter())
 }
 
 fn take(cluster: &mut Cluster, wanted: &Envelope) {

@@ -87,6 +87,7 @@ async fn what_a_peer_has_sent_on_a_replaced_connection_is_ignored() {
     let data_dir = tempfile::tempdir().unwrap();
     let mut config = config(data_dir.path(), 0);
     (config.timing.election_min, config.timing.election_max) = (NEVER, NEVER);
+    config.limits.recall_attempts = 0;
     let (inbox, running) = workers(config, 1);
     let [older, newer] = [0, 1].map(|_| Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into())));
     older.close(CloseReason::Replaced);

@@ -230,7 +230,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         ("damaged record", loses(|loss| matches!(loss, Loss::Record))),
         (
             "disk that goes back",
-            loses(|loss| matches!(loss, Loss::Latest(_))),
+            loses(|loss| matches!(loss, Loss::Latest(_)) && *loss != Loss::ALL_RECORDS),
         ),
         ("repeated messages", *network == NetworkKind::Duplicating),
         ("compaction", *compactions > 0),
