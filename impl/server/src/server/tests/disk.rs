@@ -295,11 +295,35 @@ async fn with_a_full_disk_a_node_rejects_writes_answers_reads_and_loses_nothing(
             cluster.assert_value(index, "k", seen, "before").await;
             if is_full {
                 let mut client = cluster.client(index).await;
-                let reply = client.protocol(write(delete("k"), AckLevel::Leader)).await;
+                // Until a peer has said that it is full, too.
+                let mut reply = Reply::from(Refusal::Busy);
+                guarded(async {
+                    while reply == Refusal::Busy.into() {
+                        reply = client.protocol(write(delete("k"), AckLevel::Leader)).await;
+                    }
+                })
+                .await;
                 assert_eq!(reply, Refusal::DiskFull.into());
             }
         }
     }
     cluster.put("k", "after", AckLevel::All).await;
+    cluster.stop_all().await;
+}
+
+/// The others may be about to elect a leader that has room.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_node_that_reaches_no_peer_does_not_make_a_client_give_up() {
+    let mut cluster = Cluster::start_with(|config| config.disk_reserve_bytes = u64::MAX).await;
+    for index in 0..3 {
+        cluster.stop(index).await;
+    }
+    cluster.restart(0).await;
+    let reply = cluster
+        .client(0)
+        .await
+        .protocol(write(put("k", "v"), AckLevel::Leader))
+        .await;
+    assert_eq!(reply, Refusal::Busy.into());
     cluster.stop_all().await;
 }

@@ -166,7 +166,13 @@ async fn a_request_that_a_bound_has_stopped_is_in_the_metrics() {
     })
     .await;
     let refused = cluster.client(0).await.put("k", "v", AckLevel::Leader).await;
-    assert_eq!(refused, Refusal::DiskFull.into());
+    assert!(
+        matches!(
+            refused,
+            katakv_core::Reply::Refused(Refusal::DiskFull | Refusal::Busy)
+        ),
+        "{refused}"
+    );
     let line = "katakv_bound_reached_total{bound=\"disk_space\"} 1";
     assert_line(&metrics(&cluster, 0).await, line);
     cluster.stop_all().await;
