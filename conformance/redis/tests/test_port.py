@@ -95,7 +95,7 @@ def test_a_router_names_itself_as_its_certificate_does(processes):
     until(lambda: "ready" in (processes.folder / "log").read_text())
     own = processes.folder / "data/credentials/write"
     context = ssl.create_default_context(cafile=own / "ca.pem")
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context.verify_flags |= ssl.VERIFY_X509_STRICT
     client = Connection(port + 4, wrap=lambda plain: context.wrap_socket(plain, server_hostname="localhost"))
     assert client("AUTH", (own / "token").read_text().strip()) == "+OK"
     assert client("CLUSTER", "SLOTS")[0][2][0] == b"localhost"

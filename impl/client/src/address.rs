@@ -5,7 +5,7 @@
 //! use katakv::Address;
 //!
 //! let named: Address = "db1.example.com:7101".parse()?;
-//! let local: Address = "unix:/run/katakv/router.sock".parse()?;
+//! let local: Address = "unix:/run/katakv-router/router.sock".parse()?;
 //! assert!(local.is_local() && !named.is_local());
 //! assert!("db1.example.com".parse::<Address>().is_err(), "the port is missing");
 //! # Ok::<(), katakv::AddressError>(())
@@ -79,11 +79,26 @@ impl FromStr for Address {
 
     fn from_str(text: &str) -> Result<Address, AddressError> {
         let error = || AddressError(text.to_owned());
+        let text = text.trim();
         if let Some(path) = text.strip_prefix(UNIX) {
-            return match path {
+            return match path.strip_prefix("//").unwrap_or(path) {
                 "" => Err(error()),
                 path => Ok(Address::Unix(path.into())),
             };
+        }
+        // As other programs take it. The schemes of TLS are refused: an address does not switch that on.
+        if let Some((scheme, rest)) = text.split_once("://") {
+            let rest = rest.trim_end_matches('/');
+            let address = match scheme.to_ascii_lowercase().as_str() {
+                _ if rest.contains("://") => None,
+                "redis" => {
+                    let rest = rest.strip_suffix("/0").unwrap_or(rest);
+                    rest.parse().or_else(|_| format!("{rest}:6379").parse()).ok()
+                }
+                "http" | "tcp" => rest.parse().ok(),
+                _ => None,
+            };
+            return address.ok_or_else(error);
         }
         if let Ok(address) = text.parse() {
             return Ok(Address::Ip(address));
@@ -154,6 +169,30 @@ mod tests {
             "unix:",
         ] {
             assert!(text.parse::<Address>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_url_is_an_address_if_it_says_no_more() {
+        let parse = |text: &str| text.parse::<Address>().ok().map(|address| address.to_string());
+        for url in [
+            "redis://db1:6379",
+            "redis://db1",
+            "REDIS://db1:6379/0",
+            "http://db1:6379/",
+            " db1:6379\r",
+        ] {
+            assert_eq!(parse(url).as_deref(), Some("db1:6379"), "{url}");
+        }
+        assert_eq!(parse("unix:///run/k").as_deref(), Some("unix:/run/k"));
+        for url in [
+            "rediss://db1:6379",
+            "https://db1:1",
+            "redis://db1:6379/1",
+            "redis://me@db1:6379",
+            "http://db1",
+        ] {
+            assert_eq!(parse(url), None, "{url}");
         }
     }
 

@@ -8,6 +8,7 @@
 //! - [`wire`]: the frames on the network
 //! - `clock`: the time of the cluster, for nodes and routers
 //! - `span`: how long a request takes where, for OpenTelemetry
+//! - `text`: text files, as people save them
 
 mod address;
 pub mod client;
@@ -20,6 +21,8 @@ pub mod session;
 pub mod span;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod stream;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod text;
 pub mod wire;
 
 pub use address::{Address, AddressError};

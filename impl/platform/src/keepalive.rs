@@ -12,6 +12,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// How many questions may stay without an answer.
 const RETRIES: u32 = 3;
 /// How long bytes that were sent may stay unacknowledged.
+#[cfg(target_os = "linux")]
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(50);
 
 /// Has the system close the connection within a minute after the other end has vanished.
@@ -21,16 +22,16 @@ pub(crate) fn enable(stream: &TcpStream) {
         .with_interval(INTERVAL)
         .with_retries(RETRIES);
     let socket = SockRef::from(stream);
-    let enabled = socket
-        .set_tcp_keepalive(&keepalive)
-        .and_then(|()| socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX)));
+    let enabled = socket.set_tcp_keepalive(&keepalive);
+    #[cfg(target_os = "linux")]
+    let enabled = enabled.and_then(|()| socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX)));
     if let Err(error) = enabled {
         // It has just been closed.
         tracing::debug!(%error, "cannot set the keepalive of a connection");
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
     use tokio::net::TcpListener;

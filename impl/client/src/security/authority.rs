@@ -13,12 +13,15 @@ use super::files::{self, CA, CERTIFICATE, CredentialsError, KEY, TOKEN, TOKENS};
 use super::holder::Holder;
 use super::tokens::{TokenLine, Tokens};
 use crate::placement::NODES_MAX;
+use crate::text;
 use crate::wire::{AccessToken, Role};
 use katakv_core::NodeId;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
 };
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -32,6 +35,8 @@ const AUTHORITY_DAYS: u32 = 3650;
 const BACKDATED: Duration = DAY;
 
 const AUTHORITY: &str = "authority";
+/// The whole name of an authority of 0.1.0.
+const AUTHORITY_NAME: &str = "KataKV authority";
 const HOSTS: &str = "hosts";
 
 /// Which credentials a cluster needs.
@@ -41,7 +46,7 @@ pub struct Wanted {
     pub nodes: u8,
     /// Clients beside `read`, `write` and `admin`, which are always there.
     pub clients: Vec<(String, Role)>,
-    /// The directories that get a new certificate, although they have one.
+    /// The directories that get a new certificate, although they have one. `*` stands for all.
     pub renew: Vec<String>,
     /// How long a new certificate lasts.
     pub days: u32,
@@ -81,10 +86,7 @@ pub enum AuthorityError {
 /// Makes what is missing in `dir`, and renews what is asked for. Returns the names of the directories in
 /// which something is new.
 pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
-    let mut tokens = match dir.join(TOKENS).exists() {
-        true => files::read_tokens(&dir.join(TOKENS))?,
-        false => Tokens::default(),
-    };
+    let mut tokens = files::read_tokens(&dir.join(TOKENS))?;
     for line in &mut tokens.0 {
         let mut clients = wanted.clients.iter();
         if let Some((_, role)) = clients.find(|(name, _)| *name == line.name) {
@@ -96,7 +98,7 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
     if let Some(name) = wanted
         .renew
         .iter()
-        .find(|name| processes.iter().all(|(of, _)| of != *name))
+        .find(|name| *name != "*" && processes.iter().all(|(of, _)| of != *name))
     {
         let known: Vec<&str> = processes.iter().map(|(name, _)| name.as_str()).collect();
         let (name, known) = (name.clone(), known.join(", "));
@@ -107,7 +109,12 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
         let own = dir.join(name);
         let has = |file: &str| own.join(file).exists();
         let is_for_holder = files::holder_of(&own.join(CERTIFICATE)) == Some(*holder);
-        let mut is_new = !has(KEY) || !is_for_holder || wanted.renew.contains(name);
+        let mut is_new = !has(KEY)
+            || !is_for_holder
+            || wanted
+                .renew
+                .iter()
+                .any(|renewed| renewed == name || renewed == "*");
         if is_new {
             // Its key may be somewhere else. It is needed only here.
             let (ca, issuer) = match &mut authority {
@@ -125,7 +132,10 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
             };
             let certificate = certificate(*holder, &hosts, wanted.days)?.signed_by(&key, issuer)?;
             // While the authority is replaced, the file has both. The operator removes the old one at the end.
-            let accepted = fs::read_to_string(own.join(CA)).unwrap_or_default();
+            let accepted = has(CA)
+                .then(|| files::read(&own.join(CA)))
+                .transpose()?
+                .unwrap_or_default();
             if !accepted.contains(ca.trim()) {
                 write(&own.join(CA), &format!("{accepted}{ca}"), PUBLIC)?;
             }
@@ -163,7 +173,9 @@ fn hosts(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
         true => files::read(&file)?,
         false => String::new(),
     };
-    let known = LOCAL.into_iter().chain(before.lines());
+    let known = LOCAL
+        .into_iter()
+        .chain(text::entries(&before).map(|(_, host)| host));
     let mut hosts: Vec<String> = known.map(str::to_owned).chain(wanted.hosts.clone()).collect();
     hosts.sort();
     hosts.dedup();
@@ -195,23 +207,34 @@ fn open_authority(
     dir: &Path,
     changed: &mut Vec<String>,
 ) -> Result<(String, Issuer<'static, KeyPair>), AuthorityError> {
-    let mut params = CertificateParams::default();
-    params
-        .distinguished_name
-        .push(DnType::CommonName, "KataKV authority");
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-    set_lifetime(&mut params, AUTHORITY_DAYS);
+    let params = |name: &str| {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        set_lifetime(&mut params, AUTHORITY_DAYS);
+        params
+    };
     // Its last file.
     if dir.join(CA).exists() {
-        let key = read_key(&dir.join(KEY))?;
-        return Ok((files::read(&dir.join(CA))?, Issuer::new(params, key)));
+        let (key, text) = (read_key(&dir.join(KEY))?, files::read(&dir.join(CA))?);
+        let (name, certificate) = (own_name(&key), CertificateDer::from_pem_slice(text.as_bytes()));
+        let has_own_name =
+            certificate.is_ok_and(|der| der.windows(name.len()).any(|part| part == name.as_bytes()));
+        let name = if has_own_name { &name } else { AUTHORITY_NAME };
+        return Ok((text, Issuer::new(params(name), key)));
     }
     let key = new_key(&dir.join(KEY))?;
+    let params = params(&own_name(&key));
     let text = params.self_signed(&key)?.pem();
     write(&dir.join(CA), &text, PUBLIC)?;
     changed.push(AUTHORITY.to_owned());
     Ok((text, Issuer::new(params, key)))
+}
+
+/// OpenSSL finds an authority by its name. While one replaces another, the two must not have the same.
+fn own_name(key: &KeyPair) -> String {
+    format!("{AUTHORITY_NAME} {:08x}", crc32c::crc32c(key.public_key_raw()))
 }
 
 fn new_key(file: &Path) -> Result<KeyPair, AuthorityError> {
@@ -239,6 +262,9 @@ fn certificate(holder: Holder, hosts: &[String], days: u32) -> Result<Certificat
     params
         .distinguished_name
         .push(DnType::CommonName, holder.to_string());
+    // RFC 5280, §4.2.1.1 and §4.2.1.2: the ids of the authority's key and of its own.
+    params.use_authority_key_identifier_extension = true;
+    params.is_ca = IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = match holder {
         Holder::Client(_) => vec![ExtendedKeyUsagePurpose::ClientAuth],

@@ -1,7 +1,8 @@
 //! The credentials of this process, as they are on the disk now.
 
-use super::files::{CredentialsError, Files, Version};
+use super::files::{CredentialsError, Files, TOKENS, Version, read_tokens};
 use super::holder::Holder;
+use super::tokens::Tokens;
 use crate::wire::{AccessToken, Role};
 use parking_lot::Mutex;
 use rustls::pki_types::UnixTime;
@@ -29,6 +30,7 @@ struct Shared {
     dir: PathBuf,
     holder: Holder,
     files: Mutex<Arc<Files>>,
+    tokens: Mutex<Tokens>,
 }
 
 impl Credentials {
@@ -43,6 +45,7 @@ impl Credentials {
         let shared = Arc::new(Shared {
             holder: files.holder,
             files: Mutex::new(Arc::new(files)),
+            tokens: Mutex::new(read_tokens(&dir.join(TOKENS))?),
             dir: dir.clone(),
         });
         let weak = Arc::downgrade(&shared);
@@ -86,7 +89,7 @@ impl Credentials {
     /// The role that an access token gives here, if any.
     #[doc(hidden)]
     pub fn role(&self, token: &AccessToken) -> Option<Role> {
-        self.0.files().tokens.role(token)
+        self.0.tokens.lock().role(token)
     }
 }
 
@@ -104,6 +107,12 @@ impl Shared {
     /// Reads the files, and keeps the old ones if the new ones cannot be used: then the error says why.
     fn reload(&self) -> Result<(), String> {
         let dir = self.dir.display();
+        // By themselves: a revocation must not wait until somebody has mended the certificate. Where that is gone, the
+        // directory is being replaced, and a missing file says nothing.
+        let tokens = read_tokens(&self.dir.join(TOKENS)).map_err(|error| error.to_string())?;
+        if self.dir.join(super::files::CERTIFICATE).exists() {
+            *self.tokens.lock() = tokens;
+        }
         let files = Files::read(&self.dir).map_err(|error| error.to_string())?;
         if files.holder != self.holder {
             let (new, own) = (files.holder, self.holder);
@@ -231,6 +240,22 @@ mod tests {
         let [unsteady, first, again] = [(); 3].map(|()| watcher.reload(&credentials.0));
         assert!(first.is_some_and(|why| why.contains("node-1.katakv")));
         assert_eq!((unsteady, again), (None, None));
+    }
+
+    #[test]
+    fn a_token_is_revoked_also_while_the_certificate_cannot_be_used() {
+        let dir = tempfile::tempdir().unwrap();
+        let (credentials, _) = open(dir.path(), 365);
+        let token = Credentials::open(dir.path().join("write"))
+            .unwrap()
+            .token()
+            .unwrap();
+        assert_eq!(credentials.role(&token), Some(Role::Write));
+        for file in ["cert.pem", "tokens"] {
+            fs::write(credentials.dir().join(file), "").unwrap();
+        }
+        assert!(credentials.0.reload().is_err());
+        assert_eq!(credentials.role(&token), None);
     }
 
     #[test]

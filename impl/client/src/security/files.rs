@@ -9,6 +9,7 @@
 
 use super::holder::Holder;
 use super::tokens::{InvalidToken, Tokens};
+use crate::text;
 use crate::wire::AccessToken;
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
@@ -20,7 +21,7 @@ use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::version::TLS13;
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -33,7 +34,7 @@ pub(super) const TOKEN: &str = "token";
 pub(super) const TOKENS: &str = "tokens";
 
 /// No such file is longer.
-const FILE_BYTES_MAX: u64 = 1 << 20;
+const FILE_BYTES_MAX: usize = 1 << 20;
 /// A certificate that ends within this time is reported.
 const RENEW_BEFORE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
@@ -65,7 +66,6 @@ pub(super) struct Files {
     /// For HTTPS: the other end needs none.
     pub(super) https: Arc<ServerConfig>,
     pub(super) token: Option<AccessToken>,
-    pub(super) tokens: Tokens,
     /// They say when the certificate or its authority ends.
     chain: Vec<CertificateDer<'static>>,
     verifier: Arc<dyn ClientCertVerifier>,
@@ -135,14 +135,11 @@ impl Files {
         client.resumption = Resumption::disabled();
 
         let token = if file(TOKEN).exists() {
-            let token = read_secret(&file(TOKEN))?.trim().parse();
+            let text = read_secret(&file(TOKEN))?;
+            let token = String::from_iter(text::entries(&text).map(|(_, entry)| entry)).parse();
             Some(token.map_err(|why: InvalidToken| invalid(TOKEN, &why.to_string()))?)
         } else {
             None
-        };
-        let tokens = match file(TOKENS).exists() {
-            true => read_tokens(&file(TOKENS))?,
-            false => Tokens::default(),
         };
         Ok(Files {
             holder,
@@ -150,7 +147,6 @@ impl Files {
             server: Arc::new(accepting),
             https: Arc::new(https),
             token,
-            tokens,
             chain,
             verifier,
         })
@@ -183,8 +179,8 @@ fn end_before(
 /// Who the certificate in a file is for, if anybody.
 #[cfg(any(test, feature = "authority"))]
 pub(super) fn holder_of(certificate: &Path) -> Option<Holder> {
-    let text = fs::read(certificate).ok()?;
-    Holder::of(&CertificateDer::from_pem_slice(&text).ok()?)
+    let text = read(certificate).ok()?;
+    Holder::of(&CertificateDer::from_pem_slice(text.as_bytes()).ok()?)
 }
 
 /// Changes when one of the files does.
@@ -213,29 +209,31 @@ fn provider() -> CryptoProvider {
     }
 }
 
+/// A file that is missing has none.
 pub(super) fn read_tokens(file: &Path) -> Result<Tokens, CredentialsError> {
+    if !file.exists() {
+        return Ok(Tokens::default());
+    }
     Tokens::parse(&read(file)?).map_err(|line| CredentialsError::Invalid {
         file: file.to_owned(),
         problem: format!("is wrong in line {line}: a line is `NAME ROLE HASH`"),
     })
 }
 
+/// Reads a file, without the spaces around its lines.
 pub(super) fn read(path: &Path) -> Result<String, CredentialsError> {
     let failed = |why| CredentialsError::Read {
         file: path.to_owned(),
         why,
     };
-    let mut text = String::new();
     let file = File::open(path).map_err(failed)?;
     if file.metadata().map_err(failed)?.permissions().mode() & 0o002 != 0 {
         return Err(CredentialsError::Writable {
             file: path.to_owned(),
         });
     }
-    file.take(FILE_BYTES_MAX)
-        .read_to_string(&mut text)
-        .map_err(failed)?;
-    Ok(text)
+    let text = text::read(file, FILE_BYTES_MAX).map_err(failed)?;
+    Ok(text.lines().flat_map(|line| [line.trim(), "\n"]).collect())
 }
 
 /// Reads a file that only its owner may read. If that is root, its group may read it, too: so do Kubernetes and

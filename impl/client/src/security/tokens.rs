@@ -5,6 +5,7 @@
 //! billing write 5e88...
 //! ```
 
+use crate::text;
 use crate::wire::{AccessToken, Role};
 use ring::digest::{SHA256, digest};
 use std::str::FromStr;
@@ -69,9 +70,7 @@ impl Tokens {
     /// Parses the file. The error is the number of the first line that is wrong: a line may have a secret
     /// that does not belong there.
     pub(super) fn parse(text: &str) -> Result<Tokens, usize> {
-        let lines = (1..).zip(text.lines());
-        let lines = lines.filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#'));
-        let lines = lines.map(|(number, line)| TokenLine::parse(line).ok_or(number));
+        let lines = text::entries(text).map(|(number, line)| TokenLine::parse(line).ok_or(number));
         lines.collect::<Result<Vec<_>, _>>().map(Tokens)
     }
 

@@ -4,11 +4,15 @@
 //! saw. So give each concurrent client its own session.
 
 use super::token::{VERSION, later_version};
-use super::{Session, TOKEN_BYTES_MAX, TokenError};
+use super::{Session, TokenError};
+use crate::text;
 use crate::wire::greeting::Release;
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+
+/// Room for a token and comments.
+const FILE_BYTES_MAX: usize = 64 << 10;
 
 /// Why a session's file cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -43,23 +47,23 @@ pub enum SessionFileError {
     },
 }
 
-/// Reads the session in `path`; a missing file is a new session.
+/// Reads the session in `path`. A file that is missing or has nothing in it, as `mktemp` makes one, is a new session.
 pub fn load(path: &Path) -> Result<Session, SessionFileError> {
-    let mut bytes = Vec::new();
-    // One byte more than a token and its newline, to detect a longer file.
-    let read =
-        File::open(path).and_then(|file| file.take(TOKEN_BYTES_MAX as u64 + 2).read_to_end(&mut bytes));
-    match read {
-        Ok(_) => {}
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Session::default()),
-        Err(why) => {
-            return Err(SessionFileError::Read {
-                path: path.to_owned(),
-                why,
-            });
-        }
+    let text = match File::open(path).and_then(|file| text::read(file, FILE_BYTES_MAX)) {
+        Ok(text) => Vec::from_iter(text::entries(&text).map(|(_, entry)| entry)).join("\n"),
+        Err(why) => match why.kind() {
+            io::ErrorKind::NotFound => String::new(),
+            // No token, as the parser will say.
+            io::ErrorKind::InvalidData | io::ErrorKind::FileTooLarge => why.to_string(),
+            _ => {
+                let path = path.to_owned();
+                return Err(SessionFileError::Read { path, why });
+            }
+        },
+    };
+    if text.is_empty() {
+        return Ok(Session::default());
     }
-    let text = String::from_utf8_lossy(&bytes);
     if let Some(found) = later_version(&text) {
         let why = format!(
             "its token has version {found}, and katakv {} reads {VERSION}. Use the version of the program that wrote it",
@@ -68,8 +72,7 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
         let (path, why) = (path.to_owned(), io::Error::new(io::ErrorKind::Unsupported, why));
         return Err(SessionFileError::Read { path, why });
     }
-    let session = text.strip_suffix('\n').unwrap_or(&text).parse();
-    session.map_err(|why| SessionFileError::Damaged {
+    text.parse().map_err(|why| SessionFileError::Damaged {
         path: path.to_owned(),
         why,
     })
@@ -135,7 +138,7 @@ mod tests {
     fn a_damaged_file_is_an_error_and_stays_as_it_is() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("session");
-        for content in [&b""[..], b"kv1:-:", &[0xff; 40], &[b'k'; 4096]] {
+        for content in [&[0; 40][..], b"kv1:-:", &[0xff; 40], &[b'k'; 4096]] {
             fs::write(&path, content).unwrap();
             let error = load(&path).unwrap_err();
             assert!(matches!(error, SessionFileError::Damaged { .. }), "{error}");

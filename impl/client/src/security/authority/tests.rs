@@ -1,8 +1,6 @@
 use super::*;
 use crate::security::Credentials;
 use crate::security::files::Files;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
 
 fn wanted(renew: &[&str]) -> Wanted {
     Wanted {
