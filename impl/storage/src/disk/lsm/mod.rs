@@ -3,9 +3,11 @@
 //! It has no journal, because the node's log has every entry that the tables lack. It has no memtable and no
 //! threads either, because the store has its own. Each write adds tables, and is atomic and durable.
 //!
-//! `version.rs` reads the tables of one moment. `manifest.rs` checks their list at a start.
+//! `version.rs` reads the tables of one moment. `manifest.rs` checks their list at a start, and `strays.rs`
+//! their folder.
 
 mod manifest;
+mod strays;
 #[cfg(test)]
 mod tests;
 mod version;
@@ -65,6 +67,7 @@ impl LsmTree {
         let _lock = disk().lock(dir)?.ok_or(ResourceBusy)?;
         // A killed process may have left a manifest whose name is not durable. From now on the node relies on it.
         disk().sync(dir)?;
+        strays::set_aside(dir)?;
         manifest::check(dir)?;
         let writes = SequenceNumberCounter::default();
         // The first two levels are soon written again.
