@@ -4,6 +4,7 @@
 //! code ([`Code`]).
 //!
 //! - `data`: commands that read and write keys, or ask about a write
+//! - `transfer`: `export` and `import`
 //! - `admin`: commands for operators
 //! - `process`: commands that run or prepare a node, a router or a local cluster
 //! - `args`: options that several commands share
@@ -24,6 +25,7 @@ mod print;
 mod process;
 mod stderr;
 mod telemetry;
+mod transfer;
 
 pub use exit::Code;
 
@@ -43,6 +45,7 @@ use std::time::Duration;
 use telemetry::Reporting;
 use tokio::runtime::Builder;
 use tracing_subscriber::EnvFilter;
+use transfer::{export, import};
 
 const HELP: &str = "\
 Try it:
@@ -91,6 +94,8 @@ enum Command {
     Scan(scan::Args),
     Cas(write::CasArgs),
     Batch(batch::Args),
+    Export(export::Args),
+    Import(import::Args),
     AwaitLevel(await_level::Args),
     Fate(fate::Args),
     #[command(subcommand)]
@@ -117,13 +122,14 @@ enum Command {
 }
 
 impl Command {
-    /// Whether it makes directories for keys and values of clients.
+    /// Whether it makes files for keys and values of clients.
     fn keeps_data(&self) -> bool {
         matches!(
             self,
             Command::Dev(_)
                 | Command::Init(_)
                 | Command::Rebuild(_)
+                | Command::Export(_)
                 | Command::Backup(_)
                 | Command::Restore(_)
         )
@@ -138,7 +144,7 @@ pub fn main() -> ExitCode {
 /// Runs the command in `args`; the first one is the program's name. For programs that include this one.
 pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
     let words: Vec<OsString> = args.collect();
-    let matches = former::accept(Args::command()).get_matches_from(&words);
+    let matches = args::typed::with_home(former::accept(Args::command())).get_matches_from(&words);
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     former::hint_at_arguments(&words);
     let is_server = matches!(args.command, Command::Serve(_) | Command::Router(_));
@@ -185,6 +191,8 @@ fn run(command: Command) -> Result<Code, CliError> {
         Command::Scan(args) => block_on(1, scan::run(args)),
         Command::Cas(args) => block_on(1, write::cas(args)),
         Command::Batch(args) => block_on(1, batch::run(args)),
+        Command::Export(args) => block_on(1, export::run(args)),
+        Command::Import(args) => block_on(1, import::run(args)),
         Command::AwaitLevel(args) => block_on(1, await_level::run(args)),
         Command::Fate(args) => block_on(1, fate::run(args)),
         Command::Session(command) => session::run(command),

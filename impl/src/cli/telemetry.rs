@@ -9,12 +9,21 @@ use opentelemetry_otlp::{SpanExporter, WithHttpConfig};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use std::env;
+use std::error::Error;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 
-/// Where the collector is. OpenTelemetry specifies this variable, and others that count here, too.
-const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
+/// Where the collector is: the first one that is set. OpenTelemetry specifies these variables, and others that count here.
+const ENDPOINTS: [&str; 2] = [
+    "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
+    "OTEL_EXPORTER_OTLP_ENDPOINT",
+];
+const PROTOCOLS: [&str; 2] = [
+    "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL",
+    "OTEL_EXPORTER_OTLP_PROTOCOL",
+];
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -23,18 +32,32 @@ pub(super) struct Reporting(SdkTracerProvider);
 impl Reporting {
     /// `None` if no collector is named. Call it in the runtime that will do the work.
     pub(super) fn start() -> Result<Option<Reporting>, CliError> {
-        if env::var_os(ENDPOINT).is_none_or(|endpoint| endpoint.is_empty()) {
+        let is = |name, value: &str| variable(name).is_some_and(|found| found.eq_ignore_ascii_case(value));
+        let is_off = is("OTEL_SDK_DISABLED", "true") || is("OTEL_TRACES_EXPORTER", "none");
+        let named = ENDPOINTS
+            .into_iter()
+            .find_map(|name| Some((name, variable(name)?)));
+        let Some((name, endpoint)) = named.filter(|_| !is_off) else {
+            return Ok(None);
+        };
+        let protocol = PROTOCOLS.into_iter().find_map(variable);
+        if !endpoint.starts_with("http://") || protocol.is_some_and(|protocol| protocol != "http/protobuf") {
+            tracing::warn!(
+                "no spans are reported to {name}: they go by http/protobuf, and without TLS. Name a collector that passes them \
+                 on, such as http://localhost:4318"
+            );
             return Ok(None);
         }
         let client = RuntimeClient {
             client: HyperClient::with_default_connector(TIMEOUT, None),
             runtime: Handle::current(),
+            is_failing: AtomicBool::new(false),
         };
         let exporter = SpanExporter::builder()
             .with_http()
             .with_http_client(client)
             .build();
-        let exporter = exporter.map_err(|error| CliError::usage(format!("{ENDPOINT}: {error}")))?;
+        let exporter = exporter.map_err(|error| CliError::usage(format!("{name}: {error}")))?;
         let mut resource = Resource::builder();
         if env::var_os("OTEL_SERVICE_NAME").is_none() {
             resource = resource.with_service_name("katakv");
@@ -58,11 +81,18 @@ impl Reporting {
     }
 }
 
+/// An empty variable is not set.
+fn variable(name: &str) -> Option<String> {
+    Some(env::var(name).ok()?.trim().to_owned()).filter(|value| !value.is_empty())
+}
+
 /// Sends the reports, which come from a thread without a runtime, in the runtime of this process.
 #[derive(Debug)]
 struct RuntimeClient {
     client: HyperClient,
     runtime: Handle,
+    /// A collector that is away is reported once.
+    is_failing: AtomicBool,
 }
 
 impl HttpClient for RuntimeClient {
@@ -74,10 +104,29 @@ impl HttpClient for RuntimeClient {
         'a: 'b,
         Self: 'b,
     {
-        let client = self.client.clone();
+        let (client, uri) = (self.client.clone(), request.uri().clone());
         let sent = self
             .runtime
             .spawn(async move { client.send_bytes(request).await });
-        Box::pin(async move { sent.await? })
+        Box::pin(async move {
+            let response = sent.await?;
+            let failure = match &response {
+                Ok(response) => (!response.status().is_success()).then(|| response.status().to_string()),
+                Err(error) => std::iter::successors(Some(&**error as &dyn Error), |error| (*error).source())
+                    .last()
+                    .map(ToString::to_string),
+            };
+            let (host, port) = (uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(80));
+            let collector = format!("the collector at {host}:{port}{}", uri.path());
+            match (
+                self.is_failing.swap(failure.is_some(), Ordering::Relaxed),
+                failure,
+            ) {
+                (false, Some(why)) => tracing::warn!("spans are lost: {collector} does not take them: {why}"),
+                (true, None) => tracing::info!("{collector} takes spans again"),
+                _ => {}
+            }
+            response
+        })
     }
 }

@@ -17,6 +17,8 @@
 //!
 //! [`EXAMPLE`] explains every key; `katakv config` prints it.
 
+#[doc(hidden)]
+pub mod typed;
 mod unknown_keys;
 mod values;
 
@@ -25,10 +27,11 @@ use katakv_client::Address;
 use katakv_client::client::ReadPreference;
 use katakv_client::placement::{Nodes, PlacementError};
 use katakv_client::security::SecuritySettings;
+use katakv_client::text;
 use katakv_client::wire::ClusterId;
 use katakv_core::NodeId;
 use serde::Deserialize;
-use std::io::Read;
+use std::io::ErrorKind;
 use std::num::{NonZeroU32, NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -39,7 +42,7 @@ use values::{from_text, one_or_more, unless_empty};
 pub const EXAMPLE: &str = include_str!("example.toml");
 
 /// How long a file may be. It may also be a pipe or a device, which need not end.
-const FILE_BYTES_MAX: u64 = 1 << 20;
+const FILE_BYTES_MAX: usize = 1 << 20;
 
 /// Why a file is not a valid configuration. Correct it; `katakv config` prints an example.
 #[derive(Debug, thiserror::Error)]
@@ -112,8 +115,9 @@ pub struct ConfigFile {
 pub struct NodeSection {
     pub id: Option<u8>,
     pub data: Option<PathBuf>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "one_or_more")]
     listen: Vec<Address>,
+    #[serde(default, deserialize_with = "unless_empty")]
     http: Option<Address>,
     #[serde(default, deserialize_with = "unless_empty")]
     redis: Option<Address>,
@@ -174,12 +178,10 @@ impl ConfigFile {
     /// # Errors
     /// [`ConfigError`]
     pub fn load(path: &Path) -> Result<ConfigFile, ConfigError> {
-        let mut text = String::new();
-        let mut file = std::fs::File::open(path)?.take(FILE_BYTES_MAX + 1);
-        if file.read_to_string(&mut text)? as u64 > FILE_BYTES_MAX {
-            return Err(ConfigError::TooLong);
+        match text::read(std::fs::File::open(path)?, FILE_BYTES_MAX) {
+            Err(error) if error.kind() == ErrorKind::FileTooLarge => Err(ConfigError::TooLong),
+            text => text?.parse(),
         }
-        text.parse()
     }
 
     /// The nodes, and which partitions they hold.
@@ -256,9 +258,14 @@ impl FromStr for ConfigFile {
     type Err = ConfigError;
 
     fn from_str(text: &str) -> Result<ConfigFile, ConfigError> {
+        let wrong = <toml::de::Error as serde::de::Error>::custom::<String>;
+        let text = &typed::with_numbers(text).map_err(wrong)?;
         let former_keys = unknown_keys::check(&text.parse()?)?;
         // Parsed from the text, not from the table: only then do errors name the line.
-        let file: ConfigFile = toml::from_str(text)?;
+        let mut file: ConfigFile = toml::from_str(text)?;
+        for path in [&mut file.node.data, &mut file.security.credentials] {
+            *path = path.take().map(typed::path).transpose().map_err(wrong)?;
+        }
         file.parse_nodes()?;
         Ok(ConfigFile { former_keys, ..file })
     }

@@ -40,7 +40,8 @@ pub(super) fn one_or_more<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
         }
 
         fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Vec<Address>, E> {
-            Ok(vec![text.parse().map_err(E::custom)?])
+            let address = (!text.is_empty()).then(|| text.parse().map_err(E::custom));
+            address.into_iter().collect()
         }
 
         fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Vec<Address>, A::Error> {

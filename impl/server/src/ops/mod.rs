@@ -6,8 +6,31 @@ pub(crate) mod http;
 #[doc(hidden)]
 pub mod status;
 
+use std::ffi::OsStr;
+use std::io;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+
 /// Tells systemd, if it started this process, that it is ready.
 pub(crate) fn report_ready() {
-    // Without systemd there is nobody to hear it.
-    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
+    let Some(socket) = std::env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty()) else {
+        return;
+    };
+    let send = || {
+        let sender = UnixDatagram::unbound()?;
+        sender.set_nonblocking(true)?;
+        sender.send_to_addr(b"READY=1\n", &notify_address(&socket)?)
+    };
+    if let Err(error) = send() {
+        tracing::warn!(%error, "cannot tell NOTIFY_SOCKET {} that this process is ready", socket.display());
+    }
+}
+
+/// A name that begins with `@` is an abstract one.
+fn notify_address(socket: &OsStr) -> io::Result<SocketAddr> {
+    #[cfg(target_os = "linux")]
+    if let Some(name) = socket.as_encoded_bytes().strip_prefix(b"@") {
+        use std::os::linux::net::SocketAddrExt;
+        return SocketAddr::from_abstract_name(name);
+    }
+    SocketAddr::from_pathname(socket)
 }

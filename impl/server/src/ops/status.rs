@@ -1,6 +1,6 @@
 //! The state of a cluster, partition by partition, and as JSON: for `katakv status` and the status page.
 
-use katakv_client::wire::{ClusterStatus, PartitionStatus, Status};
+use katakv_client::wire::{ClusterStatus, FollowerLag, PartitionStatus, Status};
 use katakv_core::{Epoch, NodeId, Partition};
 use serde_json::{Value, json};
 
@@ -13,6 +13,23 @@ pub struct PartitionView<'a> {
     pub leader: Option<NodeId>,
     /// The leader's status: it knows how far its followers are behind.
     pub led: Option<&'a PartitionStatus>,
+}
+
+impl PartitionView<'_> {
+    /// Whether the follower may have more than its leader knows of: it is away, or has confirmed nothing to this leader.
+    pub fn may_lack_less(&self, lag: &FollowerLag) -> bool {
+        let is_up = self
+            .replicas
+            .get(usize::from(lag.node.0))
+            .is_some_and(Option::is_some);
+        lag.entries > 0 && (!is_up || self.led.is_some_and(|led| lag.entries == led.last.index.0))
+    }
+
+    /// How many of its replicas are being rebuilt.
+    pub fn learners(&self) -> usize {
+        let replicas = self.replicas.iter().flatten();
+        replicas.filter(|replica| !replica.membership.is_voter()).count()
+    }
 }
 
 /// The partitions, in order.
@@ -76,7 +93,7 @@ fn of_partition(of: PartitionView<'_>) -> Value {
     let behind = of.led.map(|led| {
         let followers = led.followers.iter();
         let json = followers
-            .map(|lag| json!({ "node": lag.node.to_string(), "entries": lag.entries, "bytes": lag.bytes }));
+            .map(|lag| json!({ "node": lag.node.to_string(), "entries": lag.entries, "bytes": lag.bytes, "at_most": of.may_lack_less(lag) }));
         json.collect::<Vec<_>>()
     });
     json!({
@@ -93,7 +110,7 @@ fn of_partition(of: PartitionView<'_>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_client::wire::{ClusterId, DiskUsage, FollowerLag};
+    use katakv_client::wire::{ClusterId, DiskUsage};
     use katakv_core::{EntryId, Index};
 
     #[test]
@@ -135,7 +152,7 @@ mod tests {
             "epoch": 2,
             "leader_for_ms": 700,
             "unreplicated": 5,
-            "behind": [{ "node": "n2", "entries": 6, "bytes": 800 }],
+            "behind": [{ "node": "n2", "entries": 6, "bytes": 800, "at_most": true }],
             "replicas": [{
                 "node": "n1",
                 "last": "e2:13",

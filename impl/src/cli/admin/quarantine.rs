@@ -5,6 +5,7 @@ use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::Subcommand;
 use katakv_client::client::{Client, Error, Reapplied, Reapply};
+use katakv_client::text::{self, Lines};
 use katakv_core::{Entry, EntryId, NodeId, Partition, Payload};
 use katakv_storage::disk::directory;
 use serde::de::DeserializeOwned;
@@ -207,9 +208,15 @@ async fn apply(file: &Path, client: &Client) -> Result<Code, CliError> {
 
 /// A file with JSON in each line.
 fn read_lines<T: DeserializeOwned>(file: &Path) -> Result<Vec<T>, CliError> {
-    let text = std::fs::read_to_string(file).map_err(failed_at(file))?;
-    let lines: Result<Vec<T>, _> = text.lines().map(serde_json::from_str).collect();
-    lines.map_err(failed_at(file))
+    let lines = std::fs::File::open(file).and_then(|file| Lines::new(file, usize::MAX));
+    let mut all = Vec::new();
+    for line in lines.map_err(failed_at(file))? {
+        let (number, line) = line.map_err(failed_at(file))?;
+        let parsed = text::content(&line).map(serde_json::from_str).transpose();
+        let wrong = |error| failed_at(file)(format!("line {number}: {error}").replace("at line 1 ", "at "));
+        all.extend::<Option<T>>(parsed.map_err(wrong)?);
+    }
+    Ok(all)
 }
 
 /// For `map_err`: names the file.

@@ -3,9 +3,9 @@
 use crate::cli::config;
 use crate::cli::exit::CliError;
 use clap::builder::{OsStringValueParser, TypedValueParser};
-use katakv_server::config::ConfigFile;
+use katakv_server::config::{ConfigFile, typed};
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{self, Path, PathBuf};
 
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct ConfigFileArg {
@@ -16,10 +16,10 @@ pub(crate) struct ConfigFileArg {
 }
 
 /// Clap's own message about an empty path does not name the variable.
-fn file(path: OsString) -> Result<PathBuf, &'static str> {
+fn file(path: OsString) -> Result<PathBuf, String> {
     match path.is_empty() {
-        true => Err("name a file, or unset the variable KATAKV_CONFIG if it is empty"),
-        false => Ok(path.into()),
+        true => Err("name a file, or unset the variable KATAKV_CONFIG if it is empty".to_owned()),
+        false => typed::path(path.into()),
     }
 }
 
@@ -28,6 +28,13 @@ impl ConfigFileArg {
     pub(crate) fn repeated(&self) -> String {
         let option = |file: &PathBuf| format!(" --config {}", file.display());
         self.config.as_ref().map_or_else(String::new, option)
+    }
+
+    /// Where the data of a node is, if `data` is a relative path to it from the file, and not from here.
+    pub(crate) fn data_beside(&self, data: &Path) -> Option<PathBuf> {
+        let beside = path::absolute(self.config.as_ref()?.parent()?.join(data)).ok()?;
+        let is_elsewhere = beside.canonicalize().ok() != data.canonicalize().ok();
+        (is_elsewhere && beside.join("wal").is_dir()).then_some(beside)
     }
 
     pub(crate) fn load(&self) -> Result<Option<ConfigFile>, CliError> {

@@ -2,11 +2,12 @@
 
 use super::config_file::ConfigFileArg;
 use crate::cli::exit::CliError;
+use crate::cli::print;
 use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_server::server::ServerConfig;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct NodeArgs {
@@ -47,6 +48,17 @@ impl NodeArgs {
             .clone()
             .or(section.data)
             .ok_or_else(|| missing("data"))?;
+        if let Some(beside) = self.config.data_beside(&data)
+            && !data.join("wal").exists()
+        {
+            let (beside, here) = (beside.display(), absolute(&data));
+            print::note(format_args!(
+                "katakv: a relative path begins where the process is started, so the data directory is {}. But a node's data \
+                 lies beside the configuration. If it is this node's, use --data {beside}",
+                here.display()
+            ));
+        }
+        let data = absolute(&data);
         let mut config = match file {
             Some(file) => file.server(NodeId(id), data),
             None => {
@@ -57,6 +69,11 @@ impl NodeArgs {
         config.cluster = self.cluster.unwrap_or(config.cluster);
         Ok(config)
     }
+}
+
+/// So that every message says where the data is looked for.
+fn absolute(data: &Path) -> PathBuf {
+    std::path::absolute(data).unwrap_or_else(|_| data.to_owned())
 }
 
 #[cfg(test)]
@@ -84,7 +101,7 @@ mod tests {
         assert_eq!(config(&[]).unwrap().id, NodeId(0));
         let other = config(&["--id", "2", "--data", "other", "--cluster", "a7"]).unwrap();
         assert_eq!((other.id, other.cluster), (NodeId(2), ClusterId(0xa7)));
-        assert_eq!(other.data, PathBuf::from("other"));
+        assert_eq!(other.data, std::env::current_dir().unwrap().join("other"));
 
         std::fs::write(&path, EXAMPLE.replace("\nid = 0", "\n")).unwrap();
         let error = config(&[]).unwrap_err();

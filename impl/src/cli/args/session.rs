@@ -8,12 +8,12 @@ use std::path::PathBuf;
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Session")]
 pub(crate) struct SessionArgs {
-    /// Keep the session token in FILE; a missing file starts a new session
+    /// Keep the session token in FILE; a missing or empty file starts a new session
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
     session: Option<PathBuf>,
 
     /// Use this session token, as printed by an earlier command; the new token is printed
-    #[arg(long, value_name = "TOKEN")]
+    #[arg(long, value_name = "TOKEN", value_parser = |text: &str| text.trim().parse::<Session>())]
     token: Option<Session>,
 
     /// If entries that the session has seen are LOST, forget them and go on

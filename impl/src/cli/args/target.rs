@@ -2,6 +2,7 @@
 
 use super::config_file::ConfigFileArg;
 use super::security::CredentialsArgs;
+use crate::cli::args::typed;
 use crate::cli::exit::CliError;
 use katakv_client::Address;
 use katakv_client::client::{Client, ClientOptions, ReadPreference};
@@ -29,7 +30,7 @@ pub(crate) struct Target {
     config: ConfigFileArg,
 
     /// How long to try each request, in milliseconds. Some commands send several: `scan` sends one for each page
-    #[arg(long, value_name = "MS", default_value_t = 5000)]
+    #[arg(long, value_name = "MS", value_parser = typed::ms, default_value_t = 5000)]
     timeout_ms: u32,
 
     #[command(flatten)]

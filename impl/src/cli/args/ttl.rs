@@ -1,6 +1,7 @@
 //! A time to live as people write it: `30s`.
 
 use katakv_core::limits::TTL_MS_MAX;
+use katakv_server::config::typed;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -18,12 +19,8 @@ impl FromStr for Ttl {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Ttl, String> {
-        let time = humantime::parse_duration(text).ok();
-        let time = time.filter(|time| time.subsec_nanos().is_multiple_of(1_000_000));
-        let time = time.ok_or("a time to live looks like 500ms, 30s, 15m, 12h or 7d")?;
-        // `M` is a month there, and a slip of the hand for minutes.
+        let time = typed::duration(text).map_err(|why| format!("a time to live looks like 30s. {why}"))?;
         match u64::try_from(time.as_millis()) {
-            _ if text.contains('M') => Err("write `m` for minutes, or `30d` for a month".to_owned()),
             Ok(ms @ 1..=TTL_MS_MAX) => Ok(Ttl(ms)),
             _ => Err(format!(
                 "a time to live is between 1ms and {}d",

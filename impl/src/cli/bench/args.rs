@@ -4,6 +4,7 @@ use crate::bench::Workload;
 use crate::bench::systems::ReadLevel;
 use crate::cli::args::level::Level;
 use crate::cli::args::target::Target;
+use crate::cli::args::typed;
 use crate::cli::process::dev::{PORT_MAX, recording};
 use clap::value_parser;
 use std::ffi::OsString;
@@ -56,15 +57,15 @@ pub(crate) struct Args {
     )]
     pub(super) clients: Vec<u16>,
     /// How long each run is measured, in seconds
-    #[arg(long, value_name = "S", default_value_t = 5, value_parser = value_parser!(u16).range(1..=3600))]
+    #[arg(long, value_name = "S", default_value_t = 5, value_parser = typed::seconds::<1, 3600>)]
     pub(super) seconds: u16,
     /// How long the load runs before that, in seconds
-    #[arg(long, value_name = "S", default_value_t = 1)]
+    #[arg(long, value_name = "S", default_value_t = 1, value_parser = typed::seconds::<0, 65535>)]
     pub(super) warm_up: u16,
     /// The size of a value
     #[arg(
         long, value_name = "BYTES,...", value_delimiter = ',', default_value = "256",
-        value_parser = value_parser!(u32).range(1..=1_000_000)
+        value_parser = typed::bytes::<1_000_000>
     )]
     pub(super) value_bytes: Vec<u32>,
     /// How many different keys

@@ -43,7 +43,7 @@ pub(crate) fn run(Command::Merge(args): Command) -> Result<Code, CliError> {
 /// A token, or the token in a file. The file must exist: a missing one would stand for a client that has seen
 /// nothing.
 fn read(text: &str) -> Result<Session, CliError> {
-    match (text.parse(), Path::new(text)) {
+    match (text.trim().parse(), Path::new(text)) {
         (Ok(session), _) => Ok(session),
         (Err(_), path) if path.exists() => Ok(session::load(path)?),
         (Err(error), _) => Err(CliError::usage(format!(

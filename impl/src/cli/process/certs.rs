@@ -1,5 +1,6 @@
 //! `certs`: makes the credentials of a cluster.
 
+use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::value_parser;
@@ -22,6 +23,7 @@ use std::path::PathBuf;
 #[command(after_help = "\
 Examples:
   katakv certs ./credentials
+  katakv certs ./credentials --renew
   katakv certs ./credentials --renew node1
   katakv certs ./credentials --client billing=write
   katakv certs ./credentials --host db.example.com --host 10.0.0.7
@@ -37,11 +39,11 @@ pub(crate) struct Args {
     /// One more client, with an access token of its own; may be repeated
     #[arg(long, value_name = "NAME=ROLE", value_parser = client)]
     client: Vec<(String, Role)>,
-    /// Make a new certificate for this directory; may be repeated
-    #[arg(long, value_name = "NAME")]
+    /// Make a new certificate for this directory; may be repeated. Without a name: for all of them
+    #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "*")]
     renew: Vec<String>,
     /// How long a new certificate lasts, in days
-    #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = value_parser!(u32).range(1..=3650))]
+    #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = typed::days)]
     days: u32,
     /// Where browsers and clients of Redis find the routers and nodes: a name or an IP address; may be
     /// repeated. Clients of KataKV need none. `localhost` is always there. Certificates that exist already

@@ -3,6 +3,7 @@
 use crate::cli::args::config_file::ConfigFileArg;
 use crate::cli::args::security::ServerSecurityArgs;
 use crate::cli::args::target::nodes_of;
+use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::process::shutdown;
 use katakv_client::Address;
@@ -36,7 +37,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "ADDR", required_unless_present = "config")]
     node: Vec<Address>,
     /// How long to try to get a node's answer, in milliseconds [default: 5000]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = typed::ms)]
     timeout_ms: Option<u32>,
     /// Which replica reads go to first: a node's number, `nearest`, or `follower` [default: follower]
     #[arg(long, value_name = "NODE")]

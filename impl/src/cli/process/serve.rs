@@ -3,6 +3,7 @@
 use crate::cli::args::node::NodeArgs;
 use crate::cli::args::security::ServerSecurityArgs;
 use crate::cli::args::target::with_addresses;
+use crate::cli::args::typed;
 use crate::cli::block_on;
 use crate::cli::config::raise_small_reserve;
 use crate::cli::exit::{CliError, Code};
@@ -46,28 +47,28 @@ pub(crate) struct Args {
     #[arg(long, value_name = "ADDR")]
     redis: Option<Address>,
     /// How often a leader sends heartbeats, in milliseconds
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = typed::ms)]
     heartbeat_ms: Option<u32>,
     /// The shortest election timeout, in milliseconds: a follower that hears no leader for that long
     /// campaigns
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = typed::ms)]
     election_min_ms: Option<u32>,
     /// The longest election timeout, in milliseconds. Each timeout is random, between the shortest and the
     /// longest
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = typed::ms)]
     election_max_ms: Option<u32>,
     /// Record every event of this node in DIR, for `katakv-conformance validate`. All nodes may share the
     /// directory
     #[arg(long, value_name = "DIR")]
     record: Option<PathBuf>,
     /// Stop recording at this size, in MiB. The node goes on
-    #[arg(long, value_name = "MIB", default_value_t = 1024, requires = "record")]
+    #[arg(long, value_name = "MIB", value_parser = typed::mib, default_value_t = 1024, requires = "record")]
     record_mib: u32,
     /// How many threads share the partitions [default: one for every two cores]
     #[arg(long, value_name = "N")]
     workers: Option<NonZeroUsize>,
     /// Reject writes, except deletes, while the disk has less free space than this, in MiB; 0 for no reserve
-    #[arg(long, value_name = "MIB")]
+    #[arg(long, value_name = "MIB", value_parser = typed::mib)]
     disk_reserve_mib: Option<u32>,
     #[command(flatten)]
     security: ServerSecurityArgs,
@@ -182,11 +183,11 @@ mod tests {
         assert!(unit.lines().any(|line| line == setting), "{unit}");
     }
 
-    /// `init` writes the file `origin` last. Without it, `init` or `rebuild` has to run again.
+    /// `init` writes the file `origin` last. Without it, `init` has to run again.
     #[test]
     fn in_kubernetes_a_directory_that_is_not_finished_is_made_again() {
         let manifests = include_str!("../../../deploy/kubernetes.yaml");
-        assert!(manifests.contains("test -e /var/lib/katakv/node/origin || katakv \"$EMPTY_VOLUME\""));
+        assert!(manifests.contains("test -e /var/lib/katakv/node/origin || katakv init --wait-for-all"));
     }
 
     /// A rebuild gives up the data of this node.

@@ -58,12 +58,12 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
             ));
         }
     }
-    for led in partitions(status).filter_map(|of| of.led) {
+    for (of, led) in partitions(status).filter_map(|of| of.led.map(|led| (of, led))) {
         let partition = led.partition;
-        for FollowerLag { node, entries, bytes } in led.followers.iter().filter(|lag| lag.entries > 0) {
-            let size = size(*bytes);
+        for lag @ FollowerLag { node, entries, bytes } in led.followers.iter().filter(|lag| lag.entries > 0) {
+            let (bound, size) = (if of.may_lack_less(lag) { "at most " } else { "" }, size(*bytes));
             warnings.push(format!(
-                "behind: {node} lacks {entries} entries of {partition}, about {size}"
+                "behind: {node} lacks {bound}{entries} entries of {partition}, about {size}"
             ));
         }
         if let entries @ 1.. = led.unreplicated {
@@ -85,6 +85,12 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
                 "restarted: {node} asks its peers what it had promised in {recalling} of {all} partitions"
             ));
         }
+    }
+    if let stuck @ 1.. = partitions(status).filter(|of| of.learners() > 1).count() {
+        warnings.push(format!(
+            "stuck: in {stuck} partitions two replicas have lost their data, and the third may lack acknowledged writes. If a \
+             node has the wrong directory, start it with the right one. Otherwise keep the third one's, and restore a backup"
+        ));
     }
     warnings.extend(status.failures.iter().map(|failure| format!("down: {failure}")));
     warnings

@@ -1,0 +1,25 @@
+//! A file that a command reads, or `-` for stdin.
+
+use crate::cli::exit::CliError;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+pub(crate) fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {
+    Ok(match file == Path::new("-") {
+        true => Box::new(io::stdin()),
+        false => Box::new(File::open(file).map_err(unreadable(file))?),
+    })
+}
+
+pub(crate) fn name(file: &Path) -> String {
+    match file == Path::new("-") {
+        true => "stdin".to_owned(),
+        false => file.display().to_string(),
+    }
+}
+
+/// For `map_err`.
+pub(crate) fn unreadable(file: &Path) -> impl Fn(io::Error) -> CliError {
+    move |error| CliError::failed(format!("cannot read {}: {error}", name(file)))
+}

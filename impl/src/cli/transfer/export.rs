@@ -1,0 +1,115 @@
+//! `export`: keys as JSON Lines.
+
+use super::Progress;
+use super::record::Record;
+use crate::cli::args::target::Target;
+use crate::cli::exit::{CliError, Code};
+use crate::cli::print;
+use futures_util::future::try_join_all;
+use katakv_client::client::{Client, Error, any_key_in};
+use katakv_client::session::Session;
+use katakv_core::limits::SCAN_KEYS_MAX;
+use katakv_core::{Bytes, Partition};
+use katakv_storage::disk::directory;
+use std::fs::{self, File};
+use std::io::{self, BufWriter, ErrorKind, Write};
+use std::path::{Path, PathBuf};
+
+/// How many keys are read at a time.
+const READS_MAX: usize = 256;
+
+/// Write keys, values and deadlines as JSON Lines
+///
+/// Each line is one key: {"key":"a","value":"1","expires_ms":1800000000000}. What is not UTF-8 stands in
+/// `key_base64` or `value_base64`. `expires_ms` counts from 1970, and is there if the key has a time to live.
+///
+/// The export has every write that was acknowledged at level quorum before it began. Later ones may be in it or not: for
+/// one state of each partition, use `katakv backup`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  katakv export keys.jsonl
+  katakv export --prefix user. | jq -r .key
+  katakv export --router old:7100 | katakv import - --router new:7100")]
+pub(crate) struct Args {
+    /// The file, or - for stdout. It gets its name when it is complete
+    #[arg(default_value = "-")]
+    file: PathBuf,
+    /// Only the keys that begin with this
+    #[arg(long, default_value = "", hide_default_value = true)]
+    prefix: String,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
+    let (client, file) = (args.target.client(None)?, &args.file);
+    let failed = |error: io::Error| match error.kind() {
+        ErrorKind::BrokenPipe => CliError::new(Code::NotReported, ""),
+        _ => CliError::failed(format!("cannot write {}: {error}", file.display())),
+    };
+    let write = async |to: &mut dyn Write| export(&client, &args.prefix, to, failed).await;
+    let progress = if file == Path::new("-") {
+        write(&mut io::stdout().lock()).await?
+    } else if fs::symlink_metadata(file).is_ok_and(|found| !found.is_file()) {
+        // A pipe, a device or a link must not be replaced.
+        write(&mut File::create(file).map_err(failed)?).await?
+    } else {
+        let unfinished = directory::with_suffix(file, ".unfinished");
+        let _ = fs::remove_file(&unfinished);
+        let mut new = File::create_new(&unfinished).map_err(failed)?;
+        let written = write(&mut new).await.and_then(|progress| {
+            let named = new.sync_all().and_then(|()| fs::rename(&unfinished, file));
+            named.and_then(|()| directory::sync_name(file)).map_err(failed)?;
+            Ok(progress)
+        });
+        written.inspect_err(|_| drop(fs::remove_file(&unfinished)))?
+    };
+    print::note(progress.text());
+    Ok(Code::Ok)
+}
+
+async fn export(
+    client: &Client,
+    prefix: &str,
+    to: &mut dyn Write,
+    failed: impl Fn(io::Error) -> CliError,
+) -> Result<Progress, CliError> {
+    let (mut to, mut progress) = (BufWriter::new(to), Progress::new("exported"));
+    // The session learns how far each leader is. From then on any replica may answer.
+    let mut session = Session::default();
+    for partition in Partition::all() {
+        client
+            .get_linearizable(&mut session, any_key_in(partition))
+            .await?;
+    }
+    let mut cursor = None;
+    loop {
+        let page = client
+            .scan(&mut session, prefix, cursor.as_ref(), SCAN_KEYS_MAX)
+            .await?;
+        for items in page.items.chunks(READS_MAX) {
+            let reads = items.iter().map(|(key, _)| read(client, session.clone(), key));
+            let records = Vec::from_iter(try_join_all(reads).await?.into_iter().flatten());
+            for record in &records {
+                writeln!(to, "{}", record.to_line()).map_err(&failed)?;
+            }
+            progress.add(records.len());
+        }
+        cursor = page.next;
+        if cursor.is_none() {
+            return to.flush().map(|()| progress).map_err(failed);
+        }
+    }
+}
+
+/// A page of a scan has no deadlines. A read has the value and the deadline of one moment.
+async fn read(client: &Client, mut session: Session, key: &Bytes) -> Result<Option<Record>, Error> {
+    let found = client.get(&mut session, key.clone()).await?;
+    let (key, expires_ms) = (key.clone(), found.expires_ms);
+    Ok(found.value.map(|value| Record {
+        key,
+        value,
+        expires_ms,
+    }))
+}

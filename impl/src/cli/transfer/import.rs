@@ -1,0 +1,104 @@
+//! `import`: keys from JSON Lines, or from Redis.
+
+use super::record::{LINE_BYTES_MAX, Record};
+use super::redis;
+use super::writer::Writer;
+use crate::cli::args::{input, target::Target};
+use crate::cli::exit::{CliError, Code};
+use crate::cli::print;
+use katakv_client::text::{self, Lines};
+use katakv_platform::unix_ms;
+use std::path::{Path, PathBuf};
+use std::thread;
+use tokio::sync::mpsc::{Sender, channel};
+
+/// Read keys from JSON Lines, or copy the strings of a Redis server
+///
+/// The lines are those of `katakv export`: {"key":"a","value":"1","expires_ms":1800000000000}, with `key_base64` or
+/// `value_base64` for what is not UTF-8. Each key is put at level quorum, and replaces one that exists. A key whose
+/// deadline has passed by this machine's clock is left out.
+///
+/// After an interruption, run the same command again. A bad line ends the import with exit code 2: all lines before it are
+/// imported, and none after it.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  katakv import keys.jsonl
+  gunzip -c keys.jsonl.gz | katakv import -
+  katakv import --from-redis localhost:6379
+  REDISCLI_AUTH=secret katakv import --from-redis rediss://user@cache.example.com:6380/2")]
+pub(crate) struct Args {
+    /// The file, or - for stdin
+    #[arg(required_unless_present = "from_redis", conflicts_with = "from_redis")]
+    file: Option<PathBuf>,
+    /// Copy the strings of this server with their times to live, and count the keys of other types: HOST:PORT, unix:PATH,
+    /// or a URL. The password may be in REDISCLI_AUTH, and the authority for rediss:// in SSL_CERT_FILE
+    #[arg(long, value_name = "ADDR")]
+    from_redis: Option<String>,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
+    let mut writer = Writer::new(args.target.client(None)?);
+    let imported = match (args.file, args.from_redis) {
+        (Some(file), _) => from_file(file, &mut writer).await,
+        (None, address) => redis::copy(&address.unwrap_or_default(), &mut writer).await,
+    };
+    print::note(writer.summary());
+    imported.map(|()| Code::Ok)
+}
+
+async fn from_file(file: PathBuf, writer: &mut Writer) -> Result<(), CliError> {
+    // A pipe may be silent for long, and the connections need this thread meanwhile.
+    let (sender, mut parts) = channel(2);
+    let reader = thread::Builder::new().spawn(move || read(&file, &sender));
+    let reader = reader.map_err(CliError::failed)?;
+    while let Some(records) = parts.recv().await {
+        for record in records {
+            writer.add(record).await?;
+        }
+    }
+    writer.flush().await?;
+    reader.join().expect("reading does not panic")
+}
+
+/// Sends the records up to the first bad line, in parts of about a megabyte.
+fn read(file: &Path, parts: &Sender<Vec<Record>>) -> Result<(), CliError> {
+    let lines = Lines::new(input::open(file)?, LINE_BYTES_MAX).map_err(input::unreadable(file))?;
+    let (mut part, mut bytes, mut result) = (Vec::new(), 0, Ok(()));
+    for line in lines {
+        let record = line
+            .map_err(|error| error.to_string())
+            .and_then(|(number, line)| {
+                bytes += line.len();
+                let record = text::content(&line).map(parse).transpose();
+                record.map_err(|why| format!("line {number}: {why}"))
+            });
+        match record {
+            Ok(record) => part.extend(record),
+            Err(why) => {
+                let name = input::name(file);
+                let why = format!(
+                    "{name}: {why}\nThe lines before it are imported. Correct it, and run the import again"
+                );
+                result = Err(CliError::new(Code::Usage, why));
+                break;
+            }
+        }
+        if bytes >= 1 << 20 {
+            bytes = 0;
+            if parts.blocking_send(std::mem::take(&mut part)).is_err() {
+                break;
+            }
+        }
+    }
+    // If nobody takes it, the import has failed for another reason.
+    let _ = parts.blocking_send(part);
+    result
+}
+
+fn parse(line: &str) -> Result<Record, String> {
+    let record = Record::from_line(line)?;
+    record.beyond_limits(unix_ms()).map_or(Ok(record), Err)
+}
