@@ -20,11 +20,11 @@ esac
 
 /// Makes the project. Only the script `$2` is the real one, which is in `$1`.
 const PROJECT: &str = r#"
-mkdir -p programs project/.ci project/conformance/{faults,redis} project/model/core/src project/target/release
+mkdir -p programs project/.ci project/conformance/{faults,operators,redis} project/model/core/src project/target/release
 printf %s "$PROGRAM" > program
 chmod +x program
-for name in programs/{apt-get,cargo,chromedriver,chromium,git,go,mkfs.ext4,npm,python3,redis-cli,redis-server,shellcheck,tclsh,xz} \
-    project/.ci/{audit,follow,links,promises,purity,run,scripts} project/conformance/{faults/run,redis/run,redis/programs} project/target/release/katakv; do
+for name in programs/{apt-get,cargo,chromedriver,chromium,curl,git,go,mkfs.ext4,npm,openssl,python3,redis-cli,redis-server,shellcheck,tclsh,xz} \
+    project/.ci/{audit,follow,links,promises,purity,run,scripts} project/conformance/{faults/run,operators/run,redis/run,redis/programs} project/target/release/katakv; do
     ln -s "$PWD/program" "$name"
 done
 cp --remove-destination "$1/$2" "project/$2"

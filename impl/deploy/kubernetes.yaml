@@ -1,13 +1,10 @@
-# A cluster of three nodes with TLS, and two routers. specs/deployment.md says how to make the secrets, how to start
-# it for the first time, and what to do when a volume is lost.
+# A cluster of three nodes with TLS, and two routers. specs/deployment.md says how to make the secrets, and how to
+# restart the nodes.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: katakv
 data:
-  # What a node does with an empty volume. `init` starts a new cluster. From then on it is `rebuild`: the node has
-  # lost its data, and must not vote before it has everything again.
-  empty-volume: init
   cluster.toml: |
     cluster = "0000000000000001"
     nodes = ["katakv-0.katakv:7101", "katakv-1.katakv:7101", "katakv-2.katakv:7101"]
@@ -53,7 +50,10 @@ metadata:
 spec:
   serviceName: katakv
   replicas: 3
+  # No node is ready without another one.
   podManagementPolicy: Parallel
+  # A rolling update would not ask the budget, and take a node away while another one is down. `roll`, beside this file, asks.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app: katakv, tier: node}
   template:
@@ -80,27 +80,31 @@ spec:
           image: &image registry.example/katakv:0.2.0
           securityContext: &unprivileged {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           command: ["/bin/sh", "-c"]
+          # An empty volume may be a lost one. The node asks both others, and is rebuilt if their cluster has begun.
           args:
-            - test -e /var/lib/katakv/node/origin || katakv "$EMPTY_VOLUME" --id "${HOSTNAME##*-}" --data /var/lib/katakv/node
+            - |
+              set -e
+              ln -sf /etc/katakv/own/key.pem "/etc/katakv/public/$POD/cert.pem" "/etc/katakv/public/$POD/ca.pem" \
+                "/etc/katakv/public/$POD/tokens" /etc/katakv/credentials
+              test -e /var/lib/katakv/node/origin || katakv init --wait-for-all --id "${POD##*-}" --data /var/lib/katakv/node
           env: &env
             - {name: KATAKV_CONFIG, value: /etc/katakv/cluster.toml}
-            - name: EMPTY_VOLUME
-              valueFrom:
-                configMapKeyRef: {name: katakv, key: empty-volume}
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
           volumeMounts: &mounts
             - {name: data, mountPath: /var/lib/katakv}
             - {name: config, mountPath: /etc/katakv/cluster.toml, subPath: cluster.toml}
-            - {name: credentials, mountPath: /etc/katakv/credentials, subPathExpr: $(POD)}
+            - {name: keys, mountPath: /etc/katakv/own, subPathExpr: $(POD)}
+            - {name: public, mountPath: /etc/katakv/public}
+            - {name: credentials, mountPath: /etc/katakv/credentials}
       containers:
         - name: node
           image: *image
           securityContext: *unprivileged
           command: ["/bin/sh", "-c"]
           args:
-            - exec katakv serve --id "${HOSTNAME##*-}" --data /var/lib/katakv/node
+            - exec katakv serve --id "${POD##*-}" --data /var/lib/katakv/node
           env: *env
           ports:
             - {name: katakv, containerPort: 7101}
@@ -121,9 +125,28 @@ spec:
       volumes:
         - name: config
           configMap: {name: katakv}
-        # Each pod sees the directory with its own name. It does not see later changes: after a renewal or a revocation,
-        # restart the pods.
+        # Links to the files of the next two volumes.
         - name: credentials
+          emptyDir: {}
+        # Each pod sees only its own key. Such a part of a volume does not change while the pod runs.
+        - name: keys
+          projected:
+            sources:
+              - secret:
+                  name: katakv-node0
+                  items:
+                    - {key: key.pem, path: katakv-0/key.pem}
+              - secret:
+                  name: katakv-node1
+                  items:
+                    - {key: key.pem, path: katakv-1/key.pem}
+              - secret:
+                  name: katakv-node2
+                  items:
+                    - {key: key.pem, path: katakv-2/key.pem}
+            defaultMode: 0440
+        # A whole volume does: so renewals and revocations reach a node that runs.
+        - name: public
           projected:
             sources:
               - secret:
@@ -131,21 +154,18 @@ spec:
                   items:
                     - {key: ca.pem, path: katakv-0/ca.pem}
                     - {key: cert.pem, path: katakv-0/cert.pem}
-                    - {key: key.pem, path: katakv-0/key.pem}
                     - {key: tokens, path: katakv-0/tokens}
               - secret:
                   name: katakv-node1
                   items:
                     - {key: ca.pem, path: katakv-1/ca.pem}
                     - {key: cert.pem, path: katakv-1/cert.pem}
-                    - {key: key.pem, path: katakv-1/key.pem}
                     - {key: tokens, path: katakv-1/tokens}
               - secret:
                   name: katakv-node2
                   items:
                     - {key: ca.pem, path: katakv-2/ca.pem}
                     - {key: cert.pem, path: katakv-2/cert.pem}
-                    - {key: key.pem, path: katakv-2/key.pem}
                     - {key: tokens, path: katakv-2/tokens}
             defaultMode: 0440
   volumeClaimTemplates:

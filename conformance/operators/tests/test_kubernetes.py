@@ -1,0 +1,102 @@
+"""The commands of specs/deployment.md, on a real API server with its controllers."""
+
+import os
+import random
+import re
+import secrets
+import shutil
+import subprocess
+import time
+
+import pytest
+from cluster import run, until
+from conftest import KATAKV, ROOT
+from kubelet import Api, Kubelet
+
+pytestmark = pytest.mark.skipif(not shutil.which("kube-apiserver"), reason="there is no kube-apiserver")
+
+DEPLOY, ROLL, REPLACE_SECRETS = re.findall(r"```sh\n(.*?)```", (ROOT / "specs/deployment.md").read_text(), re.DOTALL)
+ALL = ["katakv-0", "katakv-1", "katakv-2"]
+
+
+@pytest.fixture
+def kubelet(tmp_path, start, monkeypatch):
+    network, token = f"127.{random.randint(1, 254)}.{random.randint(1, 254)}", secrets.token_hex()
+    host = f"{network}.1"
+    monkeypatch.chdir(tmp_path)
+    for name, value in {"HOME": tmp_path, "KUBECONFIG": tmp_path / "kubeconfig", "PATH": f"{KATAKV.parent}:{os.environ['PATH']}"}.items():
+        monkeypatch.setenv(name, str(value))
+    (tmp_path / "impl").symlink_to(ROOT / "impl")
+    (tmp_path / "users.csv").write_text(f"{token},admin,1,system:masters\n")
+    run("openssl", "genrsa", "-out", "accounts.key", "2048")
+    etcd, peer = f"http://{host}:2379", f"http://{host}:2380"
+    start("etcd", "--unsafe-no-fsync", f"--listen-client-urls={etcd}", f"--advertise-client-urls={etcd}", f"--listen-peer-urls={peer}",
+          f"--initial-advertise-peer-urls={peer}", f"--initial-cluster=default={peer}")
+    start("kube-apiserver", f"--etcd-servers={etcd}", f"--bind-address={host}", f"--advertise-address={host}", "--cert-dir=api",
+          "--endpoint-reconciler-type=none", "--token-auth-file=users.csv", "--service-account-key-file=accounts.key",
+          "--service-account-signing-key-file=accounts.key", "--service-account-issuer=test", "--service-cluster-ip-range=10.0.0.0/24",
+          "--disable-admission-plugins=ServiceAccount")
+    run("kubectl", "config", "set-cluster", "test", f"--server=https://{host}:6443", "--certificate-authority=api/apiserver.crt")
+    run("kubectl", "config", "set-credentials", "test", f"--token={token}")
+    run("kubectl", "config", "set-context", "test", "--cluster=test", "--user=test")
+    run("kubectl", "config", "use-context", "test")
+    until("the API server is ready", lambda: run("kubectl", "get", "namespace", "default", code=None).returncode == 0)
+    start("kube-controller-manager", "--kubeconfig=kubeconfig", "--controllers=statefulset,deployment,replicaset,disruption",
+          "--leader-elect=false", "--secure-port=0")
+    kubelet = Kubelet(Api(f"{host}:6443", token), tmp_path, network, KATAKV.parent)
+    kubelet.start()
+    yield kubelet
+    kubelet.is_over = True
+    kubelet.join()
+
+
+def test_the_life_of_a_cluster(kubelet, start):
+    def ask(*words, role="write", code=0):
+        until("a router is ready", lambda: any("router" in pod.name and pod.is_ready for pod in list(kubelet.pods.values())))
+        router = next(pod for pod in list(kubelet.pods.values()) if "router" in pod.name and pod.is_ready)
+        return run(KATAKV, *words, "--router", f"{router.host}:7100", "--credentials", f"credentials/{role}", code=code)
+
+    def assert_all_kept():
+        until("all are ready", lambda: kubelet.ready() == ALL)
+        assert [ask("get", key, "--linearizable", role="read").stdout for key in range(30)] == ["kept\n"] * 30
+
+    run("kubectl", "apply", "--dry-run=server", "--filename", ROOT / "conformance/examples/replay-job.yaml")
+    run("bash", "-euc", DEPLOY)
+    assert [len(list(pod.root.glob("etc/katakv/[op]*/**/key.pem"))) for pod in kubelet.pods.values() if pod.name in ALL] == [1, 1, 1]
+
+    # Only katakv-0 and katakv-1 get the writes. Then everything stops, and a volume with them is lost.
+    kubelet.down = {"katakv-2"}
+    until("it is down", lambda: kubelet.ready() == ALL[:2])
+    for key in range(30):
+        ask("put", key, "kept")
+    run("kubectl", "apply", "--filename", "impl/deploy/kubernetes.yaml")
+    kubelet.down = set(ALL)
+    until("all are down", lambda: not kubelet.ready())
+    kubelet.lose_volume("katakv-1")
+    kubelet.down = {"katakv-0"}
+    until("it knows", lambda: "its cluster has begun" in (kubelet.folder / "katakv-1.log").read_text())
+    ask("get", 0, "--linearizable", "--timeout-ms", "2s", code=5)
+    kubelet.down = set()
+    assert_all_kept()
+
+    # A restart of all, while one is down.
+    kubelet.down = {"katakv-0"}
+    until("it is down", lambda: kubelet.ready() == ALL[1:])
+    kubelet.stopped.clear()
+    rolling = start("bash", "-euc", ROLL)
+    until("it waits", lambda: "katakv-1 waits" in (kubelet.folder / "bash.log").read_text())
+    time.sleep(2)
+    assert kubelet.ready() == ALL[1:]
+    kubelet.down = set()
+    assert rolling.wait(120) == 0
+    assert kubelet.stopped == [(name, [other for other in ALL if other != name]) for name in ALL]
+    until("the old routers are gone", lambda: len(kubelet.pods) == 5)
+    assert_all_kept()
+
+    # A token is revoked, and no pod restarts.
+    ask("put", "key", "1")
+    subprocess.run("sed -i '/^write /d' credentials/tokens && katakv certs credentials --renew", shell=True, check=True)
+    run("bash", "-euc", REPLACE_SECRETS)
+    until("it is refused everywhere", lambda: all(ask("put", f"other-{key}", "1", code=None).returncode == 9 for key in range(30)))
+    assert len(kubelet.stopped) == 3
+    assert_all_kept()
