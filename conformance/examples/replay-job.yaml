@@ -23,6 +23,8 @@ spec:
           args: ["exec katakv-conformance replay compaction --shard $((JOB_COMPLETION_INDEX + 1))/8"]
           # Or simulated clusters:
           # args: ["exec katakv-conformance simulate --seeds 1000000 --shard $((JOB_COMPLETION_INDEX + 1))/8"]
+          # Or the model, with the program `katakv-model` and 12 GB of memory:
+          # args: ["exec katakv-model check full --shard $((JOB_COMPLETION_INDEX + 1))/8"]
           resources:
             requests: {cpu: "2", memory: 2Gi}
           volumeMounts:

@@ -30,12 +30,12 @@ pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 const EXAMPLES: &str = "\
 Without a command, the main job: the three promises on the actors, check, mutants, replay, simulate, failover and
 lifecycle, then a verdict. It takes about a minute on two cores, and says what it has left out. With --all it
-takes no sample: about four minutes.
+checks the standard scopes and every trace: about four minutes. Larger scopes need `check full`.
 
 Examples:
   katakv-conformance                      the main job
   katakv-conformance --verbose            the same, with the tables of every part
-  katakv-conformance --all                all of it, as in CI
+  katakv-conformance --all                the long form, as in CI
   katakv-conformance report page          the main job, and page/index.html with tables and counterexamples
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
   katakv-conformance replay --traces FILE a counterexample or another trace, on real nodes

@@ -27,9 +27,6 @@ pub const BALANCE_AFTER: Duration = Duration::from_secs(60);
 /// The default of [`ServerConfig::ttl_keys_max`].
 /// So a cluster has room for ten million, although its keys do not spread evenly.
 pub const TTL_KEYS_MAX: u32 = 1_100_000;
-/// For how many election timeouts a restarted replica waits for peers that may know what it had promised: about a
-/// second. While a node is down, a restart of another one stops writes for so long.
-const RECALL_ATTEMPTS: u32 = 3;
 /// The largest [`ServerConfig::workers`]. With more than one for each partition, some would have nothing to
 /// do.
 pub const WORKERS_MAX: NonZeroUsize = NonZeroUsize::new(PARTITIONS as usize).expect("there are partitions");
@@ -126,10 +123,7 @@ impl ServerConfig {
             timing: Timing::default(),
             balance_after: Some(BALANCE_AFTER),
             workers: workers_by_cores(),
-            limits: Limits {
-                recall_attempts: RECALL_ATTEMPTS,
-                ..Limits::default()
-            },
+            limits: Limits::of_server(),
             ttl_keys_max: TTL_KEYS_MAX,
             wal: WalConfig::default(),
             checkpoint_bytes: CHECKPOINT_BYTES,

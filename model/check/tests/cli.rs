@@ -34,6 +34,34 @@ fn check_prints_json() {
     assert_eq!(found["scopes"][0]["exhausted"], true);
 }
 
+#[test]
+fn shares_have_other_scopes_and_other_walks() {
+    let share = |shard| {
+        let words = [
+            "check",
+            "tiny",
+            "init-early",
+            "storm",
+            "--seconds",
+            "1",
+            "--json",
+            "--shard",
+            shard,
+        ];
+        let output = Command::new(env!("CARGO_BIN_EXE_katakv-model"))
+            .args(words)
+            .output()
+            .unwrap();
+        let found: serde_json::Value = serde_json::from_slice(&output.stdout).expect("it is JSON");
+        let scopes = found["scopes"].as_array().unwrap().clone();
+        assert_eq!((scopes.len(), &scopes[1]["scope"]), (2, &"storm".into()));
+        (scopes[0]["scope"].clone(), scopes[1]["walks"]["from"].clone())
+    };
+    assert_eq!(share("1/2"), ("tiny".into(), 0.into()));
+    assert_eq!(share("2/2"), ("init-early".into(), (1_u64 << 40).into()));
+    run(&["check", "tiny", "--shard", "2/2"], 2);
+}
+
 /// Random walks never see every state.
 #[test]
 fn a_search_that_is_not_exhausted_has_an_exit_code_and_proves_nothing() {

@@ -6,9 +6,10 @@ use katakv_model::process::terminal::say;
 use katakv_model::search::check::{ScopeReport, SearchOptions, Verdict};
 use katakv_model::search::coverage;
 use katakv_model::search::question::{Answer, Question};
+use katakv_model::search::shard::Shard;
 use katakv_model::show::junit::{self, Case};
 use katakv_model::show::{json, live_check, table};
-use katakv_model::{Scope, Trace};
+use katakv_model::{Scope, ScopeSet, Trace};
 use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -25,6 +26,7 @@ Examples:
                                                       also a property of your own; `find --help` has the variables
   katakv-model check --actors                         the quick scopes as Stateright actors: twice as long
   katakv-model check full --seconds 60                every exhaustive scope, a minute each at most
+  katakv-model check full --shard 2/8                 the second of eight shares
   katakv-model check storm --seconds 600 --seed 7     random walks through a large scope; exit code 3
 
 Exit codes:
@@ -56,6 +58,9 @@ pub(crate) struct Args {
     /// The number of the first random walk: where an earlier search with this seed ended.
     #[arg(long, default_value_t = 0)]
     from: u64,
+    /// Only share K of N, to divide the work among machines: every N-th exhaustive scope, and walks of its own through each deep one.
+    #[arg(long, value_name = "K/N")]
+    shard: Option<Shard>,
     /// Also print what is covered: branches of the core, messages, replies, faults, witnesses. After `full`,
     /// fail if something is never covered and has no documented reason.
     #[arg(long)]
@@ -75,13 +80,17 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             .into_iter()
             .map(|scope| args.limits.on(scope)),
     );
+    let scopes = match args.shard {
+        Some(shard) => share(scopes, shard).map_err(|problem| error(USAGE, problem))?,
+        None => scopes,
+    };
     let own: Result<Vec<_>, _> = args.always.iter().map(|text| Question::against(text)).collect();
     let own = own.map_err(|problem| error(USAGE, problem))?;
     let options = SearchOptions {
         threads: usize::from(args.threads),
         actors: args.actors,
         seed: args.seed,
-        from: args.from,
+        from: args.shard.map_or(args.from, |shard| shard.first_walk(args.from)),
         coverage: args.coverage,
         seconds_max: None,
     };
@@ -133,6 +142,15 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         Verdict::Fails => ExitCode::FAILURE,
         Verdict::NotExhausted => ExitCode::from(NOT_EXHAUSTED),
     })
+}
+
+fn share(scopes: Vec<Scope>, shard: Shard) -> Result<Vec<Scope>, String> {
+    let (deep, exhaustive): (Vec<Scope>, _) =
+        scopes.into_iter().partition(|scope| scope.set == ScopeSet::Deep);
+    match shard.of(exhaustive) {
+        Err(problem) if deep.is_empty() => Err(problem.to_string()),
+        own => Ok([own.unwrap_or_default(), deep].concat()),
+    }
 }
 
 fn own_property(expression: &str, question: &Question, scope: Scope) -> Result<Case, ExitCode> {

@@ -84,6 +84,17 @@ pub struct Limits {
     pub recall_attempts: u32,
 }
 
+impl Limits {
+    /// What a server starts with, and what the scope `production` checks. A restarted replica waits three election timeouts
+    /// for its peers, about a second. While a node is down, a restart of another one stops writes for so long.
+    pub fn of_server() -> Limits {
+        Limits {
+            recall_attempts: 3,
+            ..Limits::default()
+        }
+    }
+}
+
 impl Default for Limits {
     fn default() -> Limits {
         Limits {

@@ -5,6 +5,7 @@ use crate::process::text_file;
 use crate::properties::witnesses;
 use crate::show::suggest;
 use crate::world::scope::{Scope, Stop};
+use katakv_core::Limits;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::path::Path;
@@ -15,6 +16,9 @@ const BYTES_MAX: u64 = 64 << 10;
 struct File {
     description: Option<String>,
     extends: Option<String>,
+    /// Whether it begins with the limits of a server, and not with those of the scope that it extends.
+    #[serde(default)]
+    server_limits: bool,
     set: Option<String>,
     shows: Option<Vec<String>>,
     states_max: Option<usize>,
@@ -55,6 +59,11 @@ pub(super) fn parse(
         description: file.description.map_or(parent.description, |text| text.leak()),
         set: set.unwrap_or(Ok(parent.set))?,
         shows: shows.unwrap_or(Ok(parent.shows))?,
+        limits: if file.server_limits {
+            Limits::of_server()
+        } else {
+            parent.limits
+        },
         stop: Stop {
             states_max: file.states_max.unwrap_or(parent.stop.states_max),
             seconds_max: file.seconds_max.unwrap_or(parent.stop.seconds_max),

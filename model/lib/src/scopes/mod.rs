@@ -28,6 +28,7 @@ const FILES: &[(&str, &str)] = &files! {
     "retries" "client-evicted" "retried-conflict" "retried-crash" "retried-duplicating"
     "retried-rebuild" "retried-restored" "retried-transfer" "increments" "increments-crash" "retried-snapshot"
     "retried-refusals" "router" "expiry" "clocks" "expiry-crash" "expiry-snapshot"
+    "production" "two-failovers" "production-storm"
 };
 
 static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {

@@ -7,6 +7,7 @@
 //! | `observed`, `progress` | what a search has seen so far, and how far it is |
 //! | `shortest` | breadth-first search for the shortest path to a state |
 //! | `find` | the same, with progress and within the limits of a scope |
+//! | `shard` | one of several shares of the work |
 //! | `verdicts` | the verdict on a property over several scopes |
 //! | `random_walks` | random walks that a seed reproduces |
 //! | `recoverability` | from which states the replicas can recover |
@@ -22,6 +23,7 @@ pub(crate) mod observed;
 pub(crate) mod progress;
 pub(crate) mod random_walks;
 pub mod recoverability;
+pub mod shard;
 pub mod shortest;
 pub(crate) mod stateright_model;
 pub mod verdicts;

@@ -53,6 +53,12 @@ impl State {
         self.digest
     }
 
+    /// The digest of what properties read. It is the key of their cache.
+    #[doc(hidden)]
+    pub fn property_digest(&self) -> u64 {
+        self.property_digest
+    }
+
     pub(crate) fn update_digest(&mut self, symmetry: bool) {
         self.update_digest_with(self.ledger.digest_without_names(), symmetry);
     }
