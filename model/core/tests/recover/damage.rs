@@ -184,3 +184,17 @@ fn an_applied_promotion_counts_unless_the_replica_asks_its_peers() {
         assert_eq!(node.membership(), expected);
     }
 }
+
+#[test]
+fn with_the_limits_of_a_server_a_replica_does_not_trust_an_empty_disk() {
+    let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), Limits::of_server());
+    let node = recover(
+        config,
+        [],
+        MemLog::default(),
+        MemStore::default(),
+        &mut Vec::new(),
+    )
+    .unwrap();
+    assert!(node.is_new());
+}
