@@ -5,6 +5,7 @@ mod append;
 mod blocks;
 mod damage;
 mod group_commit;
+mod order;
 mod purge;
 mod torn;
 
