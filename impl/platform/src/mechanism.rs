@@ -26,6 +26,7 @@ mechanisms! {
     LogRepair: "a start repairs the end of the log",
     TornTail: "a torn tail is cut",
     Checkpoint: "a checkpoint",
+    SnapshotRead: "a part of a snapshot is read for a peer",
     SnapshotStaged: "a part of a snapshot is written",
     SnapshotInstalled: "a snapshot is installed",
     WriteRefused: "a write waits for the store",

@@ -249,6 +249,7 @@ impl Host {
                 FaultKind::HungDisk => slow_down(None),
                 FaultKind::FailingDisk => disk.failures = DISK_FAILURES_MAX * fault.severity,
                 FaultKind::DamagedTable => disk.damage = DISK_FAILURES_MAX * fault.severity,
+                FaultKind::ColdBlock => disk.has_cold_damage = true,
                 FaultKind::FullDisk => {
                     disk.free_bytes = (DISK_RESERVE_BYTES as f64 * (1.0 - fault.severity)) as u64
                 }

@@ -217,6 +217,7 @@ impl<'a> Cluster<'a> {
                 let (aim, calls) = fault.aim();
                 host.machine.set_power(Power::FailsAt(aim, calls));
             }
+            FaultKind::ColdBlock => self.hosts[fault.other].kill(),
             FaultKind::Stop => host.stop(),
             FaultKind::LostDisk => {
                 host.kill();

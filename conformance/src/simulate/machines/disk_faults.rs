@@ -17,6 +17,8 @@ pub struct DiskConditions {
     pub failures: f64,
     /// How likely it is that a range of the tables has a damaged block.
     pub damage: f64,
+    /// Whether a block is damaged that only snapshots read.
+    pub has_cold_damage: bool,
     pub free_bytes: u64,
     /// Whether a write of diagnosis never returns.
     pub output_blocks: bool,
@@ -27,6 +29,7 @@ impl DiskConditions {
         latency_max: [Some(Duration::from_millis(1)); 3],
         failures: 0.0,
         damage: 0.0,
+        has_cold_damage: false,
         free_bytes: u64::MAX,
         output_blocks: false,
     };
@@ -49,6 +52,8 @@ pub(super) struct DiskFaults {
     pub(super) power: Power,
     /// Whether the process that runs was told of a damaged block.
     pub(super) has_met_damage: bool,
+    /// Whether the next read is one for a snapshot.
+    reads_snapshot: bool,
     pub(super) has_waited_for_output: bool,
 }
 
@@ -57,6 +62,7 @@ impl DiskFaults {
         conditions: DiskConditions::SOUND,
         power: Power::Stays,
         has_met_damage: false,
+        reads_snapshot: false,
         has_waited_for_output: false,
     };
 
@@ -67,6 +73,7 @@ impl DiskFaults {
     }
 
     pub(super) fn reached(&mut self, mechanism: Mechanism) {
+        self.reads_snapshot |= mechanism == Mechanism::SnapshotRead;
         if let Power::FailsAt(aim, calls) = self.power
             && aim == mechanism
         {
@@ -95,7 +102,8 @@ impl DiskFaults {
 
     /// Fails if this read of the tables meets damage.
     pub(super) fn check_read(&mut self, rng: &mut impl Rng) -> io::Result<()> {
-        if self.conditions.damage > 0.0 && rng.random_bool(self.conditions.damage) {
+        let is_cold = std::mem::take(&mut self.reads_snapshot) && self.conditions.has_cold_damage;
+        if is_cold || self.conditions.damage > 0.0 && rng.random_bool(self.conditions.damage) {
             self.has_met_damage = true;
             return Err(io::Error::new(io::ErrorKind::InvalidData, "a checksum is wrong"));
         }

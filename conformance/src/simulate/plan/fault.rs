@@ -58,6 +58,8 @@ pub enum FaultKind {
     WrongClock,
     /// The file of a node's recording takes nothing any more. Only as a fault that stays.
     BlockedOutput,
+    /// A node is away, and another one meets a wrong checksum only where it reads a snapshot for it.
+    ColdBlock,
 }
 
 /// A fault of one run.
@@ -83,7 +85,7 @@ const RECALL: Duration = Duration::from_secs(5);
 const LATE_ANSWER: Duration = Duration::from_millis(400);
 /// A disk stops so long before the power fails: so there are writes that it has not finished.
 const POWER_FAILS: Duration = Duration::from_millis(40);
-/// For how long a node runs at the end of an aimed power failure, and has been away before at least.
+/// For how long a node runs at the end of an aimed fault, and has been away before at least.
 pub(super) const AIMING: Duration = Duration::from_millis(1500);
 /// After which moments the power may fail, and within how many disk calls.
 const AIMS: [Mechanism; 5] = [
@@ -148,6 +150,7 @@ impl Fault {
     pub fn keeps_down(&self, machine: usize, is_node: bool, now: Duration) -> bool {
         match self.kind {
             FaultKind::AimedPowerFailure => self.machine == machine && now + AIMING < self.ends,
+            FaultKind::ColdBlock => self.other == machine && now + AIMING < self.ends,
             FaultKind::Blackout => is_node,
             FaultKind::Kill
             | FaultKind::PowerFailure
@@ -253,6 +256,11 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
         FaultKind::SlowDisk => format!("the disk of {machine} is slow for {:?}", fault.disk_work()),
         FaultKind::HungDisk => format!("the disk of {machine} hangs for {:?}", fault.disk_work()),
         FaultKind::DamagedTable => format!("the tables of {machine} have damaged blocks"),
+        FaultKind::ColdBlock => {
+            format!(
+                "{other} is away, and the tables of {machine} have a damaged block that only snapshots read"
+            )
+        }
         FaultKind::AimedPowerFailure => {
             let (aim, calls) = fault.aim();
             format!(

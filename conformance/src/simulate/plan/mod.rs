@@ -123,7 +123,12 @@ impl Plan {
 /// not always hide another.
 fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
     let kinds = FaultKind::value_variants().iter().copied();
-    let kinds = kinds.filter(|kind| !matches!(kind, FaultKind::WrongClock | FaultKind::BlockedOutput));
+    let not_drawn = [
+        FaultKind::WrongClock,
+        FaultKind::BlockedOutput,
+        FaultKind::ColdBlock,
+    ];
+    let kinds = kinds.filter(|kind| !not_drawn.contains(kind));
     let count = rng.random_range(1..=6);
     let mut kinds = kinds.choose_multiple(rng, count);
     // It has many places to hit.
@@ -141,19 +146,23 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         others.shuffle(rng);
         let from = begins + PHASE.mul_f64(rng.random::<f64>());
         let ratio = FAULT_MAX.as_secs_f64() / FAULT_MIN.as_secs_f64();
+        let (lasts, severity) = (FAULT_MIN.mul_f64(ratio.powf(rng.random())), rng.random());
+        // Damage that any read may meet ends its node long before a snapshot is read.
+        let is_cold = kind == FaultKind::DamagedTable && severity < 0.5;
+        let kind = if is_cold { FaultKind::ColdBlock } else { kind };
         let aiming = match kind {
-            FaultKind::AimedPowerFailure => 2 * fault::AIMING,
+            FaultKind::AimedPowerFailure | FaultKind::ColdBlock => 2 * fault::AIMING,
             _ => Duration::ZERO,
         };
         let fault = Fault {
             number: 0,
             kind,
             begins: from,
-            ends: (from + aiming + FAULT_MIN.mul_f64(ratio.powf(rng.random()))).min(begins + PHASE),
+            ends: (from + aiming + lasts).min(begins + PHASE),
             machine: others[0],
             other: others[1],
             third: others[2],
-            severity: rng.random(),
+            severity,
         };
         // A rolling restart, sometimes.
         if kind == FaultKind::Stop && rng.random_ratio(1, 3) {

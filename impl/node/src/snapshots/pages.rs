@@ -3,7 +3,7 @@
 use crate::peer_connection::EncodedPart;
 use katakv_client::wire::{SnapshotFrame, SnapshotPart};
 use katakv_core::{Bytes, Partition};
-use katakv_platform::{blocking, sizes};
+use katakv_platform::{Mechanism, blocking, sizes};
 use katakv_storage::store::{Page, StoreError, StoreSnapshot};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -60,6 +60,7 @@ impl Pages {
 
 impl Reader {
     fn read(mut self) -> Result<Pages, Arc<StoreError>> {
+        Mechanism::SnapshotRead.reached();
         let (snapshot, after, mut ready) = (self.snapshot.clone(), self.after.clone(), VecDeque::new());
         for page in snapshot
             .pages(after.as_ref(), sizes().transfer_page_bytes)
