@@ -28,14 +28,14 @@ pub const REPLAYED: [&str; 7] = [
 pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 
 const EXAMPLES: &str = "\
-Without a command, the main job: the three promises on the actors, check, mutants, replay, simulate, failover and
-lifecycle, then a verdict. It takes about a minute on two cores, and says what it has left out. With --all it
-checks the standard scopes and every trace: about four minutes. Larger scopes need `check full`.
+Without a command, the main job: the three promises on the actors, check, prove, mutants, replay, simulate, failover
+and lifecycle, then a verdict. It takes about a minute on two cores, and says what it has left out. With --long it
+checks the standard scopes and every trace: about five minutes. Larger scopes need `check full`, and the proof needs z3.
 
 Examples:
   katakv-conformance                      the main job
   katakv-conformance --verbose            the same, with the tables of every part
-  katakv-conformance --all                the long form, as in CI
+  katakv-conformance --long               the long form, as in CI
   katakv-conformance report page          the main job, and page/index.html with tables and counterexamples
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
   katakv-conformance replay --traces FILE a counterexample or another trace, on real nodes
@@ -64,8 +64,8 @@ pub struct Args {
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct JobFlags {
-    /// Take no sample: the standard scopes, every mutant, every trace, more seeds.
-    #[arg(long)]
+    /// The long form: the standard scopes, every mutant, every trace, more seeds. Not the scopes of `check full`.
+    #[arg(long = "long", visible_alias = "all")]
     pub all: bool,
     /// Print the tables of every part, and not only of one that fails.
     #[arg(long, short)]
@@ -178,7 +178,7 @@ Examples:
         #[arg(long, hide = true, num_args = 0..=1, default_missing_value = "", conflicts_with = "matrix")]
         with_matrix: Option<String>,
     },
-    /// The former name of `--all`.
+    /// The former name of `--long`.
     #[command(hide = true)]
     All,
     /// Check scopes of the model exhaustively. `katakv-model check` has more options.

@@ -13,7 +13,7 @@ pub fn hint() {
     let words: Vec<_> = std::env::args_os().collect();
     let has_flag = |flag: &str| words.iter().any(|word| word.to_string_lossy().starts_with(flag));
     let (former, today) = match words.get(1).and_then(|command| command.to_str()) {
-        Some("all") => ("all", "--all"),
+        Some("all") => ("all", "--long"),
         Some("coverage") => ("coverage", "lifecycle"),
         _ if has_flag("--with-matrix") => ("--with-matrix", "matrix --json`, then `report --matrix"),
         _ => return,

@@ -1,6 +1,6 @@
 //! The main job: from the model to three processes, then a verdict.
 //!
-//! The short run takes a sample of the two longest parts, and says what it leaves out. `--all` runs these whole.
+//! The short run takes a sample of the two longest parts, and says what it leaves out. `--long` runs these whole.
 
 use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
 use super::part::Part;
@@ -12,7 +12,7 @@ use anyhow::Context;
 use katakv_model_lib::process::terminal::{note, say};
 use katakv_model_lib::report::{PartResult, Report};
 use katakv_model_lib::show::junit::{self, Case};
-use katakv_model_lib::{Scope, ScopeSet, scopes};
+use katakv_model_lib::{Scope, ScopeSet, proof, scopes};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
@@ -27,8 +27,11 @@ const REPLAYED_ONE_OF: usize = 32;
 const SEEDS: u64 = 250;
 const SEEDS_SHORT: u64 = 24;
 
-/// The part that `--all` does not run.
+/// The part that no main job runs.
 const MATRIX: &str = "matrix";
+
+/// Why there is no part `prove`.
+const NO_PROOF: &str = "the proof for every size, because z3 is not installed";
 
 #[derive(Default)]
 struct MainJob {
@@ -38,6 +41,9 @@ struct MainJob {
     json: bool,
     /// What each part has found, for programs.
     details: Vec<(Value, Case)>,
+    /// Whether it is the long form, and whether it is without z3.
+    is_long: bool,
+    lacks_proof: bool,
     report: Report,
     took: Vec<Duration>,
 }
@@ -94,10 +100,13 @@ impl MainJob {
             });
             say(format_args!(
                 "{:#}",
-                json!({"holds": holds, "parts": Vec::from_iter(parts)})
+                json!({"holds": holds, "parts": Vec::from_iter(parts), "proof_was_run": !self.lacks_proof})
             ));
         } else {
-            say(format_args!("\n== verdict\n\n{}", verdict(parts, &self.took)));
+            say(format_args!(
+                "\n== verdict\n\n{}",
+                verdict(parts, &self.took, self.is_long, self.lacks_proof)
+            ));
         }
         junit::write(junit, "katakv-conformance", &cases).map_err(anyhow::Error::msg)?;
         if let Some(dir) = page_dir {
@@ -136,21 +145,32 @@ pub fn run(
     let mut job = MainJob {
         verbose,
         json,
+        is_long: all,
+        lacks_proof: !proof::is_installed(),
         ..MainJob::default()
     };
     for promise in &model::PROMISES {
         job.run(promise.name, promise.says, None, |_| Ok(promise.check()));
     }
-    let (set, larger) = match all {
-        true => (ScopeSet::Standard, None),
-        false => (ScopeSet::Quick, Some(larger_scopes())),
+    let set = match all {
+        true => ScopeSet::Standard,
+        false => ScopeSet::Quick,
     };
     job.run(
         "check",
         &format!("every state of the {set} scopes, against every property"),
-        larger,
+        Some(larger_scopes(set)),
         |report| Ok(model::check(&scopes::of(set), report, verbose)),
     );
+    match job.lacks_proof {
+        true => job.report.texts.push(("Not run".to_owned(), NO_PROOF.to_owned())),
+        false => job.run(
+            "prove",
+            "the protocol that those steps refine, for every size",
+            None,
+            model::prove,
+        ),
+    }
     // Some mutants need scopes that are searched only for them.
     let mutants_of = if all { scopes::all() } else { scopes::of(set) };
     let other_mutants = (!all).then(|| "the mutants that need larger scopes".to_owned());
@@ -216,35 +236,46 @@ pub fn run(
     job.finish(page_dir, junit)
 }
 
-/// The scopes that only `--all` checks.
-fn larger_scopes() -> String {
-    let larger = scopes::of(ScopeSet::Standard).into_iter();
-    let names: Vec<&str> = larger
-        .filter(|scope| scope.set == ScopeSet::Standard)
-        .map(|scope| scope.name)
-        .collect();
+/// The scopes that could be exhausted, and are not in `set`.
+fn larger_scopes(set: ScopeSet) -> String {
+    let larger = scopes::of(ScopeSet::Full)
+        .into_iter()
+        .filter(|scope| scope.set > set);
+    let names: Vec<&str> = larger.map(|scope| scope.name).collect();
     format!("{} larger scopes: {}", names.len(), names.join(", "))
 }
 
 /// A line for each part, what was left out, and whether everything holds.
-fn verdict(parts: &[PartResult], took: &[Duration]) -> String {
+fn verdict(parts: &[PartResult], took: &[Duration], is_long: bool, lacks_proof: bool) -> String {
     let mut text = String::new();
     for (part, took) in parts.iter().zip(took) {
         let (name, verdict, seconds, summary) =
             (part.name, part.verdict(), took.as_secs_f64(), &part.summary);
         text += &format!("{name:<16} {verdict:<14} {seconds:>6.1} s  {summary}\n");
     }
-    for (runs_matrix, rest) in [(false, "--all"), (true, MATRIX)] {
+    let rest = match is_long {
+        true => "`cargo run --release -- check full` runs these, too.",
+        false => {
+            "`cargo run --release -- --long` runs these, too, except the scopes that only `check full` has."
+        }
+    };
+    for (runs_matrix, rest) in [
+        (false, rest),
+        (true, "`cargo run --release -- matrix` runs these, too."),
+    ] {
         let left_out: String = parts
             .iter()
             .filter(|part| (part.name == MATRIX) == runs_matrix)
             .filter_map(|part| Some(format!("  {:<9} {}\n", part.name, part.left_out.as_ref()?)))
             .collect();
         if !left_out.is_empty() {
-            text += &format!("\nNot run:\n{left_out}`cargo run --release -- {rest}` runs these, too.\n");
+            text += &format!("\nNot run:\n{left_out}{rest}\n");
         }
     }
-    let is_whole = parts.iter().all(|part| part.left_out.is_none());
+    if lacks_proof {
+        text += &format!("\nNot run:\n  prove     {NO_PROOF}\n");
+    }
+    let is_whole = !lacks_proof && parts.iter().all(|part| part.left_out.is_none());
     text + match (parts.iter().all(|part| part.holds), is_whole) {
         (false, _) => "\nNOT everything holds: see above.",
         (true, true) => "\nEverything holds.",
@@ -259,71 +290,4 @@ pub fn found(names: &[&str]) -> Vec<Scope> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::seeded_bugs::catalog::ALL;
-    use crate::seeded_bugs::layers::Layer;
-    use crate::seeded_bugs::matrix::Row;
-
-    #[test]
-    fn the_verdict_says_what_was_left_out() {
-        let whole = || PartResult::whole("mutants", true, "86 of 86 killed".into());
-        let some = || PartResult {
-            left_out: Some(larger_scopes()),
-            ..PartResult::whole("check", true, "32 of 32 scopes exhausted".into())
-        };
-        let of = |parts: &[PartResult]| verdict(parts, &[Duration::from_secs(1); 2]);
-        let everything = of(&[whole(), whole()]);
-        assert!(everything.ends_with("\nEverything holds."), "{everything}");
-        let short = of(&[some(), whole()]);
-        assert!(short.starts_with("check            no failure "), "{short}");
-        assert!(short.contains("Not run:\n  check     "), "{short}");
-        assert!(short.contains("larger scopes: epochs, client"), "{short}");
-        assert!(short.ends_with("\nEverything that was run holds."), "{short}");
-        let failed = of(&[
-            some(),
-            PartResult {
-                holds: false,
-                ..whole()
-            },
-        ]);
-        assert!(failed.contains("mutants          DOES NOT HOLD"), "{failed}");
-        assert!(failed.ends_with("see above."), "{failed}");
-    }
-
-    #[test]
-    fn a_part_that_cannot_run_does_not_hold() {
-        let mut job = MainJob::default();
-        job.run("replay", "every edge", None, |_| {
-            Err(anyhow::anyhow!("no space is left"))
-        });
-        let text = verdict(&job.report.parts, &job.took);
-        assert!(text.contains("DOES NOT HOLD"), "{text}");
-        assert!(text.contains("no space is left"), "{text}");
-    }
-
-    #[test]
-    fn a_matrix_of_one_seeded_bug_is_not_whole() {
-        let row = Row {
-            bug: ALL[0].name.clone(),
-            description: "a bug".into(),
-            caught_by: vec![Layer::Suite],
-            shortest: None,
-            seeds: None,
-        };
-        let mut job = MainJob::default();
-        job.add(&Matrix {
-            seconds: 1.0,
-            layers: Layer::ALL.into(),
-            rows: vec![row],
-        });
-        let text = verdict(&job.report.parts, &job.took);
-        assert!(text.starts_with("matrix           no failure "), "{text}");
-        assert!(text.contains(&ALL[1].name), "{text}");
-        assert!(
-            text.contains("`cargo run --release -- matrix` runs these"),
-            "{text}"
-        );
-        assert!(text.ends_with("\nEverything that was run holds."), "{text}");
-    }
-}
+mod tests;

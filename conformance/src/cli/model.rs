@@ -2,6 +2,7 @@
 
 use super::part::Part;
 use katakv_model_lib::process::terminal::{ParallelProgress, say};
+use katakv_model_lib::proof;
 use katakv_model_lib::report::Report;
 use katakv_model_lib::search::check::{ScopeReport, SearchOptions};
 use katakv_model_lib::search::matrix::Matrix;
@@ -27,11 +28,12 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
         },
     );
     let unique: usize = reports.iter().map(|report| report.unique).sum();
+    let edges: usize = reports.iter().map(ScopeReport::refined_edges).sum();
     let exhausted = reports.iter().filter(|report| report.exhausted).count();
     let part = Part {
         text: text(&reports, verbose),
         summary: format!(
-            "{exhausted} of {} scopes exhausted, {unique} unique states; {}",
+            "{exhausted} of {} scopes exhausted, {unique} unique states, {edges} edges refined; {}",
             reports.len(),
             verdicts::counted(&reports)
         ),
@@ -137,6 +139,21 @@ impl Promise {
             json: json::check_report(&reports),
         }
     }
+}
+
+/// Has z3 prove the protocol.
+pub fn prove(report: &mut Report) -> anyhow::Result<Part> {
+    let progress = ParallelProgress::new(proof::refinement::actions().count(), "actions");
+    let proof = proof::prove(threads(), |begun| progress.show(begun));
+    progress.clear();
+    let proof = proof?;
+    report.texts.push(("The proof".to_owned(), proof.to_string()));
+    Ok(Part {
+        text: proof.to_string(),
+        summary: proof.summary(),
+        holds: proof.holds(),
+        json: json!(proof),
+    })
 }
 
 /// Searches for a counterexample to every mutant whose scope is among `scopes`.

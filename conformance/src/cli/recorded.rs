@@ -93,8 +93,9 @@ pub fn print_step(step: &str) {
 fn validated(report: &Report) -> String {
     let Report { events, skipped, .. } = report;
     format!(
-        "{} recorded events validated, {skipped} skipped",
-        events - skipped
+        "{} recorded events validated, {skipped} skipped, {} steps refined",
+        events - skipped,
+        report.refined()
     )
 }
 
@@ -123,6 +124,9 @@ mod tests {
             skipped: 3,
             ..Report::default()
         };
-        assert_eq!(validated(&report), "7 recorded events validated, 3 skipped");
+        assert_eq!(
+            validated(&report),
+            "7 recorded events validated, 3 skipped, 0 steps refined"
+        );
     }
 }

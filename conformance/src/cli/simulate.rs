@@ -63,6 +63,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         simulated / 3600.0,
         findings.failed.len()
     );
+    summary += &format!("; {} steps refined", grouped(findings.refined as usize));
     if findings.skipped > 0 {
         summary += &format!(
             "; {} recorded events could not be checked",
@@ -137,6 +138,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         ("seconds", json!(took)),
         ("operations", json!(findings.operations)),
         ("skipped", json!(findings.skipped)),
+        ("refined", json!(findings.refined)),
         ("faults", json!(times.collect::<BTreeMap<_, _>>())),
         ("failed", json!(failed)),
     ] {

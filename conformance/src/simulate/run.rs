@@ -31,6 +31,8 @@ pub struct Run {
     pub transitions: TransitionCounts,
     /// How many recorded events could not be checked.
     pub skipped: usize,
+    /// How many steps refine the proved protocol.
+    pub refined: u64,
     /// What the servers have done.
     pub reached: BTreeSet<Mechanism>,
 }
@@ -71,13 +73,15 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
     };
     violations.extend(broken_promises(&history, excuses));
     violations.extend(promises::redis::check(&redis, excuses));
-    let (mut transitions, mut skipped) = (TransitionCounts::default(), 0);
+    let (mut refined, mut transitions, mut skipped) = (0, TransitionCounts::default(), 0);
     let known_faults = KnownFaults {
         restored: &restored(&plan.faults),
         ..KnownFaults::default()
     };
     match validate_with(record, known_faults) {
-        Ok(report) => (transitions, skipped) = (report.transitions, report.skipped),
+        Ok(report) => {
+            (refined, transitions, skipped) = (report.refined(), report.transitions, report.skipped)
+        }
         Err(error) => violations.push(format!("broken: nodes do what the model says\n{error}")),
     }
     Ok(Run {
@@ -89,6 +93,7 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
         time,
         transitions,
         skipped,
+        refined,
         reached,
     })
 }
@@ -153,6 +158,7 @@ impl Run {
             checksum: 0,
             transitions: TransitionCounts::default(),
             skipped: 0,
+            refined: 0,
             reached: BTreeSet::new(),
         }
     }

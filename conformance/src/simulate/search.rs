@@ -37,6 +37,8 @@ pub struct Findings {
     pub transitions: TransitionCounts,
     /// How many recorded events could not be checked.
     pub skipped: usize,
+    /// How many steps refine the proved protocol.
+    pub refined: u64,
     /// In how many runs the servers have done this.
     pub reached: BTreeMap<Mechanism, usize>,
     /// How many runs had faults that stay.
@@ -183,6 +185,7 @@ impl Findings {
         self.simulated += run.time;
         self.operations += run.operations;
         self.skipped += run.skipped;
+        self.refined += run.refined;
         if !run.violations.is_empty() {
             self.failed.push(run);
         }

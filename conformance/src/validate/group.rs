@@ -107,6 +107,9 @@ impl Group {
         };
         let must_trust = gap || !matches!(restart, Restart::WithDisk { .. });
         let is_restored = self.replicas.restored[position];
+        if !must_trust && !is_restored {
+            self.properties.refines(replica.departure.as_deref())?;
+        }
         self.kept[position] = KeptPromises::of(recorded).filter(|_| !is_restored);
         self.properties
             .restarted(&replica.node, must_trust, is_restored)?;
@@ -144,7 +147,13 @@ impl Group {
         replica.input(mutant, input)?;
         let after = ReplicaStatus::of(&replica.node);
         self.transitions.add(cause, status, &replica.effects, after);
-        let Some(ReplayedReplica { node, effects, .. }) = self.replicas.get(position) else {
+        let Some(ReplayedReplica {
+            node,
+            effects,
+            departure,
+            ..
+        }) = self.replicas.get(position)
+        else {
             return Err(NOT_RESTARTED);
         };
         let asks_peers = node.config().peers.iter().any(|peer| node.asks(*peer));
@@ -155,6 +164,10 @@ impl Group {
             effects,
             replicas: &self.replicas,
         })?;
+        // A mutant is to break a guarantee, as in the model.
+        if mutant.is_none() {
+            self.properties.refines(departure.as_deref())?;
+        }
         self.replicas.restored[position] &= may_lack_something;
         Ok(())
     }

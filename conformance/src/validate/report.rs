@@ -2,6 +2,7 @@
 
 use super::coverage::TransitionCounts;
 use super::recording::reader::EventLog;
+use katakv_model_lib::proof::refinement;
 use katakv_node::event_log::End;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -32,6 +33,13 @@ pub struct Report {
     pub not_checked: BTreeMap<&'static str, &'static str>,
     #[serde(skip)]
     pub transitions: TransitionCounts,
+}
+
+impl Report {
+    /// How many steps refine the proved protocol.
+    pub fn refined(&self) -> u64 {
+        self.checked.get(refinement::NAME).copied().unwrap_or_default()
+    }
 }
 
 impl fmt::Display for Report {

@@ -17,8 +17,8 @@
 use crate::durability::recall::Recall;
 use crate::durability::sync_queue::SyncQueue;
 use crate::{
-    Config, EntryId, Epoch, HardState, Index, Leadership, Log, MemLog, MemStore, Membership, NodeId, Promise,
-    REPLICAS, Role, Snapshot, SnapshotData, Store,
+    Config, EntryId, Epoch, HardState, Index, Leadership, Log, MemLog, MemStore, Membership, Message, NodeId,
+    Promise, REPLICAS, Role, Snapshot, SnapshotData, Store,
 };
 use serde::{Deserialize, Serialize};
 
@@ -102,6 +102,11 @@ impl<L, S> Node<L, S> {
     /// How many effects are held until their records are synced.
     pub fn held_effects(&self) -> usize {
         self.sync_queue.held()
+    }
+
+    /// The messages among them, each with its receiver.
+    pub fn held_messages(&self) -> impl Iterator<Item = (NodeId, &Message)> {
+        self.sync_queue.held_messages()
     }
 
     /// The leader's snapshot that is not durable yet.

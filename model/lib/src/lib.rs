@@ -14,6 +14,7 @@
 //! | [`scopes`] | the bounded worlds that are searched |
 //! | [`mutants`] | deliberately wrong protocols, each of which a property must catch |
 //! | [`search`] | exhaustive search, shortest paths, random walks, recoverability, coverage |
+//! | [`proof`] | the proof for every size, and the check that each step refines it |
 //! | [`trace`] | paths through a scope, as JSON and as sentences |
 //! | [`diagram`], [`report`], [`show`] | pictures, the page of a run, tables, Stateright's Explorer |
 //! | [`process`] | Ctrl-C, memory figures, output to the terminal |
@@ -25,6 +26,7 @@ pub mod actors;
 pub mod diagram;
 pub mod mutants;
 pub mod process;
+pub mod proof;
 pub mod properties;
 pub mod report;
 pub mod scopes;

@@ -46,6 +46,7 @@ properties! {
     LevelStatusCorrect = "level status is correct",
     LogTimeMonotonic = "log time is monotonic",
     OneExpiryAtATime = "one expiry at a time",
+    Refinement = "steps refine the proved protocol",
 }
 
 /// The model's other properties, and why a recording does not show whether they hold.

@@ -264,6 +264,14 @@ impl PropertyChecks {
         Ok(())
     }
 
+    /// A step has left the proved protocol in this way, or has not.
+    pub fn refines(&mut self, departure: Option<&str>) -> Result<(), BrokenProperty> {
+        self.checks
+            .require(Property::Refinement, departure.is_none(), || {
+                departure.unwrap_or_default().to_owned()
+            })
+    }
+
     /// `node` has refused a message that `from` has sent.
     pub fn refused(&mut self, node: NodeId, from: NodeId) -> Result<(), BrokenProperty> {
         self.checks.require(Property::NoValidMessageRefused, false, || {

@@ -20,6 +20,7 @@ use katakv_core::{
 };
 use katakv_model_lib::DynRules;
 use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_lib::proof::refinement::{self, Cause, View};
 use katakv_node::event_log::Checksum;
 use std::collections::{BTreeSet, VecDeque};
 use store::RewindableStore;
@@ -42,6 +43,10 @@ pub struct ReplayedReplica {
     pub effects: Vec<Effect>,
     /// The protocol of the program that has recorded it.
     pub rules: &'static dyn Rules,
+    /// As the proved protocol has it.
+    view: View,
+    /// How its last step has left that protocol, if it has.
+    pub departure: Option<String>,
 }
 
 /// The protocol of event logs up to version 8.
@@ -67,6 +72,8 @@ impl ReplayedReplica {
         let mut expected = ExpectedEffects::default();
         expected.add(&effects);
         ReplayedReplica {
+            view: View::of(&node, &durable),
+            departure: None,
             node,
             durable,
             unsynced: VecDeque::new(),
@@ -103,6 +110,7 @@ impl ReplayedReplica {
 
     /// Takes a step. Its effects are expected next.
     pub fn input(&mut self, mutant: Option<&DynRules>, input: Input) -> Result<(), EventError> {
+        let mut records = Vec::new();
         match &input {
             Input::Timeout(fired) => {
                 let (fired, armed) = (*fired, self.armed.take());
@@ -115,8 +123,9 @@ impl ReplayedReplica {
                 if synced as usize > in_flight {
                     return Err(EventError::NotInFlight { synced, in_flight });
                 }
-                for record in self.unsynced.drain(..synced as usize) {
-                    self.durable.push(record)?;
+                records.extend(self.unsynced.drain(..synced as usize));
+                for record in &records {
+                    self.durable.push(record.clone())?;
                 }
             }
             // The log is about to drop the records that have them.
@@ -126,12 +135,19 @@ impl ReplayedReplica {
         self.effects.clear();
         let (rules, node, effects) = (self.rules, &mut self.node, &mut self.effects);
         let take_step = || match mutant {
-            None => step(rules, node, input, effects),
-            Some(mutant) => wrong_step(mutant, node, input, effects),
+            None => step(rules, node, input.clone(), effects),
+            Some(mutant) => wrong_step(mutant, node, input.clone(), effects),
         };
         guard_panic(take_step).ok_or(EventError::Assertion)?;
         self.expected.add(&self.effects);
+        let before = std::mem::replace(&mut self.view, View::of(&self.node, &self.durable));
+        self.refine(&before, Some(&input), &records);
         Ok(())
+    }
+
+    /// Checks the step from `before` against the proved protocol.
+    fn refine(&mut self, before: &View, input: Option<&Input>, synced: &[Record]) {
+        self.departure = refinement::check(before, Cause { input, synced }, &self.view, &self.effects).err();
     }
 
     /// The node has appended a record to its log.

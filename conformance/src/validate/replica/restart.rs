@@ -115,12 +115,11 @@ impl ReplayedReplica {
             records_lost: kept.is_none_or(|kept| kept < self.unsynced.len()),
             store_lost: recorded.applied().index < self.node.applied().index,
         };
-        match kept {
-            Some(kept) => {
-                for record in self.unsynced.drain(..kept) {
-                    self.durable.push(record)?;
-                }
-            }
+        let synced = kept.map(|kept| Vec::from_iter(self.unsynced.drain(..kept)));
+        match &synced {
+            Some(synced) => synced
+                .iter()
+                .try_for_each(|record| self.durable.push(record.clone()))?,
             None if gap => {
                 self.check_durable(recorded)?;
                 self.durable = recovery_of(recorded)?;
@@ -148,7 +147,12 @@ impl ReplayedReplica {
         if has_data(recorded) && now.contents() != found.contents() {
             return bad_restart("a store with other content than was applied to it".into());
         }
-        Ok((recover(self.durable, recorded, store)?, restart))
+        let mut replica = recover(self.durable, recorded, store)?;
+        // In a gap it may have learned what it claims now.
+        if let Some(synced) = synced.filter(|_| !gap) {
+            replica.refine(&self.view, None, &synced);
+        }
+        Ok((replica, restart))
     }
 
     /// Checks what survives even if the last records are not known: the epoch does not go back, a vote stays

@@ -13,6 +13,7 @@ mod interrupt;
 mod list;
 mod mutants;
 mod output;
+mod prove;
 mod report;
 mod scope_args;
 
@@ -43,6 +44,7 @@ Examples:
   katakv-model check deep --seconds 60 --seed 7       random walks: they find mistakes, and prove nothing
   katakv-model check tiny --with writes=2,crashes=1   a scope with your own bounds
   katakv-model find tiny 'n0.commit < n1.commit'      the shortest path to where this is true
+  katakv-model prove                                  the proof for every size, with z3
   katakv-model mutants                                check that every wrong protocol is caught
   katakv-model mutants no-owner-check --trace         print how one of them fails, step by step
   katakv-model diagram no-owner-check -o lost.html    the same as a page, with the whole state of each step
@@ -62,6 +64,8 @@ enum Command {
     Find(find::Args),
     /// Search counterexamples of wrong protocols. Each must violate a property, or never show a witness.
     Mutants(mutants::Args),
+    /// Prove the protocol for every size, with z3. `check` shows that each step of the code follows it.
+    Prove(prove::Args),
     /// Draw a trace: as a picture, or as a page with the whole state of each step.
     Diagram(diagram::Args),
     /// Write the golden traces and pictures beside the specification, or check them.
@@ -87,6 +91,7 @@ pub(crate) fn run(args: Args) -> ExitCode {
         Command::Check(args) => check::run(&args),
         Command::Find(args) => find::run(&args),
         Command::Mutants(args) => mutants::run(&args),
+        Command::Prove(args) => prove::run(&args),
         Command::Diagram(args) => diagram::run(&args),
         Command::Golden(args) => Ok(golden::run(&args)),
         Command::Report(args) => Ok(report::run(&args)),

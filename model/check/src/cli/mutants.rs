@@ -9,7 +9,7 @@ use katakv_model::search::matrix::Matrix;
 use katakv_model::search::mutant_search::{self, MutantResult};
 use katakv_model::search::recoverability;
 use katakv_model::show::junit::{self, Case};
-use katakv_model::{ReplayError, properties};
+use katakv_model::{ReplayError, Trace, properties};
 use std::fmt::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -21,6 +21,7 @@ Examples:
   katakv-model mutants early-vote-request --trace     one, with its shortest counterexample
   katakv-model mutants commit-on-one-copy --until \"leader completeness\"
                                                       the shortest path on which it violates that property
+  katakv-model mutants --refinement                   which of them the proved protocol catches, and how early
 
 Exit codes:
   0    every mutant is caught as expected; if all were searched, every property is needed for one, too
@@ -50,6 +51,9 @@ pub(crate) struct Args {
     /// `properties` lists them.
     #[arg(long, value_name = "PROPERTY", requires = "mutants", conflicts_with = "json")]
     until: Option<String>,
+    /// Print which mutants leave the proved protocol, after how many steps, and how many a property needs.
+    #[arg(long, conflicts_with_all = ["until", "json", "junit"])]
+    refinement: bool,
 }
 
 /// The mutants that were asked for, each with the scope to search.
@@ -76,6 +80,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     }
     interrupt::ends_early();
     let results = search_mutants(&mutants);
+    if args.refinement {
+        refinement(&results, args.trace);
+        return Ok(interrupt::code().unwrap_or(ExitCode::SUCCESS));
+    }
     let matrix = Matrix::of(&results);
     let mut parts = Vec::new();
     if args.json {
@@ -127,6 +135,52 @@ fn until(mutants: &[&'static Mutant], name: &str) -> ExitCode {
         }
     }
     success(all_found)
+}
+
+/// Prints where each mutant first leaves the proved protocol.
+fn refinement(results: &[MutantResult], with_traces: bool) {
+    let (mut caught, mut earlier) = (0, Vec::new());
+    say(format_args!(
+        "{:<34} {:>8} {:>10}",
+        "mutant", "property", "refinement"
+    ));
+    let steps = |trace: Option<&Trace>| trace.map_or("-".to_owned(), |trace| trace.steps.len().to_string());
+    for result in results.iter().take_while(|_| interrupt::code().is_none()) {
+        let (trace, how) = mutant_search::departure(result).unzip();
+        let (name, own, refined) = (
+            result.mutant.name,
+            steps(result.trace.as_ref()),
+            steps(trace.as_ref()),
+        );
+        say(format!("{name:<34} {own:>8} {refined:>10}  {}", how.unwrap_or_default()).trim_end());
+        let Some(trace) = trace else { continue };
+        if with_traces {
+            say(trace
+                .with_violations()
+                .expect("the search has just taken these steps")
+                .trim_end());
+        }
+        caught += 1;
+        earlier.extend(
+            result
+                .trace
+                .as_ref()
+                .map(|own| own.steps.len().saturating_sub(trace.steps.len())),
+        );
+    }
+    earlier.retain(|steps| *steps > 0);
+    earlier.sort_unstable();
+    say(format_args!(
+        "\nRefinement alone catches {caught} of {}, and {} of them earlier than a property.",
+        results.len(),
+        earlier.len()
+    ));
+    if let Some(most) = earlier.last() {
+        say(format_args!(
+            "That is by {} steps in the median, and by {most} at most.",
+            earlier[earlier.len() / 2]
+        ));
+    }
 }
 
 /// Searches for counterexamples, and shows the progress.

@@ -70,6 +70,11 @@ impl SyncQueue {
         self.held.len()
     }
 
+    pub(crate) fn held_messages(&self) -> impl Iterator<Item = (NodeId, &Message)> {
+        let held = self.held.iter();
+        held.filter_map(|held| held.what.receiver().zip(held.what.message()))
+    }
+
     /// A record that appends no entry is on its way to the disk.
     pub(crate) fn appended_hard(&mut self) {
         self.in_flight.push_back(Index::ZERO);

@@ -93,6 +93,14 @@ impl EpochHistory {
         }
     }
 
+    /// Adds `count` entries of one epoch, from `first` on.
+    pub(crate) fn append_run(&mut self, first: EntryId, count: usize) {
+        self.append(first);
+        if let Some(run) = self.runs.last_mut() {
+            run.last = first.index.plus(count).previous();
+        }
+    }
+
     /// Removes every entry after `after`.
     pub fn truncate_after(&mut self, after: Index) {
         while let Some(run) = self.runs.pop() {

@@ -69,8 +69,11 @@ impl Log for MemLog {
 
     fn epoch_history(&self, to: Index) -> EpochHistory {
         let mut epoch_history = self.base.clone();
-        for entry in &self.entries {
-            epoch_history.append(entry.id);
+        let mut rest = &self.entries[..];
+        while let Some(first) = rest.first() {
+            let (run, later) = rest.split_at(rest.partition_point(|entry| entry.id.epoch == first.id.epoch));
+            epoch_history.append_run(first.id, run.len());
+            rest = later;
         }
         epoch_history.up_to(to)
     }

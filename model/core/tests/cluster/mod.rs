@@ -94,6 +94,7 @@ impl Cluster {
             }
         }
         assert_reports(&replica.node);
+        assert_held(&replica.node);
         self.assert_agreement(at);
         effects
     }
@@ -217,4 +218,14 @@ fn assert_record_first(effects: &[Effect]) {
 
 fn places(effects: &[Effect], is: impl Fn(&Effect) -> bool) -> Vec<usize> {
     (0..effects.len()).filter(|place| is(&effects[*place])).collect()
+}
+
+/// All that is held is a message to a peer, except a candidate's own vote.
+fn assert_held(node: &Node<MemLog, MemStore>) {
+    let own_vote = matches!(node.role(), Role::Candidate { votes } if !votes.contains(&node.id()));
+    let to_peers = node
+        .held_messages()
+        .filter(|(to, _)| node.config().peers.contains(to));
+    let others = node.held_effects() - to_peers.count();
+    assert!(others == 0 || others == 1 && (own_vote || node.leader() == Some(node.id())));
 }

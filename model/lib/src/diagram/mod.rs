@@ -6,7 +6,7 @@
 //! message, from the step that sent it to the step that delivered it. A coloured band is a leadership. Where
 //! a property is violated, the row says why.
 //!
-//! `recorded` prepares the steps of real nodes in the same way.
+//! `recorded` prepares the steps of real nodes in the same way, and `induction` a counterexample of the proof.
 //!
 //! ```text
 //! Trace -> trace_steps -> svg   the picture            -> html   the page
@@ -16,6 +16,7 @@
 
 mod changes;
 mod html;
+mod induction;
 mod recorded;
 mod sent_messages;
 mod svg;

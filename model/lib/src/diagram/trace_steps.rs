@@ -168,7 +168,8 @@ pub(crate) fn build_steps(
 
 /// The number of the first step in which the sound protocol would do something else.
 fn departure(system: &System, states: &[State], actions: &[Action]) -> Option<usize> {
-    let sound = System::new(system.scope, &Sound);
+    let mut sound = System::new(system.scope, &Sound);
+    sound.checks_refinement = system.checks_refinement;
     let outcome = |system: &System, before, action| {
         let transition = system.perform(before, action)?;
         Some((transition.state.replicas, transition.effects))

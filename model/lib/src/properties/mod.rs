@@ -51,6 +51,7 @@ mod sick_leader_steps_down;
 mod stale_reads_report_lag;
 mod state_machine_safety;
 mod steps;
+mod steps_refine;
 pub(crate) mod subjects;
 mod transaction_outcomes_final;
 mod transfer_target_caught_up;
@@ -125,6 +126,7 @@ pub const ALL: &[Property] = &[
     Property::of_step::<12>(),
     Property::of_step::<13>(),
     Property::of_step::<14>(),
+    steps_refine::PROPERTY,
 ];
 
 /// The properties that `state` violates, as bits in the order of [`ALL`].

@@ -2,6 +2,7 @@
 
 use super::queries::{has_applied, leader_acks, nodes, quorum_acks};
 use super::witnesses::{self, Seen};
+use crate::proof::refinement;
 use crate::transitions::action::Action;
 use crate::transitions::system::System;
 use crate::world::scope::Scope;
@@ -218,6 +219,11 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
             &["no key expires early", "one expiry at a time"],
             ttls,
             witness("a key expires"),
+        ),
+        subject(
+            &[refinement::NAME],
+            always,
+            Seen::InState(|system, _| system.checks_refinement),
         ),
     ]
 });

@@ -6,6 +6,7 @@ pub use crate::search::stateright_model::SystemModel;
 
 use crate::actors::Actors;
 use crate::process::{interrupt, memory};
+use crate::proof::refinement;
 use crate::properties;
 use crate::properties::{subjects, witnesses};
 use crate::search::coverage;
@@ -79,6 +80,13 @@ impl ScopeReport {
         }
     }
 
+    /// How many edges were checked against the proved protocol, if all refine it. Those that lose a disk are among them,
+    /// although the proof says nothing about these.
+    pub fn refined_edges(&self) -> usize {
+        let holds = self.exercised.contains(&refinement::NAME) && !self.violated.contains(&refinement::NAME);
+        if holds { self.states.saturating_sub(1) } else { 0 }
+    }
+
     /// The probability that two unique states had the same 64-bit fingerprint, so that the search missed one
     /// of them: the birthday bound.
     pub fn collision_probability(&self) -> f64 {
@@ -132,7 +140,7 @@ pub fn run(mut scope: Scope, options: SearchOptions, progress: impl FnMut(Stage)
         true => System::with_coverage(scope),
         false => System::new(scope, &Sound),
     };
-    run_system(system, options, progress)
+    run_system(system.with_refinement(), options, progress)
 }
 
 /// The same under any rules.
@@ -146,7 +154,8 @@ pub fn run_system(
         return walk(&system, options, |so_far| progress(Stage::Search(so_far)));
     }
     // What happens after the search does not count as covered.
-    let afterwards = System::new(scope, system.coverage.map_or(system.rules, |_| &Sound));
+    let mut afterwards = System::new(scope, system.coverage.map_or(system.rules, |_| &Sound));
+    afterwards.checks_refinement = system.checks_refinement;
     let drains = (scope.recoverability && !options.actors).then(Arc::<Drains>::default);
     system.observed.drains.clone_from(&drains);
     let search_progress = |so_far| progress(Stage::Search(so_far));

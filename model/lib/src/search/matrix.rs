@@ -4,6 +4,7 @@
 //! mutant, or there is a reason why another one always catches the same mutants.
 
 use crate::mutants::{self, Killer};
+use crate::proof::refinement;
 use crate::properties;
 use crate::search::mutant_search::MutantResult;
 use crate::search::recoverability;
@@ -69,6 +70,10 @@ const NEVER_ALONE: &[(&str, &str)] = &[
         "no false duplicate",
         "a write that is wrongly reported as done breaks the promise of its level too; this property sees \
          the reply itself, and conflicts",
+    ),
+    (
+        refinement::NAME,
+        "mutants are searched without it, since it would hide the others; `mutants --refinement` searches with it alone",
     ),
 ];
 

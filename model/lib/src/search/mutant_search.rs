@@ -9,6 +9,7 @@ use crate::search::recoverability;
 use crate::search::shortest;
 use crate::trace::Trace;
 use crate::transitions::system::System;
+use crate::world::state::State;
 use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -92,6 +93,26 @@ pub fn trace_until(mutant: &'static Mutant, property: &Property) -> Option<Trace
     let is_violated = |state: &_| !property.holds(&system, state);
     let (steps, _) = shortest::search(&system, shortest::UNIQUE_MAX, is_violated).found?;
     Some(Trace::new(mutant.scope, Some(mutant.name), steps))
+}
+
+/// The shortest path on which a mutant leaves the proved protocol, and how it does. `None` if it does not within a few
+/// more states than it took to catch it.
+pub fn departure(caught: &MutantResult) -> Option<(Trace, String)> {
+    let system = system(caught.mutant).with_refinement();
+    let how = |state: &State| {
+        state
+            .replicas
+            .iter()
+            .find_map(|replica| replica.departure().map(str::to_owned))
+    };
+    let search = shortest::search(&system, caught.unique + STATES_AFTER_KILL, |state| {
+        how(state).is_some()
+    });
+    let (steps, state) = search.found?;
+    Some((
+        Trace::new(system.scope.name, Some(caught.mutant.name), steps),
+        how(&state)?,
+    ))
 }
 
 fn by_properties(result: &mut MutantResult, names: &[&str]) {

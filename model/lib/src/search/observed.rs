@@ -1,6 +1,7 @@
 //! What a search has seen so far.
 
 use super::recoverability::Drains;
+use crate::proof::refinement;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
@@ -13,6 +14,8 @@ pub(crate) struct Observed {
     pub(crate) witnessed: AtomicBits,
     /// The subjects of properties that have occurred.
     pub(crate) subjects: AtomicBits,
+    /// The actions of the proved protocol that were taken.
+    actions: AtomicBits,
     /// How many unique states were expanded: asked for their actions.
     pub(crate) expanded: AtomicUsize,
     /// Set when the search gives up. It expands no state any more.
@@ -22,6 +25,19 @@ pub(crate) struct Observed {
 }
 
 impl Observed {
+    pub(crate) fn note_actions(&self, taken: &[&str]) {
+        let all = Vec::from_iter(refinement::actions());
+        self.actions
+            .set_where((1 << all.len()) - 1, |place| taken.contains(&all[place]));
+    }
+
+    pub(crate) fn actions(&self) -> Vec<&'static str> {
+        let all = refinement::actions().enumerate();
+        all.filter(|(place, _)| self.actions.bits() >> place & 1 == 1)
+            .map(|(_, name)| name)
+            .collect()
+    }
+
     /// Whether a state is to be expanded. Stateright asks once for each unique state, so the count tells how
     /// many are still queued.
     pub(crate) fn expands(&self) -> bool {

@@ -22,25 +22,26 @@ fn properties(reports: &[ScopeReport]) -> Value {
 
 fn scope_report(report: &ScopeReport) -> Value {
     json!({
-        "scope": report.scope.name,
-        "verdict": verdict_text(report.verdict()),
-        "exhausted": report.exhausted,
-        // States generated, including repeated ones; unique states; and those of them that were not expanded.
-        "states": report.states,
-        "unique": report.unique,
-        "left": report.left,
-        "depth": report.depth,
-        "seconds": report.seconds,
-        "memory_mib": report.memory_mib,
-        "collision": report.collision_probability(),
-        "walks": report.walks,
-        "violated": report.violated,
-        "properties": properties(std::slice::from_ref(report)),
-        // Witnesses that the scope must show and has not shown, and all that were seen.
-        "missing": report.missing,
-        "shown": report.shown,
-        "counterexample": report.counterexample,
-    })
+           "scope": report.scope.name,
+           "verdict": verdict_text(report.verdict()),
+           "exhausted": report.exhausted,
+           // States generated, including repeated ones; unique states; and those of them that were not expanded.
+           "states": report.states,
+           "unique": report.unique,
+    "refined_edges": report.refined_edges(),
+           "left": report.left,
+           "depth": report.depth,
+           "seconds": report.seconds,
+           "memory_mib": report.memory_mib,
+           "collision": report.collision_probability(),
+           "walks": report.walks,
+           "violated": report.violated,
+           "properties": properties(std::slice::from_ref(report)),
+           // Witnesses that the scope must show and has not shown, and all that were seen.
+           "missing": report.missing,
+           "shown": report.shown,
+           "counterexample": report.counterexample,
+       })
 }
 
 /// A verdict as JSON has it.

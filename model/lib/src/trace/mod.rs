@@ -72,7 +72,7 @@ impl Trace {
     pub fn system(&self) -> Result<System, ReplayError> {
         let scope = scopes::find(&self.scope).ok_or_else(|| ReplayError::UnknownScope(self.scope.clone()))?;
         let Some(name) = &self.mutant else {
-            return Ok(System::new(scope, &Sound));
+            return Ok(System::new(scope, &Sound).with_refinement());
         };
         let mutant = mutants::find(name).ok_or_else(|| ReplayError::UnknownMutant(name.clone()))?;
         Ok(System::new(scope, mutant.rules))

@@ -128,6 +128,16 @@ impl StateTable {
         }
     }
 
+    /// With these cells, and with what has been said in the place of the network.
+    pub(crate) fn of_rows(rows: Vec<[String; 3]>, network: Vec<String>) -> StateTable {
+        let clients = Vec::new();
+        StateTable {
+            rows,
+            network,
+            clients,
+        }
+    }
+
     pub(crate) fn of(state: &State) -> StateTable {
         let cells = |cell: fn(&Replica) -> String| state.replicas.each_ref().map(|replica| cell(replica));
         let ledger = &state.ledger;

@@ -104,10 +104,10 @@ impl System {
     }
 
     fn compute_step(&self, replica: &Replica, event: &Event) -> ReplicaStep {
-        let (mut after, mut effects) = replica.after(self.rules, event);
+        let (mut after, mut effects) = self.after(replica, event);
         while self.scope.disks == Disks::Immediate && !after.disk().unsynced().is_empty() {
             let records = after.disk().unsynced().len() as u32;
-            let (synced, more) = after.after(self.rules, &Event::Input(Input::Synced(records)));
+            let (synced, more) = self.after(&after, &Event::Input(Input::Synced(records)));
             after = synced;
             effects.extend(more);
         }
@@ -122,6 +122,21 @@ impl System {
             },
             effects: effects.into(),
         }
+    }
+
+    fn after(&self, replica: &Replica, event: &Event) -> (Replica, Vec<Effect>) {
+        let (after, effects) = replica.after(self.rules, event);
+        // After a refusal the model keeps the replica as it was, which is no step of the code.
+        let is_checked = self.checks_refinement && !after.refused();
+        match is_checked
+            .then(|| replica.refines(event, &after, &effects))
+            .flatten()
+        {
+            Some(Err(how)) => return (after.departed(&how), effects),
+            Some(Ok(actions)) => self.observed.note_actions(&actions),
+            None => {}
+        }
+        (after, effects)
     }
 
     /// The messages among a replica's effects. A reply is one if the client actor waits for it.

@@ -40,6 +40,8 @@ pub struct System {
     pub(crate) wanted_witnesses: u128,
     /// The same for what the properties are about.
     pub(crate) possible_subjects: u128,
+    /// Whether each step is checked against the proved protocol.
+    pub(crate) checks_refinement: bool,
     pub(crate) step_cache: StepCache,
     pub(crate) property_cache: PropertyCache,
     pub(crate) coverage: Option<&'static Coverage>,
@@ -64,6 +66,7 @@ impl System {
             observed: Observed::default(),
             wanted_witnesses: witnesses::bits(scope.shows.iter().copied()),
             possible_subjects: subjects::possible(&scope),
+            checks_refinement: false,
             step_cache: StepCache::default(),
             property_cache: PropertyCache::default(),
             coverage: None,
@@ -81,6 +84,21 @@ impl System {
             wanted_witnesses: witnesses::bits(witnesses::all().map(|witness| witness.name)),
             ..self
         }
+    }
+
+    /// The same system, in which each step must refine the proved protocol. `check` searches such systems. Mutants are
+    /// searched without it: it would catch many of them first, and no longer show which guarantee they break.
+    pub fn with_refinement(self) -> System {
+        System {
+            checks_refinement: true,
+            step_cache: StepCache::default(),
+            ..self
+        }
+    }
+
+    /// The actions of the proved protocol that its steps have been so far.
+    pub fn refined_actions(&self) -> Vec<&'static str> {
+        self.observed.actions()
     }
 
     /// `scope` under the sound rules, and a search of it notes what it covers.

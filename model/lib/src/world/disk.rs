@@ -32,6 +32,10 @@ impl Disk {
         }
     }
 
+    pub(crate) fn synced(&self) -> &Recovery<MemLog> {
+        &self.synced
+    }
+
     /// The epoch and vote that survive any crash.
     pub fn hard(&self) -> HardState {
         self.synced.state().0

@@ -2,6 +2,7 @@
 
 use crate::mutants::protocol::Protocol;
 use crate::process::panic_guard::guard_panic;
+use crate::proof::refinement::{self, Cause, View};
 use crate::transitions::action::{Loss, StoreAfterCrash};
 use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
@@ -9,6 +10,7 @@ use katakv_core::{
     Config, Effect, EntryId, Epoch, Input, MemLog, MemStore, Message, Node, NodeId, Promise, Sound, Timer,
     rebuild, recover, step,
 };
+use std::sync::Arc;
 
 /// The decisions of the protocol: the sound ones or a mutant's.
 pub type DynRules = dyn Protocol;
@@ -22,6 +24,8 @@ pub struct Replica {
     /// The store at the last compaction: at least this much is on the store's own disk.
     flushed: MemStore,
     refused: bool,
+    /// How a step of it has left the proved protocol, if one has.
+    departure: Option<Arc<str>>,
     clock_ms: u64,
     digests: [u64; 2],
 }
@@ -68,6 +72,7 @@ impl Replica {
             timer: Timer::Election,
             flushed: MemStore::default(),
             refused: false,
+            departure: None,
             clock_ms: 0,
             digests: [0; 2],
         }
@@ -103,6 +108,43 @@ impl Replica {
     /// well-behaved, so each of these is a finding.
     pub fn refused(&self) -> bool {
         self.refused
+    }
+
+    /// How a step of it has left the proved protocol, if one has and its system checks that.
+    pub fn departure(&self) -> Option<&str> {
+        self.departure.as_deref()
+    }
+
+    pub(crate) fn view(&self) -> View {
+        View::of(&self.node, self.disk.synced())
+    }
+
+    /// The actions of the proved protocol that its step to `after` is. `None` if it loses a disk: the proof has no such action.
+    pub(crate) fn refines(
+        &self,
+        event: &Event,
+        after: &Replica,
+        effects: &[Effect],
+    ) -> Option<Result<Vec<&'static str>, String>> {
+        let (input, synced) = match event {
+            Event::Input(input @ Input::Synced(count)) => (Some(input), *count as usize),
+            Event::Input(input) => (Some(input), 0),
+            Event::Crash { keep, .. } => (None, usize::from(*keep)),
+            Event::Tick => return Some(Ok(Vec::new())),
+            Event::Loss { .. } => return None,
+        };
+        let synced = &Vec::from_iter(self.disk.unsynced().iter().take(synced).cloned());
+        Some(refinement::check(
+            &self.view(),
+            Cause { input, synced },
+            &after.view(),
+            effects,
+        ))
+    }
+
+    pub(crate) fn departed(mut self, how: &str) -> Replica {
+        self.departure.get_or_insert_with(|| how.into());
+        self.with_digests()
     }
 
     /// The replica after `event`, and its effects. Records have gone to the disk and timers are armed; the
@@ -208,9 +250,10 @@ impl Replica {
                 _ => NodeId(2),
             }
         };
+        let findings = u8::from(self.refused) | u8::from(self.departure.is_some()) << 1;
         let without_names = digest(&(
             (self.node.log(), self.node.store(), &self.flushed),
-            (self.timer, self.refused, self.clock_ms),
+            (self.timer, findings, self.clock_ms),
         ));
         let mut names = self.node.without_data();
         names.rename_nodes(as_seen(first));

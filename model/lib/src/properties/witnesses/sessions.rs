@@ -24,6 +24,14 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state("a session gets LOST", "no silent loss", |system, state| {
         any_answer(system, state, |_, answer| matches!(answer, SessionRead::Lost(_)))
     }),
+    Witness::in_state(
+        "one session is answered, and another gets LOST",
+        "no silent loss",
+        |system, state| {
+            any_answer(system, state, |_, answer| answer == SessionRead::Answer)
+                && any_answer(system, state, |_, answer| matches!(answer, SessionRead::Lost(_)))
+        },
+    ),
 ];
 
 fn any_answer(system: &System, state: &State, is_it: impl Fn(&MemNode, SessionRead) -> bool) -> bool {

@@ -1,0 +1,130 @@
+//! The proof, and its tie to the code. Without z3 the tests that need it say so and pass, unless `KATAKV_Z3` is `required`.
+
+use katakv_core::{Rules, Sound};
+use katakv_model::diagram::{self, TraceSteps};
+use katakv_model::proof::{self, refinement};
+use katakv_model::search::check::{self, SearchOptions, Verdict};
+use katakv_model::search::{mutant_search, shortest};
+use katakv_model::{State, System, mutants, scopes};
+use std::collections::BTreeSet;
+use std::process::Command;
+
+#[expect(clippy::print_stderr, reason = "a test that does nothing has to say so")]
+fn has_z3() -> bool {
+    if !proof::is_installed() {
+        assert_ne!(
+            std::env::var("KATAKV_Z3").as_deref(),
+            Ok("required"),
+            "z3 is not installed"
+        );
+        eprintln!("SKIPPED: z3 is not installed");
+    }
+    proof::is_installed()
+}
+
+#[test]
+fn the_protocol_is_proved() {
+    if has_z3() {
+        let proof = proof::prove(2, |_| {}).unwrap();
+        assert!(proof.holds(), "{proof}");
+        assert_eq!(proof.obligations.len(), refinement::actions().count() + 2);
+        assert!(proof.obligations.iter().all(|each| each.proved > 0), "{proof}");
+    }
+}
+
+#[test]
+fn each_wrong_protocol_has_a_counterexample_that_is_drawn() {
+    let all = proof::wrong_protocols();
+    assert!(all.len() >= 10);
+    for wrong in all.iter().filter(|_| has_z3()) {
+        let found = wrong
+            .refute()
+            .unwrap()
+            .unwrap_or_else(|| panic!("{} is not refuted", wrong.name));
+        assert!(
+            found.action.starts_with(&format!("{}(a = n0", wrong.action)),
+            "{found}"
+        );
+        let picture = diagram::picture(&TraceSteps::of_counterexample(&found));
+        assert!(
+            picture.contains("is violated") && !picture.contains("the_"),
+            "{found}"
+        );
+    }
+}
+
+#[test]
+fn without_z3_nothing_is_said_to_be_proved() {
+    let mut program = Command::new(env!("CARGO_BIN_EXE_katakv-model"));
+    let output = program.arg("prove").env("PATH", "").output().unwrap();
+    assert_eq!((output.status.code(), &output.stdout[..]), (Some(3), &b""[..]));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("apt install z3"));
+}
+
+/// So each action is also reachable, and none is there only for the proof.
+#[test]
+fn the_code_takes_every_action() {
+    let mut taken = BTreeSet::new();
+    for scope in ["tiny", "reads", "client with crashes=0"] {
+        let system = System::new(scopes::find(scope).unwrap(), &Sound).with_refinement();
+        let has_departed = |state: &State| state.replicas.iter().any(|replica| replica.departure().is_some());
+        assert!(
+            shortest::search(&system, 50_000, has_departed).found.is_none(),
+            "{scope}"
+        );
+        taken.extend(system.refined_actions());
+    }
+    assert_eq!(taken, refinement::actions().collect());
+}
+
+#[test]
+fn mutants_leave_the_protocol_where_they_make_their_mistake() {
+    for (name, says) in [
+        (
+            "early-vote-request",
+            "request(n0), which needs `a.disk_epoch = a.epoch`",
+        ),
+        ("vote-without-freshness", "which needs `a.log <= x`"),
+        ("vote-sent-before-sync", "a.disk_vote = c`"),
+        ("forget-vote-on-restart", "which needs `a.disk_vote = nobody`"),
+        ("epoch-not-persisted", "persists another epoch"),
+        ("append-without-prev-check", "which needs `offered(a.epoch, x)`"),
+        ("stale-append-truncates", "which needs `not x in a.log`"),
+        ("commit-beyond-match", "does not know `committed("),
+        ("commit-on-one-copy", "acknowledged(n, a.epoch, x)`"),
+        ("count-older-epochs", "which needs `epoch(x) = a.epoch`"),
+        ("own-copy-unsynced", "answers “written"),
+        ("reads-before-barrier", "which needs `epoch(a.commit) = a.epoch`"),
+        ("reads-join-a-round", "which needs `a.round < r`"),
+    ] {
+        let caught = mutant_search::run(mutants::find(name).unwrap());
+        let (_, how) =
+            mutant_search::departure(&caught).unwrap_or_else(|| panic!("{name} refines the protocol"));
+        assert!(how.contains(says), "{name}: {how}");
+    }
+}
+
+/// With one epoch and no crash, no guarantee can break by it.
+#[test]
+fn a_change_that_breaks_no_other_property_fails_the_check_at_its_first_step() {
+    struct HoldsNothing;
+    impl Rules for HoldsNothing {
+        fn waits_for_sync(&self, message: &katakv_core::Message) -> bool {
+            !matches!(message, katakv_core::Message::RequestVote { .. }) && Sound.waits_for_sync(message)
+        }
+    }
+    let system = || {
+        System::new(
+            scopes::find("tiny with crashes=0,epochs=1").unwrap(),
+            &HoldsNothing,
+        )
+    };
+    let run = |system| check::run_system(system, SearchOptions::with_threads(1), |_| {});
+    assert_eq!(run(system()).verdict(), Verdict::Holds);
+    let report = run(system().with_refinement());
+    assert_eq!(
+        (&report.violated[..], report.refined_edges()),
+        (&[refinement::NAME][..], 0)
+    );
+    assert_eq!(report.counterexample.unwrap().steps.len(), 1);
+}

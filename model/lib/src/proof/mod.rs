@@ -1,0 +1,32 @@
+//! The proof for every size, and what ties it to the code.
+//!
+//! `protocol.txt` is an abstract protocol. z3 proves its promises, and each step of a replica is checked against its
+//! actions. Both read the same text.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `protocol.txt` | the state, the actions, the promises, and the invariants that they rest on |
+//! | `syntax.rs`, `parse.rs` | its language |
+//! | `smt.rs`, `z3.rs`, `prove.rs` | the questions, the program that answers them, and the result |
+//! | `counterexample.rs` | a small state in which a wrong protocol breaks an invariant |
+//! | [`refinement`] | a step of a replica as actions of the protocol |
+
+mod counterexample;
+mod parse;
+mod prove;
+pub mod refinement;
+mod smt;
+mod syntax;
+mod z3;
+
+pub use counterexample::Counterexample;
+pub use prove::{Obligations, Proof, WrongProtocol, prove, script, wrong_protocols};
+pub use z3::{ProofError, is_installed};
+
+use std::sync::LazyLock;
+
+/// The abstract protocol.
+pub const TEXT: &str = include_str!("protocol.txt");
+
+static PROTOCOL: LazyLock<syntax::Protocol> =
+    LazyLock::new(|| parse::parse(TEXT).expect("the protocol is well formed"));

@@ -1,0 +1,363 @@
+//! Reads a protocol, and refuses one that z3 might not decide or that refinement could not follow.
+
+use super::syntax::{Action, Formula, Kind, Operator, Protocol, Sort, Symbol, Term, Update, Variable};
+use anyhow::{Context, Result, bail, ensure};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+pub(super) fn parse(text: &'static str) -> Result<Protocol> {
+    let mut parser = Parser::default();
+    let lines = (1..).zip(
+        text.lines()
+            .map(|line| line.split('#').next().unwrap_or_default().trim()),
+    );
+    let lines = Vec::from_iter(lines.filter(|(_, line)| !line.is_empty()));
+    for statement in lines.chunk_by(|_, (_, next)| next.starts_with("and ")) {
+        let (number, first) = statement[0];
+        let more = Vec::from_iter(statement[1..].iter().map(|(_, line)| *line));
+        parser
+            .statement(first, &more)
+            .with_context(|| format!("line {number}"))?;
+    }
+    Ok(parser.protocol)
+}
+
+fn tokens(mut text: &'static str) -> Vec<&'static str> {
+    let mut tokens = Vec::new();
+    while let Some(first) = text.trim_start().chars().next() {
+        text = text.trim_start();
+        let word = text.find(|letter: char| !letter.is_alphanumeric() && letter != '_');
+        let length = match word.unwrap_or(text.len()) {
+            0 if ["->", "<=", "!=", ":="].iter().any(|pair| text.starts_with(pair)) => 2,
+            0 => first.len_utf8(),
+            length => length,
+        };
+        tokens.push(&text[..length]);
+        text = &text[length..];
+    }
+    tokens
+}
+
+fn binary(operator: Operator, left: Term, right: Term) -> Term {
+    Term::Binary(operator, Box::new([left, right]))
+}
+
+fn not(term: Term) -> Term {
+    Term::Not(Box::new(term))
+}
+
+#[derive(Default)]
+struct Parser {
+    protocol: Protocol,
+    variables: BTreeMap<&'static str, Variable>,
+    tokens: VecDeque<&'static str>,
+}
+
+impl Parser {
+    fn statement(&mut self, line: &'static str, more: &[&'static str]) -> Result<()> {
+        let (keyword, rest) = line.split_once(' ').unwrap_or((line, ""));
+        let (name, rest) = match keyword {
+            "hence" | "promise" | "invariant" => {
+                rest.split_once(':').context("a name and a colon are missing")?
+            }
+            "need" => rest
+                .split_once('[')
+                .map_or(("", rest), |(rest, name)| (name.trim_end_matches(']'), rest)),
+            _ => ("", rest),
+        };
+        let lines = [&[rest.trim()], more].concat();
+        self.tokens = lines.iter().copied().flat_map(tokens).collect();
+        let text = lines.join(" ");
+        match keyword {
+            "sort" => self.declare_variables()?,
+            "given" => self.declare(Kind::Given)?,
+            "own" => self.declare(Kind::Own)?,
+            "fact" => self.declare(Kind::Fact)?,
+            "ghost" => self.declare(Kind::Ghost)?,
+            "action" => self.begin_action()?,
+            "need" | "hence" => {
+                let parameters = self.action()?.parameters.clone();
+                let formula = self.formula(name, text, &parameters)?;
+                let Action { needs, lemmas, .. } = self.action()?;
+                if keyword == "need" { needs } else { lemmas }.push(formula);
+            }
+            "axiom" | "initially" | "promise" | "invariant" => {
+                let formula = self.formula(name, text, &[])?;
+                match keyword {
+                    "axiom" => self.protocol.axioms.push(formula),
+                    "initially" => self.protocol.initially.push(formula),
+                    "promise" => self.protocol.promises.push(formula),
+                    _ => self.protocol.invariants.push(formula),
+                }
+            }
+            "add" => self.update(true)?,
+            _ => {
+                self.tokens = tokens(line).into();
+                self.update(false)?;
+            }
+        }
+        ensure!(self.tokens.is_empty(), "`{}` is unexpected", self.tokens[0]);
+        Ok(())
+    }
+
+    fn next(&mut self) -> Result<&'static str> {
+        self.tokens.pop_front().context("the line ends too early")
+    }
+
+    fn takes(&mut self, token: &str) -> bool {
+        self.tokens.pop_front_if(|next| *next == token).is_some()
+    }
+
+    fn expect(&mut self, token: &str) -> Result<()> {
+        ensure!(self.takes(token), "`{token}` is missing");
+        Ok(())
+    }
+
+    /// What follows in parentheses, if anything does.
+    fn list<T>(&mut self, item: fn(&mut Parser) -> Result<T>) -> Result<Vec<T>> {
+        let mut items = Vec::new();
+        while self.takes(if items.is_empty() { "(" } else { "," }) {
+            items.push(item(self)?);
+        }
+        if !items.is_empty() {
+            self.expect(")")?;
+        }
+        Ok(items)
+    }
+
+    fn sort(&mut self) -> Result<Sort> {
+        let (name, mut sorts) = (self.next()?, Sort::ALL.into_iter().chain([Sort::Bool]));
+        sorts
+            .find(|sort| format!("{sort:?}") == name)
+            .with_context(|| format!("`{name}` is no sort"))
+    }
+
+    fn declare_variables(&mut self) -> Result<()> {
+        let sort = self.sort()?;
+        for name in self.tokens.drain(..) {
+            let letter = name.parse().context("a variable is one letter")?;
+            self.variables.insert(name, Variable { letter, sort });
+        }
+        Ok(())
+    }
+
+    fn declare(&mut self, kind: Kind) -> Result<()> {
+        let mut owner = (kind == Kind::Own).then_some(Sort::Node);
+        if self.tokens.get(1) == Some(&".") {
+            owner = Some(self.sort()?);
+            self.expect(".")?;
+        }
+        let (name, is_field) = (self.next()?, owner.is_some());
+        let arguments = owner.map_or_else(|| self.list(Parser::sort), |owner| Ok(vec![owner]))?;
+        let sort = if self.takes(":") { self.sort()? } else { Sort::Bool };
+        ensure!(
+            is_field || arguments.iter().all(|argument| *argument < sort),
+            "`{name}` does not lead to a later sort, so z3 might not decide. Make it a field"
+        );
+        self.protocol.symbols.push(Symbol {
+            name,
+            kind,
+            is_field,
+            arguments,
+            sort,
+        });
+        Ok(())
+    }
+
+    fn begin_action(&mut self) -> Result<()> {
+        let name = self.next()?;
+        let parameters =
+            self.list(|parser| parser.atom()?.variable().context("a parameter is a variable"))?;
+        let is_of_node = parameters.first().is_some_and(|first| first.sort == Sort::Node);
+        ensure!(is_of_node, "the first parameter is the node that acts");
+        let (needs, lemmas, updates) = Default::default();
+        self.protocol.actions.push(Action {
+            name,
+            parameters,
+            needs,
+            lemmas,
+            updates,
+        });
+        Ok(())
+    }
+
+    fn action(&mut self) -> Result<&mut Action> {
+        self.protocol
+            .actions
+            .last_mut()
+            .context("it belongs to no action")
+    }
+
+    fn update(&mut self, adds: bool) -> Result<()> {
+        let Term::Apply(symbol, arguments) = self.atom()? else {
+            bail!("only a symbol can change");
+        };
+        let value = match adds {
+            true => Term::Bool(true),
+            false => self.expect(":=").and_then(|()| self.atom())?,
+        };
+        let condition = if self.takes("if") {
+            self.implication()?
+        } else {
+            Term::Bool(true)
+        };
+        let kind = self.protocol.symbols[symbol].kind;
+        let action = self.action()?;
+        let is_allowed = match kind {
+            Kind::Given => false,
+            Kind::Own => arguments == [Term::Variable(action.parameters[0])] && condition == Term::Bool(true),
+            Kind::Fact => adds,
+            Kind::Ghost => true,
+        };
+        ensure!(
+            is_allowed,
+            "an action sets what its own node has, adds facts, and changes ghosts"
+        );
+        let is_first = action.updates.iter().all(|update| update.symbol != symbol);
+        ensure!(is_first, "an action changes a symbol once");
+        action.updates.push(Update {
+            symbol,
+            arguments,
+            value,
+            condition,
+        });
+        Ok(())
+    }
+
+    fn formula(&mut self, name: &'static str, text: String, parameters: &[Variable]) -> Result<Formula> {
+        let term = self.implication()?;
+        let variables: BTreeSet<Variable> = term.parts().into_iter().filter_map(Term::variable).collect();
+        let free = variables
+            .into_iter()
+            .filter(|variable| !parameters.contains(variable))
+            .collect();
+        Ok(Formula {
+            name,
+            text,
+            term,
+            free,
+        })
+    }
+
+    fn implication(&mut self) -> Result<Term> {
+        let conjunction = |parser: &mut Parser| parser.chain("and", Operator::And, Parser::comparison);
+        let left = self.chain("or", Operator::Or, conjunction)?;
+        Ok(match self.takes("->") {
+            true => binary(Operator::Or, not(left), self.implication()?),
+            false => left,
+        })
+    }
+
+    fn chain(
+        &mut self,
+        word: &str,
+        operator: Operator,
+        part: fn(&mut Parser) -> Result<Term>,
+    ) -> Result<Term> {
+        let mut term = part(self)?;
+        while self.takes(word) {
+            term = binary(operator, term, part(self)?);
+        }
+        Ok(term)
+    }
+
+    fn comparison(&mut self) -> Result<Term> {
+        if self.takes("not") {
+            return Ok(not(self.comparison()?));
+        }
+        let left = self.atom()?;
+        let is_sign = |token: &mut &str| ["=", "!=", "<=", "<", "in"].contains(token);
+        let Some(sign) = self.tokens.pop_front_if(is_sign) else {
+            return Ok(left);
+        };
+        let right = self.atom()?;
+        let sort = match &right {
+            Term::Variable(variable) => variable.sort,
+            Term::Apply(symbol, _) => self.protocol.symbols[*symbol].sort,
+            _ => Sort::Bool,
+        };
+        Ok(match sign {
+            "=" => binary(Operator::Equal, left, right),
+            "!=" => not(binary(Operator::Equal, left, right)),
+            "<=" => binary(Operator::AtMost(sort), left, right),
+            "<" => not(binary(Operator::AtMost(sort), right, left)),
+            _ => binary(Operator::In(sort), left, right),
+        })
+    }
+
+    fn atom(&mut self) -> Result<Term> {
+        let mut name = self.next()?;
+        if name == "(" {
+            let term = self.implication()?;
+            return self.expect(")").map(|()| term);
+        }
+        if let Ok(value) = name.parse() {
+            return Ok(Term::Bool(value));
+        }
+        let owner = self.variables.get(name).copied().map(Term::Variable);
+        let is_field = owner.is_some();
+        let arguments = match owner {
+            Some(owner) if self.takes(".") => {
+                name = self.next()?;
+                vec![owner]
+            }
+            Some(variable) => return Ok(variable),
+            None => self.list(Parser::atom)?,
+        };
+        let symbol = self.protocol.symbol(name, is_field);
+        Ok(Term::Apply(
+            symbol.with_context(|| format!("`{name}` is not declared"))?,
+            arguments,
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DECLARED: &str =
+        "sort Node a n\nsort Entry x y z\nown log: Entry\nfact said(Entry)\naction act(a, x)\n";
+
+    fn parsed(line: &str) -> Result<Protocol> {
+        parse(format!("{DECLARED}{line}").leak())
+    }
+
+    #[test]
+    fn operators_bind_as_usual() {
+        let term = |formula: &str| parsed(&format!("axiom {formula}")).unwrap().axioms.remove(0).term;
+        for (short, long) in [
+            (
+                "not x in y and x = y or x = z",
+                "((not (x in y)) and (x = y)) or (x = z)",
+            ),
+            ("x = y or x = z and y = z", "x = y or (x = z and y = z)"),
+            (
+                "x = y -> y = z -> x != z",
+                "not x = y or (not y = z or not x = z)",
+            ),
+            ("x < y\n  and y = z", "not y <= x and y = z"),
+        ] {
+            assert_eq!(term(short), term(long), "{short}");
+        }
+    }
+
+    #[test]
+    fn what_could_not_be_decided_or_followed_is_refused() {
+        for (line, error) in [
+            ("given parent(Entry): Entry", "might not decide"),
+            ("ghost last(Node): Entry", "might not decide"),
+            ("n.log := x", "its own node"),
+            ("a.log := x if said(x)", "its own node"),
+            ("said(x) := false", "adds facts"),
+            ("add said(x)\nadd said(y)", "once"),
+            ("need heard(x)", "`heard` is not declared"),
+            ("need said(x) said(y)", "`said` is unexpected"),
+        ] {
+            let refused = format!("{:#}", parsed(line).unwrap_err());
+            assert!(
+                refused.starts_with("line ") && refused.contains(error),
+                "{line}: {refused}"
+            );
+        }
+    }
+}

@@ -1,0 +1,255 @@
+//! The proof: induction over the actions.
+
+use super::PROTOCOL;
+use super::counterexample::Counterexample;
+use super::smt::{Case, Writer};
+use super::syntax::{Action, Formula, Protocol};
+use super::z3::{self, ProofError};
+use serde::Serialize;
+use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+/// With so many entries, and three nodes, each action has to be possible.
+const ENTRIES: usize = 3;
+
+/// The result for one action, for the first state, or for the promises.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct Obligations {
+    /// The name of the action.
+    pub action: &'static str,
+    /// Whether any state allows it. If none does, all that is proved about it says nothing.
+    pub is_possible: bool,
+    /// How many of its goals are proved: its lemmas and the invariants that it touches, or the promises.
+    pub proved: usize,
+    /// The others.
+    pub open: Vec<&'static str>,
+}
+
+/// What z3 has shown.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct Proof {
+    /// For the first state, for each action, and for the promises.
+    pub obligations: Vec<Obligations>,
+    /// What the invariants imply.
+    pub promises: Vec<&'static str>,
+    /// For the first action of which something is open, if a small world has one.
+    pub counterexample: Option<Counterexample>,
+    /// How long it took.
+    pub seconds: f64,
+}
+
+impl Proof {
+    /// Whether every action is possible and keeps every invariant.
+    pub fn holds(&self) -> bool {
+        self.obligations
+            .iter()
+            .all(|each| each.is_possible && each.open.is_empty())
+    }
+
+    /// The result in one line.
+    pub fn summary(&self) -> String {
+        let proved: usize = self.obligations.iter().map(|each| each.proved).sum();
+        let open: usize = self.obligations.iter().map(|each| each.open.len()).sum();
+        let actions = &self.obligations[1..self.obligations.len() - 1];
+        let possible = actions.iter().filter(|each| each.is_possible).count();
+        let (all, actions) = (proved + open, actions.len());
+        format!("{proved} of {all} obligations proved by z3; {possible} of {actions} actions are possible")
+    }
+}
+
+impl fmt::Display for Proof {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for Obligations {
+            action,
+            is_possible,
+            proved,
+            open,
+        } in &self.obligations
+        {
+            let possible = if *is_possible {
+                "possible"
+            } else {
+                "NEVER POSSIBLE"
+            };
+            let open = String::from_iter(open.iter().map(|name| format!("; OPEN: {name}")));
+            writeln!(f, "{action:<14} {possible}, {proved:>2} proved{open}")?;
+        }
+        writeln!(f, "\n{} ({:.1} s)", self.summary(), self.seconds)?;
+        if self.holds() {
+            writeln!(
+                f,
+                "\nFor any number of nodes, epochs, writes and crashes, and any quorums that overlap:"
+            )?;
+            self.promises
+                .iter()
+                .try_for_each(|promise| writeln!(f, "  {promise}"))?;
+        }
+        self.counterexample
+            .iter()
+            .try_for_each(|counterexample| write!(f, "\n{counterexample}"))
+    }
+}
+
+/// The protocol without one condition of one action.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
+pub struct WrongProtocol {
+    /// Its name.
+    pub name: &'static str,
+    /// The action.
+    pub action: &'static str,
+    /// The condition.
+    pub lacks: &'static str,
+}
+
+/// All that the protocol names.
+pub fn wrong_protocols() -> Vec<WrongProtocol> {
+    let of = |action: &'static Action| {
+        let named = action.needs.iter().filter(|need| !need.name.is_empty());
+        named.map(|need| WrongProtocol {
+            name: need.name,
+            action: action.name,
+            lacks: &need.text,
+        })
+    };
+    PROTOCOL.actions.iter().flat_map(of).collect()
+}
+
+impl WrongProtocol {
+    /// A state in which its action breaks an invariant. `None` if there is no small one.
+    pub fn refute(&self) -> Result<Option<Counterexample>, ProofError> {
+        let mut protocol = PROTOCOL.clone();
+        protocol.actions.retain(|action| action.name == self.action);
+        protocol
+            .actions
+            .iter_mut()
+            .for_each(|action| action.needs.retain(|need| need.name != self.name));
+        let writer = Writer {
+            protocol: &protocol,
+            case: Case::Action(&protocol.actions[0]),
+            entries: None,
+        };
+        let about = format!("{}: `{}` does without `{}`.", self.name, self.action, self.lacks);
+        Counterexample::find(writer, &about)
+    }
+}
+
+fn writers(protocol: &Protocol) -> Vec<Writer<'_>> {
+    let actions = protocol.actions.iter().map(Case::Action);
+    let cases = [Case::Start].into_iter().chain(actions).chain([Case::Promises]);
+    cases
+        .map(|case| Writer {
+            protocol,
+            case,
+            entries: None,
+        })
+        .collect()
+}
+
+/// Every obligation of the proof, for any solver that reads SMT-LIB.
+pub fn script() -> String {
+    let of = |writer: Writer<'_>| {
+        let (action, assumptions) = (writer.name(), writer.assumptions());
+        let ask = |invariant: &Formula| {
+            let (name, violation) = (invariant.name, writer.violation(invariant));
+            format!("; unsat, if `{name}` holds after it\n(push)\n{violation}\n(check-sat)\n(pop)\n")
+        };
+        let questions = String::from_iter(writer.goals().into_iter().map(ask));
+        format!("; {action}\n(set-logic UF)\n{assumptions}\n{questions}(reset)\n")
+    };
+    writers(&PROTOCOL).into_iter().map(of).collect()
+}
+
+/// Proves the protocol, with so many z3 processes at a time. `progress` gets how many actions have begun.
+pub fn prove(threads: usize, progress: impl Fn(usize) + Sync) -> Result<Proof, ProofError> {
+    prove_protocol(&PROTOCOL, threads, progress)
+}
+
+fn prove_protocol(
+    protocol: &Protocol,
+    threads: usize,
+    progress: impl Fn(usize) + Sync,
+) -> Result<Proof, ProofError> {
+    let (started, writers, next) = (Instant::now(), writers(protocol), AtomicUsize::new(0));
+    let work = || {
+        let places = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        let places = places
+            .take_while(|place| *place < writers.len())
+            .inspect(|place| progress(*place));
+        Vec::from_iter(places.map(|place| (place, obligations(writers[place]))))
+    };
+    let mut results = std::thread::scope(|scope| {
+        let workers = Vec::from_iter((0..threads.max(1)).map(|_| scope.spawn(work)));
+        Vec::from_iter(
+            workers
+                .into_iter()
+                .flat_map(|worker| worker.join().expect("it does not panic")),
+        )
+    });
+    results.sort_by_key(|(place, _)| *place);
+    let obligations: Vec<Obligations> = results
+        .into_iter()
+        .map(|(_, result)| result)
+        .collect::<Result<_, _>>()?;
+    let open = writers.iter().zip(&obligations).find_map(|(writer, each)| {
+        (!each.open.is_empty()).then(|| Counterexample::find(*writer, "The proof is open."))
+    });
+    Ok(Proof {
+        obligations,
+        promises: protocol.promises.iter().map(|promise| promise.name).collect(),
+        counterexample: open.transpose()?.flatten(),
+        seconds: started.elapsed().as_secs_f64(),
+    })
+}
+
+fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
+    let invariants = writer.goals();
+    let violations = invariants.iter().map(|invariant| writer.violation(invariant));
+    let is_possible = z3::are_possible(&writer.small(ENTRIES).assumptions(), &[String::new()])? == [true];
+    let violated = z3::are_possible(&writer.assumptions(), &Vec::from_iter(violations))?;
+    let open = invariants
+        .iter()
+        .zip(violated)
+        .filter(|(_, is_violated)| *is_violated);
+    let open = Vec::from_iter(open.map(|(invariant, _)| invariant.name));
+    Ok(Obligations {
+        action: writer.name(),
+        is_possible,
+        proved: invariants.len() - open.len(),
+        open,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{is_installed, parse::parse};
+    use super::*;
+
+    const SMALL: &str = "sort Node a n\ngiven nobody: Node\nown up: Bool\nfact seen(Node)\ninitially not n.up and not seen(n)\n\
+                         invariant seen: n.up -> seen(n)\n";
+
+    #[test]
+    fn a_proof_does_not_hold_if_something_is_open_or_impossible() {
+        for (more, expected) in [
+            ("action rise(a)\na.up := true\nadd seen(a)", ""),
+            ("action rise(a)\na.up := true", "OPEN: seen"),
+            (
+                "action rise(a)\nneed a.up and not seen(a)\na.up := true",
+                "NEVER POSSIBLE",
+            ),
+            ("action rise(a)\nhence wish: seen(a)\na.up := true", "OPEN: wish"),
+            ("promise all: seen(n)", "OPEN: all"),
+            ("axiom a != n", "NEVER POSSIBLE"),
+        ]
+        .into_iter()
+        .filter(|_| is_installed())
+        {
+            let proof = prove_protocol(&parse(format!("{SMALL}{more}").leak()).unwrap(), 1, |_| {}).unwrap();
+            assert_eq!(proof.holds(), expected.is_empty(), "{more}: {proof}");
+            assert!(proof.to_string().contains(expected), "{more}: {proof}");
+        }
+    }
+}

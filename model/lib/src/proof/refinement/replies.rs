@@ -1,0 +1,117 @@
+//! What clients are told, as facts and actions of the protocol.
+
+use super::actions::{Followed, Step};
+use super::evaluate::Value;
+use katakv_core::{AckLevel, Effect, EntryId, Fate, Index, Input, Reply, Request, RequestBody, RequestId};
+
+impl<'a> Step<'a> {
+    fn requests(&self) -> &'a [Request] {
+        match self.cause.input {
+            Some(Input::Requests(requests)) => requests,
+            _ => &[],
+        }
+    }
+
+    fn replies(&self) -> impl Iterator<Item = (RequestId, &'a Reply)> + use<'a> {
+        self.effects.iter().filter_map(|effect| match effect {
+            Effect::Reply { request, reply } => Some((*request, reply)),
+            _ => None,
+        })
+    }
+
+    /// A linearizable read that is not refused needs a round that begins now.
+    pub(super) fn begin_round(&mut self) -> Followed {
+        let Some(kept) = &self.after.leadership else {
+            return Ok(());
+        };
+        let before = self.before.leadership.as_ref();
+        let (round, waited) = before.map_or((0, &[][..]), |before| (before.round, &before.reads));
+        let unanswered = waited.iter().skip_while(|read| Some(*read) != kept.reads.first());
+        let arrived = &kept.reads[unanswered
+            .zip(&kept.reads)
+            .take_while(|(old, new)| old == new)
+            .count()..];
+        match arrived.iter().map(|(_, round, _)| *round).min() {
+            Some(first) => self.node.take("begin", &[self.after.round(first)]),
+            None if kept.round != round => self.node.take("begin", &[self.after.round(kept.round)]),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn reply(&mut self) -> Followed {
+        for (request, reply) in self.replies() {
+            let body = self
+                .requests()
+                .iter()
+                .find(|each| each.id == request)
+                .map(|each| &each.body);
+            let does = format_args!("answers “{reply}”");
+            let commit = Value::from(self.after.entry(self.after.commit));
+            match (reply, body) {
+                (Reply::Written { .. }, _) if self.is_at_level_leader(request, body) => {}
+                (
+                    Reply::Value { at, .. } | Reply::Page { at, .. },
+                    Some(RequestBody::Read { seen, .. } | RequestBody::Scan { seen, .. }),
+                ) => {
+                    self.node.take("read", &[(*seen).into(), (*at).into()])?;
+                }
+                (Reply::Value { at, .. }, _) => self.answer(request, *at)?,
+                (Reply::Lost(range), _) => self
+                    .node
+                    .take("lose", &[EntryId::new(range.epoch, range.last).into(), commit])?,
+                (
+                    Reply::Fate {
+                        at,
+                        fate: Fate::Truncated,
+                        ..
+                    },
+                    _,
+                ) => self.node.take("lose", &[(*at).into(), commit])?,
+                (
+                    Reply::Written { at, .. }
+                    | Reply::StaleValue { at, .. }
+                    | Reply::Fate {
+                        at,
+                        fate: Fate::Committed,
+                        ..
+                    },
+                    _,
+                ) => {
+                    self.claim(does, "committed", &[(*at).into()])?;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Such a write promises nothing that the protocol has.
+    fn is_at_level_leader(&self, request: RequestId, body: Option<&RequestBody>) -> bool {
+        match body {
+            Some(
+                RequestBody::Write { level, .. }
+                | RequestBody::Transact { level, .. }
+                | RequestBody::Idempotent { level, .. }
+                | RequestBody::AwaitLevel { level, .. },
+            ) if *level == AckLevel::Leader => true,
+            _ => self
+                .before
+                .leadership
+                .as_ref()
+                .is_some_and(|kept| kept.at_level_leader.contains(&request)),
+        }
+    }
+
+    /// A linearizable read is answered from the state of `at`.
+    fn answer(&mut self, request: RequestId, at: EntryId) -> Followed {
+        let mut reads = self.before.leadership.iter().flat_map(|kept| &kept.reads);
+        let waited: Option<&(RequestId, u64, Index)> = reads.find(|(each, ..)| *each == request);
+        let (_, round, index) = waited.ok_or("answers a linearizable read that has waited for no round")?;
+        let round = self.before.round(*round);
+        let quorum = self.quorum("confirmed", &[round], |step| step.node.take("confirm", &[round]))?;
+        self.node.take(
+            "answer",
+            &[round, self.before.entry(*index).into(), at.into(), quorum],
+        )
+    }
+}

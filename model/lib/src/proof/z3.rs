@@ -1,0 +1,72 @@
+//! The program z3.
+
+use std::io::{self, Write};
+use std::process::{Command, Stdio};
+use std::thread;
+
+/// No question should need a tenth of this.
+const QUESTION_MS_MAX: u32 = 60_000;
+
+/// Why there is no result.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ProofError {
+    /// It is not in `PATH`.
+    #[error("z3 is not installed. `apt install z3`, `brew install z3` or `pip install z3-solver` has it")]
+    NoZ3,
+    /// It has not answered, or not as it should.
+    #[error("z3 has failed: {0}")]
+    Failed(String),
+}
+
+/// Whether z3 is there. If not, there is no proof.
+pub fn is_installed() -> bool {
+    !matches!(run(""), Err(ProofError::NoZ3))
+}
+
+/// What z3 prints for a script, line by line.
+pub(super) fn run(script: &str) -> Result<Vec<String>, ProofError> {
+    let failed = |error: io::Error| match error.kind() {
+        io::ErrorKind::NotFound => ProofError::NoZ3,
+        _ => ProofError::Failed(error.to_string()),
+    };
+    let mut command = Command::new("z3");
+    command.args(["-in", &format!("-t:{QUESTION_MS_MAX}")]);
+    let mut z3 = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .map_err(failed)?;
+    let mut input = z3.stdin.take().expect("it is a pipe");
+    let output = thread::scope(|scope| {
+        // If z3 does not read it all, answers are missing.
+        scope.spawn(move || input.write_all(script.as_bytes()));
+        z3.wait_with_output()
+    });
+    let output = output.map_err(failed)?;
+    Ok(String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .map(str::to_owned)
+        .collect())
+}
+
+/// Whether each of `questions` can be true together with `assumptions`. Anything but yes or no is an error: after one
+/// that z3 has not understood, its answers would be about something else.
+pub(super) fn are_possible(assumptions: &str, questions: &[String]) -> Result<Vec<bool>, ProofError> {
+    let ask = |question| format!("{assumptions}\n{question}\n(check-sat)\n(reset)\n");
+    let answer = |line: String| match line.as_str() {
+        "sat" => Ok(true),
+        "unsat" => Ok(false),
+        _ => Err(ProofError::Failed(format!("it has answered `{line}`"))),
+    };
+    let lines = run(&String::from_iter(questions.iter().map(ask)))?;
+    let answers: Vec<bool> = lines.into_iter().map(answer).collect::<Result<_, _>>()?;
+    match answers.len() == questions.len() {
+        true => Ok(answers),
+        false => Err(ProofError::Failed(format!(
+            "{} answers to {} questions",
+            answers.len(),
+            questions.len()
+        ))),
+    }
+}
