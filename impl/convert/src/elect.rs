@@ -8,8 +8,7 @@ use katakv::placement::Placement;
 use katakv::store::{PartitionStore, StoreSnapshot, Stores, row_of_format_3};
 use katakv::wire::Items;
 use katakv_core::{
-    Bytes, Config, Entry, EntryId, Epoch, Input, Limits, Log, Message, NodeId, Partition, REPLICAS, Snapshot,
-    SnapshotData, Sound, Store, step,
+    Bytes, Entry, EntryId, Epoch, Log, NodeId, Partition, REPLICAS, Snapshot, SnapshotData, Store,
 };
 use std::collections::BTreeMap;
 use std::{iter, mem};
@@ -73,7 +72,7 @@ pub(crate) fn replay(
         .max_by_key(|node| node.logs[place].state().1.last());
     let winner = winner.expect("there is a majority");
     let recovery = mem::take(&mut winner.logs[place]);
-    let (hard, log) = recovery.state();
+    let (_, log) = recovery.state();
     let last = log.last();
     let entries = entries.into_iter().map(|(id, payload)| Entry { id, payload });
     let is_lost = |entry: &Entry| log.epoch_at(entry.id.index) != Some(entry.id.epoch);
@@ -101,36 +100,8 @@ pub(crate) fn replay(
         store.install(applied, &SnapshotData::Stored(name));
     }
 
-    // The rest is applied by the protocol itself, when it hears from a leader that everything is committed.
-    let members = placement.replicas(partition);
-    let mut effects = Vec::new();
-    let config = Config::new(winner.id, members, Limits::default());
-    let mut replica = recovery.finish(config, store, &mut effects)?;
-    if applied != last {
-        let from = members
-            .into_iter()
-            .find(|node| *node != winner.id)
-            .expect("there are three");
-        let message = Message::Append {
-            epoch: hard.epoch,
-            prev: last,
-            commit: last.index,
-            durable: last.index,
-            entries: Default::default(),
-        };
-        step(
-            &Sound,
-            &mut replica,
-            Input::Receive { from, message },
-            &mut effects,
-        );
-    }
+    recovery.apply_all(store)?;
     stores.flush()?;
-    assert_eq!(
-        replica.applied(),
-        last,
-        "a follower applies what is committed and on its disk"
-    );
     Ok(Elected {
         node: winner.id,
         last,

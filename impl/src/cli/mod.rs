@@ -107,6 +107,7 @@ enum Command {
     #[command(subcommand)]
     Upgrade(upgrade::Command),
     Backup(backup::BackupArgs),
+    Recover(backup::RecoverArgs),
     Restore(backup::RestoreArgs),
     CheckData(check_data::Args),
     Config(config::Args),
@@ -131,6 +132,7 @@ impl Command {
                 | Command::Rebuild(_)
                 | Command::Export(_)
                 | Command::Backup(_)
+                | Command::Recover(_)
                 | Command::Restore(_)
         )
     }
@@ -201,6 +203,7 @@ fn run(command: Command) -> Result<Code, CliError> {
         Command::Quarantine(command) => block_on(1, quarantine::run(command)),
         Command::Upgrade(command) => block_on(1, upgrade::run(command)),
         Command::Backup(args) => block_on(1, backup::backup(args)),
+        Command::Recover(args) => backup::recover(args),
         Command::Restore(args) => backup::restore(args),
         Command::CheckData(args) => check_data::run(args),
         Command::Config(args) => config::run(args),

@@ -4,14 +4,10 @@
 //! well, and checks that the entry which wrote it is in the partition's epoch history. It changes nothing in
 //! the log. The store's engine opens its files as at any start.
 
-use super::checkpoint::decode_tag;
-use super::open::LogReplay;
-use super::{OpenError, version_file};
-use katakv_core::{EntryId, HardState, Index, Limits, Log, Partition, RecoverError, Store};
-use katakv_storage::disk::disk;
+use super::{OpenError, StoppedNode};
+use katakv_core::{EntryId, HardState, Index, Log, Partition, RecoverError, Store};
 use katakv_storage::store::{FIRST_EPOCH_MIN, SnapshotCheck, StoreError, Stores};
-use katakv_storage::wal::{Identity, RecoveryReport, Wal, WalConfig};
-use std::collections::BTreeSet;
+use katakv_storage::wal::{Identity, RecoveryReport};
 use std::path::Path;
 
 /// What a node's disk holds.
@@ -75,31 +71,12 @@ impl PartitionInspection {
 /// # Errors
 /// [`OpenError`], as when the node starts.
 pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
-    version_file::read(dir)?;
-    let (wal, store) = (dir.join("wal"), dir.join("store"));
-    for part in [&wal, &store] {
-        if !disk().metadata(part).is_ok_and(|part| part.is_dir) {
-            return Err(OpenError::NoSuchDirectory { dir: part.clone() });
-        }
-    }
-    let identity = Wal::identity(&wal)?;
-    let mut log = LogReplay::new(Limits::default().quarantine);
-    let mut recorded = BTreeSet::new();
-    let replay = |lsn, tag, payload: &[u8]| {
-        recorded.insert(decode_tag(tag).0);
-        Ok(log.replay(lsn, tag, payload)?)
-    };
-    let scanned = Wal::scan(&wal, identity, WalConfig::default(), replay)?;
-    let (stores, partitions) = Stores::open(&store, identity)?;
+    let mut node = StoppedNode::read(dir)?;
+    let (stores, partitions) = Stores::open(&dir.join("store"), node.identity)?;
     let mut inspections = Vec::new();
-    for ((partition, recovery), store) in Partition::all().zip(log.finish()).zip(partitions) {
+    for (partition, recovery, store) in node.take_replicas(partitions) {
         let applied = store.applied();
         let log_matches_store = recovery.agrees_with(applied);
-        // A purge leaves a checkpoint of each partition that the node holds.
-        let has_nothing = applied == EntryId::ZERO && !recorded.contains(&partition.0);
-        if has_nothing && log_matches_store.is_err() {
-            continue;
-        }
         let generations = stores.generations(partition)?;
         let unused = generations.iter().filter(|name| **name != store.generation());
         let (hard, log) = recovery.state();
@@ -121,8 +98,8 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
         });
     }
     Ok(Inspection {
-        identity,
-        wal: scanned.report().clone(),
+        identity: node.identity,
+        wal: node.scanned.report().clone(),
         partitions: inspections,
     })
 }

@@ -14,7 +14,7 @@
 //!
 //! # Where things are
 //! `open.rs` recovers the replicas from log and store, `initialize.rs` makes the directory of a new or
-//! rebuilt node, `origin.rs` tells it from a copy, and `inspect.rs` checks one. `replica_log.rs` is a
+//! rebuilt node, `origin.rs` tells it from a copy, `stopped.rs` reads one and `inspect.rs` checks it. `replica_log.rs` is a
 //! replica's log in memory, `checkpoint.rs` keeps it and the WAL short. `output.rs` turns effects into bytes,
 //! `follower_lag.rs` reports how far followers are behind.
 //!
@@ -65,6 +65,7 @@ pub(crate) mod open;
 pub mod origin;
 pub(crate) mod output;
 pub mod replica_log;
+mod stopped;
 #[cfg(test)]
 pub(crate) mod tests;
 #[doc(hidden)]
@@ -75,6 +76,7 @@ pub use error::{HandleError, OpenError, RecordError};
 pub use inspect::{Inspection, PartitionInspection, inspect};
 pub use open::{DriverConfig, owner_of};
 pub use output::{OutgoingSnapshot, Output};
+pub use stopped::StoppedNode;
 
 use katakv_client::wire::{ClusterId, PartitionStatus, QuarantinePage};
 use katakv_core::{

@@ -128,9 +128,9 @@ impl Driver {
 }
 
 /// The node that an identity stands for: `n0 of cluster 0000000000000001`.
-pub fn owner_of(Identity(bytes): Identity) -> String {
-    let cluster = ClusterId((u128::from_be_bytes(bytes) >> 64) as u64);
-    format!("{} of cluster {cluster}", NodeId(bytes[15]))
+pub fn owner_of(identity: Identity) -> String {
+    let (cluster, node) = super::stopped::owner(identity);
+    format!("{node} of cluster {cluster}")
 }
 
 /// Whether two identities differ in the placement alone.

@@ -1,4 +1,4 @@
-//! `backup` and `restore`.
+//! `backup`, `recover` and `restore`.
 
 use crate::cli::args::config_file::ConfigFileArg;
 use crate::cli::args::security::CredentialsArgs;
@@ -11,7 +11,7 @@ use katakv_client::placement::Placement;
 use katakv_client::wire::ClusterId;
 use katakv_core::{Limits, NodeId};
 use katakv_node::driver::DriverConfig;
-use katakv_server::ops::backup::{self, BackupError, Manifest};
+use katakv_server::ops::backup::{self, BackupError, Manifest, RecoverError};
 use katakv_storage::disk::directory;
 use katakv_storage::wal::WalConfig;
 use std::path::PathBuf;
@@ -35,6 +35,25 @@ pub(crate) struct BackupArgs {
     config: ConfigFileArg,
     #[command(flatten)]
     credentials: CredentialsArgs,
+}
+
+/// Make a backup from the disk of a stopped node, when the other disks are lost
+///
+/// The backup has everything in the node's log and store, also writes that were never acknowledged. The command prints
+/// for each partition what may be missing, and changes nothing in DIR. Go on with `katakv restore`, under a new cluster
+/// id. Name all nodes that are left: each partition is taken from the one that has most of it.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Example:
+  katakv recover ./node0 --to ./recovered
+  katakv restore ./recovered --id 0 --data ./new0 --cluster 0000000000000002      and so on, for each node")]
+pub(crate) struct RecoverArgs {
+    /// The data directory of a stopped node
+    #[arg(value_name = "DIR", required = true)]
+    data: Vec<PathBuf>,
+    /// The directory for the backup: new or empty. It needs room for twice the data
+    #[arg(long, value_name = "BACKUP", default_value = "recovered")]
+    to: PathBuf,
 }
 
 /// Create a node's data directory from a backup, or verify a backup
@@ -71,6 +90,26 @@ pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
     let cluster = Cluster::new(nodes_of(&args.node, file.as_ref())?, ClientOptions::default());
     let cluster = cluster.with_credentials(args.credentials.open(file.as_ref())?);
     print_manifest(backup::create(&cluster, &args.dir).await)
+}
+
+pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
+    let mut printed = Ok(Code::Ok);
+    let recovered = backup::recover(&args.data, &args.to, |partition| {
+        if printed.is_ok() {
+            printed = print::result(partition);
+        }
+    });
+    let saved = recovered.map_err(|error| match error {
+        RecoverError::Node(error) => super::check_data::failure(error),
+        RecoverError::Backup(error) => failed(error),
+        error => CliError::new(Code::Usage, error),
+    })?;
+    printed?;
+    let (backup, old) = (args.to.display(), saved.cluster);
+    print::note(format_args!(
+        "The backup is in {backup}. Restore it for each node with `katakv restore`, under another cluster id than {old}"
+    ));
+    Ok(Code::Ok)
 }
 
 pub(crate) fn restore(args: RestoreArgs) -> Result<Code, CliError> {

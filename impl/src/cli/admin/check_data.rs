@@ -36,7 +36,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
 }
 
 /// Damage has its own exit code. Other errors only keep the check from running.
-fn failure(error: OpenError) -> CliError {
+pub(super) fn failure(error: OpenError) -> CliError {
     let cannot_check = matches!(
         error,
         OpenError::NoSuchDirectory { .. }

@@ -6,8 +6,8 @@ use crate::durability::recall::Recall;
 use crate::durability::sync_queue::SyncQueue;
 use crate::replication::rebuild::promotion;
 use crate::{
-    Base, Config, Effect, Entry, EntryId, EpochHistory, HardState, Index, Log, Membership, Node, Payload,
-    Record, RecoverError, Role, Snapshot, Store, Tail, Timer,
+    Base, Config, Effect, Entry, EntryId, EpochHistory, HardState, Index, Input, Limits, Log, Membership,
+    Node, NodeId, Payload, Record, RecoverError, Role, Snapshot, Sound, Store, Tail, Timer, step,
 };
 use std::collections::BTreeMap;
 
@@ -194,6 +194,21 @@ impl<L: Log> Recovery<L> {
             role: Role::Follower { leader: None },
             staged: None,
         })
+    }
+
+    /// Applies the whole log to `store`, as if all of it were committed. Only for a partition that never runs again: its
+    /// data goes on in a new cluster.
+    pub fn apply_all<S: Store>(self, store: S) -> Result<S, RecoverError> {
+        let members = [0, 1, 2].map(NodeId);
+        let mut effects = Vec::new();
+        let mut node = self.finish(
+            Config::new(members[0], members, Limits::default()),
+            store,
+            &mut effects,
+        )?;
+        node.commit = node.log.last().index;
+        step(&Sound, &mut node, Input::Synced(0), &mut effects);
+        Ok(node.store)
     }
 }
 

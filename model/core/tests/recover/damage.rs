@@ -11,6 +11,20 @@ fn intact_records_are_recovered() {
     assert_eq!(watermarks, (Index(2), Index(1), id(1, 1)));
 }
 
+#[test]
+fn a_whole_log_is_applied_only_to_its_own_store() {
+    let mut recovery = Recovery::new(MemLog::default(), true);
+    let mut record = tail(0, &[(1, 1), (2, 2), (2, 3)]);
+    record.hard = Some(hard(2));
+    recovery.push(record).unwrap();
+    let store = |applied| MemStore::new(applied, StoreData::default(), Vec::new());
+    assert_eq!(
+        recovery.clone().apply_all(store(id(1, 1))).unwrap().applied(),
+        id(2, 3)
+    );
+    assert!(recovery.apply_all(store(id(1, 2))).is_err());
+}
+
 /// The caller must keep the snapshot on its disk, and can show what was truncated without starting the replica.
 #[test]
 fn a_recovery_says_what_the_store_may_lack() {

@@ -21,6 +21,12 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// # Errors
 /// `Io`, `NotEmpty` or `Unavailable`. Then nothing of the backup is left in `dir`.
 pub async fn create(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupError> {
+    claim(dir)?;
+    write(cluster, dir).await.inspect_err(|_| remove_files(dir))
+}
+
+/// Makes sure that `dir` is empty, and that no other backup goes there.
+pub(super) fn claim(dir: &Path) -> Result<(), BackupError> {
     directory::create(dir).map_err(BackupError::io("create", dir))?;
     if !directory::is_empty(dir).map_err(BackupError::io("list", dir))? {
         return Err(BackupError::NotEmpty { dir: dir.to_owned() });
@@ -28,15 +34,11 @@ pub async fn create(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupErr
     // Now another backup finds the directory in use. Otherwise the one that fails would remove the files of both.
     let [_, unfinished] = manifest::paths(dir);
     fs::File::create_new(&unfinished).map_err(BackupError::io("create", &unfinished))?;
-    let manifest = write(cluster, dir).await;
-    if manifest.is_err() {
-        remove_files(dir);
-    }
-    manifest
+    Ok(())
 }
 
 /// Removes what a failed backup has written, so that the next one finds the directory empty.
-fn remove_files(dir: &Path) {
+pub(super) fn remove_files(dir: &Path) {
     let states = Partition::all().map(|partition| files::path(dir, partition));
     // The manifest first: without it, nobody takes the rest for a backup.
     for file in manifest::paths(dir).into_iter().chain(states) {

@@ -13,18 +13,20 @@
 //! own in its last line. The manifest is written last and renamed when it is complete. So an interrupted
 //! backup has none.
 //!
-//! `create.rs` makes a backup, `restore.rs` verifies and restores it. `files.rs` and `manifest.rs` have the
+//! `create.rs` makes a backup of a cluster, and `recover.rs` of stopped nodes. `restore.rs` verifies and restores it. `files.rs` and `manifest.rs` have the
 //! formats. `repartition.rs` converts data from before 0.1.0, whose keys were in other partitions.
 
 mod create;
 mod error;
 mod files;
 mod manifest;
+mod recover;
 mod repartition;
 mod restore;
 
 pub use create::create;
 pub use error::BackupError;
 pub use manifest::{Manifest, PartitionManifest};
+pub use recover::{Missing, RecoverError, Recovered, Source, recover};
 pub use repartition::repartition;
 pub use restore::{restore, verify};

@@ -1,0 +1,275 @@
+//! Makes a backup from the disks of stopped nodes, when too few are left for a majority.
+//!
+//! For each partition it takes the log that would win an election among them, and applies all of it. The store's engine
+//! changes its files when it opens them, so that happens in a copy.
+
+use super::create::{claim, remove_files};
+use super::files::Writer;
+use super::{BackupError, Manifest, PartitionManifest};
+use katakv_core::{EntryId, EpochHistory, Log, NodeId, Partition, REPLICAS, Recovery, Store};
+use katakv_node::driver::replica_log::ReplicaLog;
+use katakv_node::driver::{OpenError, StoppedNode, owner_of};
+use katakv_storage::disk::directory;
+use katakv_storage::store::{PartitionStore, StoreError, Stores};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fmt, fs, io};
+
+const PAGE_BYTES: usize = 256 << 10;
+
+/// Why no backup was made.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "each message explains its fields")]
+pub enum RecoverError {
+    /// A node's directory cannot be read.
+    #[error(transparent)]
+    Node(#[from] OpenError),
+    /// The backup cannot be written.
+    #[error(transparent)]
+    Backup(#[from] BackupError),
+    #[error("name the data directory of at least one node")]
+    NoNode,
+    #[error("the directories are those of {one} and of {other}. Name different nodes of one cluster")]
+    Mixed { one: String, other: String },
+    #[error("{} is in the data directory, which is to stay as it is. Put the backup somewhere else", .0.display())]
+    Inside(PathBuf),
+}
+
+/// What the backup of a partition may lack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Missing {
+    /// It is from a majority: only writes that a failover may lose, too.
+    AtLevelLeader,
+    /// It is from one voter: writes that were not acknowledged at `all`.
+    AtLevelQuorum,
+    /// It is from a replica that was being rebuilt.
+    AtAnyLevel,
+}
+
+/// Where the backup of a partition is from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Source {
+    /// Whose log it has.
+    pub node: NodeId,
+    /// Up to here the log is known to be committed, so nothing is missing.
+    pub committed: EntryId,
+    /// What may be missing after that.
+    pub missing: Missing,
+}
+
+/// The backup of one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Recovered {
+    /// What it holds.
+    pub manifest: PartitionManifest,
+    /// `None` if none of the nodes has an entry of it.
+    pub source: Option<Source>,
+}
+
+impl fmt::Display for Recovered {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let PartitionManifest {
+            partition,
+            last,
+            items,
+            ..
+        } = self.manifest;
+        let Some(Source {
+            node,
+            committed,
+            missing,
+        }) = self.source
+        else {
+            return write!(
+                f,
+                "{partition}  EMPTY: none of these nodes has an entry of it, so all that it had is missing"
+            );
+        };
+        let levels = match missing {
+            Missing::AtLevelLeader => "level leader",
+            Missing::AtLevelQuorum => "levels leader and quorum",
+            Missing::AtAnyLevel => "all levels, since the node was being rebuilt,",
+        };
+        write!(
+            f,
+            "{partition}  {items} items, the log of {node} up to {last}; writes at {levels} after {committed} may be missing"
+        )
+    }
+}
+
+/// Writes a backup with everything in the logs and stores of stopped `nodes` into `dir`, which must be empty or not
+/// exist. It changes nothing of the nodes. While it runs, `dir` needs room for a copy of their stores, too. `done` gets
+/// each partition, but the backup is there only when this returns.
+///
+/// # Errors
+/// [`RecoverError`]. Then nothing of the backup is left in `dir`.
+pub fn recover(nodes: &[PathBuf], dir: &Path, done: impl FnMut(Recovered)) -> Result<Manifest, RecoverError> {
+    let mut stopped: Vec<(StoppedNode, &Path)> = Vec::new();
+    for data in nodes {
+        let is_data = |ancestor: &Path| {
+            directory::exists(ancestor) && directory::resolved(ancestor) == directory::resolved(data)
+        };
+        if std::path::absolute(dir)
+            .map_err(BackupError::io("find", dir))?
+            .ancestors()
+            .any(is_data)
+        {
+            return Err(RecoverError::Inside(dir.to_owned()));
+        }
+        let node = StoppedNode::read(data)?;
+        let (cluster, id) = node.owner();
+        if let Some((other, _)) = stopped
+            .iter()
+            .find(|(other, _)| other.owner().0 != cluster || other.owner().1 == id)
+        {
+            let [one, other] = [other, &node].map(|node| owner_of(node.identity()));
+            return Err(RecoverError::Mixed { one, other });
+        }
+        stopped.push((node, data));
+    }
+    let (cluster, _) = stopped.first().ok_or(RecoverError::NoNode)?.0.owner();
+    claim(dir)?;
+    let copies = dir.join("stores.unfinished");
+    let partitions = write(&mut stopped, &copies, dir, done);
+    let removed = directory::remove(&copies).map_err(BackupError::io("remove", &copies));
+    let stored = partitions.and_then(|partitions| {
+        let manifest = Manifest { cluster, partitions };
+        removed.and_then(|()| manifest.store(dir))?;
+        Ok(manifest)
+    });
+    stored.inspect_err(|_| remove_files(dir))
+}
+
+/// One node's log of a partition, and the copy of its store.
+struct Replica {
+    node: NodeId,
+    partition: Partition,
+    log: Recovery<ReplicaLog>,
+    store: PartitionStore,
+    stores: Arc<Stores>,
+    data: PathBuf,
+}
+
+impl Replica {
+    fn is_voter(&self) -> bool {
+        self.log.state().0.membership.is_voter()
+    }
+
+    fn last(&self) -> EntryId {
+        self.log.state().1.last()
+    }
+}
+
+fn write(
+    nodes: &mut [(StoppedNode, &Path)],
+    copies: &Path,
+    dir: &Path,
+    mut done: impl FnMut(Recovered),
+) -> Result<Vec<PartitionManifest>, RecoverError> {
+    let mut replicas = Vec::new();
+    for (stopped, data) in nodes {
+        let (store, node) = (data.join("store"), stopped.owner().1);
+        let copy = copies.join(node.to_string());
+        copy_all(&store, &copy).map_err(BackupError::io("copy", &store))?;
+        let (stores, partitions) = Stores::open(&copy, stopped.identity()).map_err(OpenError::from)?;
+        let stores = Arc::new(stores);
+        replicas.extend(
+            stopped
+                .take_replicas(partitions)
+                .into_iter()
+                .map(|(partition, log, store)| Replica {
+                    node,
+                    partition,
+                    log,
+                    store,
+                    stores: Arc::clone(&stores),
+                    data: data.to_owned(),
+                }),
+        );
+    }
+    let write = |partition| {
+        let own = replicas
+            .extract_if(.., |replica| replica.partition == partition)
+            .collect();
+        let recovered = write_partition(partition, own, dir)?;
+        done(recovered);
+        Ok(recovered.manifest)
+    };
+    Partition::all().map(write).collect()
+}
+
+fn write_partition(
+    partition: Partition,
+    mut replicas: Vec<Replica>,
+    dir: &Path,
+) -> Result<Recovered, RecoverError> {
+    for Replica { log, store, data, .. } in &replicas {
+        let contradiction = |source| OpenError::Recover {
+            dir: data.clone(),
+            partition,
+            source,
+        };
+        log.agrees_with(store.applied()).map_err(contradiction)?;
+    }
+    // Without an entry it may be no replica at all, or a lost disk that was taken for a new one.
+    replicas.retain(|replica| replica.last() != EntryId::ZERO);
+    let missing = match replicas.iter().filter(|replica| replica.is_voter()).count() {
+        0 => Missing::AtAnyLevel,
+        voters if voters > REPLICAS / 2 => Missing::AtLevelLeader,
+        _ => Missing::AtLevelQuorum,
+    };
+    let Some(winner) = replicas
+        .into_iter()
+        .max_by_key(|replica| (replica.is_voter(), replica.last()))
+    else {
+        let manifest = Writer::create(dir, partition, EpochHistory::default())?.finish()?;
+        return Ok(Recovered {
+            manifest,
+            source: None,
+        });
+    };
+    let (node, committed) = (winner.node, winner.store.applied());
+    let mut writer = Writer::create(
+        dir,
+        partition,
+        winner.log.state().1.epoch_history(winner.last().index),
+    )?;
+    winner.log.apply_all(winner.store).expect("log and store agree");
+    let snapshot = winner.stores.snapshot(partition);
+    for page in snapshot.pages(None, PAGE_BYTES) {
+        writer.page(&snapshot.passed_on(page).map_err(failed)?.items)?;
+    }
+    let source = Some(Source {
+        node,
+        committed,
+        missing,
+    });
+    Ok(Recovered {
+        manifest: writer.finish()?,
+        source,
+    })
+}
+
+fn failed(error: Arc<StoreError>) -> RecoverError {
+    OpenError::from(error).into()
+}
+
+fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        match (from.join(&name), to.join(&name)) {
+            (from, to) if from.is_dir() => copy_all(&from, &to)?,
+            // Not `fs::copy`: the original may be read-only, and the copy must not be.
+            (from, to) => drop(io::copy(
+                &mut fs::File::open(from)?,
+                &mut fs::File::create_new(to)?,
+            )?),
+        }
+    }
+    Ok(())
+}
