@@ -165,15 +165,18 @@ async fn a_request_that_a_bound_has_stopped_is_in_the_metrics() {
         config.disk_reserve_bytes = u64::MAX;
     })
     .await;
-    let refused = cluster.client(0).await.put("k", "v", AckLevel::Leader).await;
-    assert!(
-        matches!(
-            refused,
-            katakv_core::Reply::Refused(Refusal::DiskFull | Refusal::Busy)
-        ),
-        "{refused}"
-    );
-    let line = "katakv_bound_reached_total{bound=\"disk_space\"} 1";
-    assert_line(&metrics(&cluster, 0).await, line);
+    // Until it has heard that its peers have no room either, it hopes that one of them takes over.
+    let (mut client, mut refusals) = (cluster.client(0).await, 1);
+    let refused = guarded(async {
+        loop {
+            match client.put("k", "v", AckLevel::Leader).await {
+                Reply::Refused(Refusal::Busy) => refusals += 1,
+                refused => return refused,
+            }
+        }
+    });
+    assert_eq!(refused.await, Reply::Refused(Refusal::DiskFull));
+    let line = format!("katakv_bound_reached_total{{bound=\"disk_space\"}} {refusals}");
+    assert_line(&metrics(&cluster, 0).await, &line);
     cluster.stop_all().await;
 }
