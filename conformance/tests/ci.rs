@@ -23,7 +23,7 @@ const PROJECT: &str = r#"
 mkdir -p programs project/.ci project/conformance/{faults,operators,redis} project/model/core/src project/target/release
 printf %s "$PROGRAM" > program
 chmod +x program
-for name in programs/{apt-get,cargo,chromedriver,chromium,curl,git,go,mkfs.ext4,npm,openssl,python3,redis-cli,redis-server,shellcheck,tclsh,xz} \
+for name in programs/{apt-get,cargo,chromedriver,chromium,curl,git,go,mkfs.ext4,npm,openssl,python3,redis-cli,redis-server,shellcheck,tclsh,xz,z3} \
     project/.ci/{audit,follow,links,promises,purity,run,scripts} project/conformance/{faults/run,operators/run,redis/run,redis/programs} project/target/release/katakv; do
     ln -s "$PWD/program" "$name"
 done
@@ -113,7 +113,8 @@ fn ci_leaves_out_no_check() {
         "cargo fmt --all --check",
         "cargo test --workspace --locked",
         "cargo run --release --locked --bin katakv-model -- golden --check",
-        "cargo run --release --locked -- report target/report --all",
+        "cargo run --release --locked -- report target/report --long",
+        "cargo run --release --locked --bin katakv-model -- check full --except standard --shard 3/12 --seconds 1200",
         "follow specs/operations.md",
         "follow specs/redis.md",
         "run ",

@@ -223,3 +223,20 @@ fn shells_complete_the_command() {
         "{script}"
     );
 }
+
+#[test]
+fn scopes_can_be_left_out_but_not_all() {
+    let check = |except| {
+        let mut program = std::process::Command::new(env!("CARGO_BIN_EXE_katakv-model"));
+        program
+            .args(["check", "tiny", "three-epochs", "--except", except])
+            .output()
+            .unwrap()
+    };
+    let table = String::from_utf8(check("three-epochs").stdout).unwrap();
+    assert!(
+        table.contains("1 of 1 scopes exhausted") && table.contains("tiny"),
+        "{table}"
+    );
+    assert_eq!(check("full").status.code(), Some(2));
+}

@@ -16,7 +16,10 @@ fn the_verdict_says_what_was_left_out() {
     let short = of(&[some(), whole()]);
     assert!(short.starts_with("check            no failure "), "{short}");
     assert!(short.contains("Not run:\n  check     "), "{short}");
-    assert!(short.contains("larger scopes: epochs, client"), "{short}");
+    assert!(
+        short.contains("larger scopes: epochs, succession, client"),
+        "{short}"
+    );
     assert!(short.ends_with("\nEverything that was run holds."), "{short}");
     let failed = of(&[
         some(),

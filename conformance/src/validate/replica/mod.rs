@@ -43,9 +43,7 @@ pub struct ReplayedReplica {
     pub effects: Vec<Effect>,
     /// The protocol of the program that has recorded it.
     pub rules: &'static dyn Rules,
-    /// As the proved protocol has it.
-    view: View,
-    /// How its last step has left that protocol, if it has.
+    /// How its last step has left the proved protocol, if it has.
     pub departure: Option<String>,
 }
 
@@ -72,7 +70,6 @@ impl ReplayedReplica {
         let mut expected = ExpectedEffects::default();
         expected.add(&effects);
         ReplayedReplica {
-            view: View::of(&node, &durable),
             departure: None,
             node,
             durable,
@@ -110,7 +107,7 @@ impl ReplayedReplica {
 
     /// Takes a step. Its effects are expected next.
     pub fn input(&mut self, mutant: Option<&DynRules>, input: Input) -> Result<(), EventError> {
-        let mut records = Vec::new();
+        let (before, mut records) = (self.view(), Vec::new());
         match &input {
             Input::Timeout(fired) => {
                 let (fired, armed) = (*fired, self.armed.take());
@@ -140,14 +137,18 @@ impl ReplayedReplica {
         };
         guard_panic(take_step).ok_or(EventError::Assertion)?;
         self.expected.add(&self.effects);
-        let before = std::mem::replace(&mut self.view, View::of(&self.node, &self.durable));
         self.refine(&before, Some(&input), &records);
         Ok(())
     }
 
+    fn view(&self) -> View {
+        View::of(&self.node, &self.durable)
+    }
+
     /// Checks the step from `before` against the proved protocol.
     fn refine(&mut self, before: &View, input: Option<&Input>, synced: &[Record]) {
-        self.departure = refinement::check(before, Cause { input, synced }, &self.view, &self.effects).err();
+        self.departure =
+            refinement::check(before, Cause { input, synced }, &self.view(), &self.effects).err();
     }
 
     /// The node has appended a record to its log.

@@ -103,7 +103,7 @@ impl ReplayedReplica {
         gap: bool,
     ) -> Result<(ReplayedReplica, Restart), EventError> {
         // A crash keeps some of the unsynced records, the oldest ones. A clean stop keeps all.
-        let mut recovery = self.durable.clone();
+        let (before, mut recovery) = (self.view(), self.durable.clone());
         let mut kept = leads_to(&recovery, recorded).then_some(0);
         for (position, record) in self.unsynced.iter().enumerate() {
             recovery.push(record.clone())?;
@@ -150,7 +150,7 @@ impl ReplayedReplica {
         let mut replica = recover(self.durable, recorded, store)?;
         // In a gap it may have learned what it claims now.
         if let Some(synced) = synced.filter(|_| !gap) {
-            replica.refine(&self.view, None, &synced);
+            replica.refine(&before, None, &synced);
         }
         Ok((replica, restart))
     }

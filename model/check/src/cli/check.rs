@@ -27,6 +27,7 @@ Examples:
   katakv-model check --actors                         the quick scopes as Stateright actors: twice as long
   katakv-model check full --seconds 60                every exhaustive scope, a minute each at most
   katakv-model check full --shard 2/8                 the second of eight shares
+  katakv-model check full --except standard           only the largest scopes
   katakv-model check storm --seconds 600 --seed 7     random walks through a large scope; exit code 3
 
 Exit codes:
@@ -41,6 +42,9 @@ pub(crate) struct Args {
     what: Vec<String>,
     #[command(flatten)]
     with: With,
+    /// Leave out this set or scope. May be repeated.
+    #[arg(long, value_name = "SET|SCOPE")]
+    except: Vec<String>,
     /// A property of your own: an expression that must be true in every state.
     #[arg(long, value_name = "EXPRESSION")]
     always: Vec<String>,
@@ -74,12 +78,20 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
-    let scopes = Vec::from_iter(
+    let mut scopes = Vec::from_iter(
         args.with
             .scopes(&args.what)?
             .into_iter()
             .map(|scope| args.limits.on(scope)),
     );
+    let except = args.with.scopes(&args.except)?;
+    scopes.retain(|scope| except.iter().all(|other| other.name != scope.name));
+    if scopes.is_empty() {
+        return Err(error(
+            USAGE,
+            "`--except` leaves no scope: nothing would be checked",
+        ));
+    }
     let scopes = match args.shard {
         Some(shard) => share(scopes, shard).map_err(|problem| error(USAGE, problem))?,
         None => scopes,

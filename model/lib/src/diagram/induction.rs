@@ -12,6 +12,12 @@ fn change(name: &str, value: &str) -> Change {
     let (kind, name) = name
         .strip_prefix("disk_")
         .map_or((Kind::Memory, name), |name| (Kind::Synced, name));
+    // A lane has room for the last entry of a log.
+    let value = value
+        .rsplit(['[', ' '])
+        .next()
+        .unwrap_or(value)
+        .trim_end_matches(']');
     let label = if value == "true" {
         name.to_owned()
     } else {

@@ -90,7 +90,8 @@ impl<'a> Writer<'a> {
     /// All values of a sort, in a small world.
     pub(super) fn values(self, sort: Sort) -> Vec<String> {
         let count = match sort {
-            Sort::Node => return NODES.into_iter().chain(["nobody"]).map(str::to_owned).collect(),
+            // z3 takes the first value where any will do.
+            Sort::Node => return ["nobody"].into_iter().chain(NODES).map(str::to_owned).collect(),
             Sort::Entry => self.entries.unwrap_or_default(),
             Sort::Quorum => NODES.len(),
             _ => 4,

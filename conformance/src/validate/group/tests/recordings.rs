@@ -96,3 +96,29 @@ fn a_replica_that_has_been_in_an_epoch_had_run_before_the_first_recorded_start()
     };
     assert_eq!([0, 1].map(first), [Restart::New, Restart::FirstRecorded]);
 }
+
+/// Nothing else is wrong yet: nobody has crashed, and nobody is elected.
+#[test]
+fn a_vote_that_leaves_before_its_record_is_synced_leaves_the_proved_protocol() {
+    struct HoldsNothing;
+    impl katakv_core::Rules for HoldsNothing {
+        fn waits_for_sync(&self, _: &Message) -> bool {
+            false
+        }
+    }
+    let asked = |rules| {
+        let mut disk = Disk::new(1, &[1], 0);
+        disk.limits.recall_attempts = 0;
+        let mut group = started([&disk; REPLICAS]);
+        group.replica(NodeId(0)).unwrap().rules = rules;
+        let (from, epoch, last) = (NodeId(1), Epoch(2), id("e1:1"));
+        let message = Message::RequestVote { epoch, last };
+        group.input(NodeId(0), None, Input::Receive { from, message })
+    };
+    asked(&Sound).unwrap();
+    let error = asked(&HoldsNothing).unwrap_err().to_string();
+    assert!(
+        error.starts_with("steps refine the proved protocol does not hold: n0 takes the action vote("),
+        "{error}"
+    );
+}

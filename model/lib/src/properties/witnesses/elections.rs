@@ -1,6 +1,7 @@
 //! Who leads, who asks before it campaigns, who steps down.
 
 use super::Witness;
+use crate::proof::refinement;
 use crate::properties::queries::{leaders, nodes};
 use crate::transitions::action::Action;
 use katakv_core::{Epoch, Message, Role};
@@ -93,5 +94,10 @@ pub(super) const WITNESSES: &[Witness] = &[
                     && after.node().epoch() > before.node().epoch()
             })
         },
+    ),
+    Witness::in_step(
+        "one step is two actions: it elects, and proposes",
+        refinement::NAME,
+        |step| matches!(step.roles(), Some((Role::Candidate { .. }, Role::Leader(_)))),
     ),
 ];
