@@ -128,8 +128,8 @@ impl Driver {
 }
 
 /// The node that an identity stands for: `n0 of cluster 0000000000000001`.
-pub fn owner_of(identity: Identity) -> String {
-    let (cluster, node) = super::stopped::owner(identity);
+pub fn owner_of(Identity(bytes): Identity) -> String {
+    let (cluster, node) = super::stopped::owner(bytes);
     format!("{node} of cluster {cluster}")
 }
 

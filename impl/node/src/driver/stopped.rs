@@ -23,7 +23,7 @@ pub struct StoppedNode {
 }
 
 /// The cluster and the node that an identity stands for.
-pub(super) fn owner(Identity(bytes): Identity) -> (ClusterId, NodeId) {
+pub(super) fn owner(bytes: [u8; 16]) -> (ClusterId, NodeId) {
     (
         ClusterId((u128::from_be_bytes(bytes) >> 64) as u64),
         NodeId(bytes[15]),
@@ -66,7 +66,7 @@ impl StoppedNode {
 
     /// Its cluster, and its id.
     pub fn owner(&self) -> (ClusterId, NodeId) {
-        owner(self.identity)
+        owner(self.identity.0)
     }
 
     /// Takes out the log of each partition that it holds, and gives it its store. If nothing was purged, those that it
