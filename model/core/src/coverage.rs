@@ -65,4 +65,6 @@ branches! {
     AskedAgain, RecalledAlready, PromiseForgotten,
     // reads/linearizable.rs
     TooManyReads, LearnerDoesNotConfirm, ConfirmationLate,
+    // moves/
+    LeaderLeaves, DismissalLate, Vacating,
 }

@@ -27,6 +27,9 @@
 //! have gone back to an earlier state, so a restarted replica first asks its peers what it had promised, if
 //! [`Limits::recall_attempts`] is above 0, as it is in the server.
 //!
+//! **How a replica is replaced.** The members are in the log. A newcomer catches up as a learner. Then the old
+//! and the new group decide together, and at last the new one alone. The old replica removes its data.
+//!
 //! **How a session reads.** Each answer names the entry that the client has now seen. The session keeps that
 //! id as its token, and sends it with the next read. Any replica answers that has applied this very entry. If
 //! a failover has truncated the entry, the replica answers LOST: no read silently misses a write that its
@@ -43,6 +46,7 @@
 //! | `vocabulary/` | ids, entries, messages, records, requests, effects, limits |
 //! | `election/` | pre-vote, votes, leadership transfer, publishing the result |
 //! | `replication/` | the leader's and the follower's side, commitment, snapshots, learners |
+//! | `moves/` | replacing one replica by another |
 //! | `durability/` | what is held until synced, recovery, forgotten promises, checkpoints, the quarantine |
 //! | `state_machine/` | applying entries, idempotent writes, TTLs, the store |
 //! | `reads/` | session reads, linearizable reads, stale reads, the fate of a write |
@@ -85,6 +89,7 @@ mod coverage;
 mod durability;
 mod election;
 mod health;
+mod moves;
 mod node;
 mod reads;
 mod replication;
@@ -107,6 +112,7 @@ pub use crate::election::transfer::Transfer;
 pub use crate::health::Ailment;
 #[doc(hidden)]
 pub use crate::health::{Diagnosis, Vitals, WriteTimes};
+pub use crate::moves::stages::Regroup;
 pub use crate::node::Node;
 pub use crate::reads::fate::{Fate, fate};
 pub use crate::reads::level_status::level_status;
@@ -141,6 +147,7 @@ pub use crate::vocabulary::ids::{
 };
 pub use crate::vocabulary::limits::{self, InvalidRequest};
 pub use crate::vocabulary::list::bounded_list;
+pub use crate::vocabulary::members::{Group, Members, Move};
 pub use crate::vocabulary::message::Message;
 pub use crate::vocabulary::promise::Promise;
 pub use crate::vocabulary::record::{Base, HardState, Membership, Record, Tail};

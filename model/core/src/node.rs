@@ -16,14 +16,12 @@
 
 use crate::durability::recall::Recall;
 use crate::durability::sync_queue::SyncQueue;
+use crate::moves::peers::Moves;
 use crate::{
     Config, EntryId, Epoch, HardState, Index, Leadership, Log, MemLog, MemStore, Membership, Message, NodeId,
     Promise, REPLICAS, Role, Snapshot, SnapshotData, Store,
 };
 use serde::{Deserialize, Serialize};
-
-/// How many replicas elect a leader, confirm it, and commit an entry.
-pub(crate) const QUORUM: usize = REPLICAS / 2 + 1;
 
 /// One replica of one partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -39,8 +37,11 @@ pub struct Node<L, S> {
     pub(crate) staged: Option<Snapshot>,
     /// Since its restart: until it knows what it had promised before.
     pub(crate) recall: Option<Recall>,
-    /// What its peers have promised to it, in the order of `Config::peers`.
+    /// What the other founders have promised to it, in the order of `Config::peers`.
     pub(crate) promises: [Promise; REPLICAS - 1],
+    /// Event logs have replicas as they start, and [`Node::allow_moves`] finds this again.
+    #[serde(default, with = "crate::vocabulary::in_text")]
+    pub(crate) moves: Moves,
 }
 
 impl<L, S> Node<L, S> {
@@ -142,7 +143,8 @@ impl<L, S> Node<L, S> {
             .is_some_and(|leadership| leadership.barrier <= self.commit)
     }
 
-    /// Renames the members. They have no order, so a state and its renamings are equivalent.
+    /// Renames the members. They have no order, so a state and its renamings are equivalent. Only for a replica
+    /// that takes no part in moves: their entries name members, too.
     pub fn rename_nodes(&mut self, name: impl Fn(NodeId) -> NodeId) {
         self.config.id = name(self.config.id);
         self.config.peers = self.config.peers.map(&name);
@@ -187,6 +189,7 @@ impl<L, S> Node<L, S> {
             staged,
             recall: self.recall.clone(),
             promises: self.promises,
+            moves: self.moves.clone(),
         }
     }
 

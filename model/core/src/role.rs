@@ -35,7 +35,8 @@ pub enum Role {
 pub struct Leadership {
     /// Its first entry. It serves clients once this is committed.
     pub barrier: Index,
-    /// What it knows of each follower, in the order of `Config::peers`.
+    /// What it knows of the other founders, in the order of `Config::peers`. [`Node::followers`](crate::Node::followers) has
+    /// the members of today.
     pub progress: [Progress; REPLICAS - 1],
     /// Writes that have not reached their level, in the order of the log.
     pub pending: VecDeque<PendingWrite>,

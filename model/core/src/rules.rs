@@ -1,8 +1,10 @@
 //! The protocol's decisions. Production runs the sound ones, [`Sound`], at no cost. A mutant of the checker
 //! breaks one of them, and a property must catch it.
 
-use crate::node::QUORUM;
-use crate::{Branch, Bytes, Coverage, EntryId, Epoch, Index, Membership, Message, NodeId, Payload};
+use crate::vocabulary::members::QUORUM;
+use crate::{
+    Branch, Bytes, Coverage, EntryId, Epoch, Index, Members, Membership, Message, Move, NodeId, Payload,
+};
 
 /// The decisions, one method each; the defaults are sound. Only the checker overrides them.
 pub trait Rules {
@@ -188,6 +190,57 @@ pub trait Rules {
     /// quorum would append one at each tick of its clock.
     fn appends_expiry(&self, in_progress: bool) -> bool {
         !in_progress
+    }
+
+    /// Who decides an election, for a candidate whose log has the `latest` members, and the `committed` ones before them.
+    /// Others may have committed the latest ones, so a group is in force once it is in the log (Raft §6).
+    fn electors(&self, latest: Members, _committed: Members) -> Members {
+        latest
+    }
+
+    /// Whose copies commit an entry, at a leader whose log has the `latest` members.
+    fn committers(&self, latest: Members) -> Members {
+        latest
+    }
+
+    /// Whether a leader may append a group, when its last one is at `group` and the log is committed up to `commit`. Until its
+    /// `barrier` is committed, an earlier leader may come back with another successor of the same group (Ongaro 2015, *bug in
+    /// single-server membership changes*).
+    fn may_regroup(&self, barrier: Index, group: Index, commit: Index) -> bool {
+        barrier.max(group) <= commit
+    }
+
+    /// Whether a newcomer whose log is durable up to `matched` is ready for the stage after that of the entry `group`.
+    fn has_caught_up(&self, matched: Index, group: Index) -> bool {
+        matched >= group
+    }
+
+    /// The stage of a move after `members`. Quorums of the old and the new group need not overlap, so in between both decide.
+    fn next_stage(&self, members: Members) -> Members {
+        match members.moving {
+            Some(moving) if !moving.is_joint => members.with_move(Some(Move {
+                is_joint: true,
+                ..moving
+            })),
+            _ => members.finished(),
+        }
+    }
+
+    /// Whether a replica dismisses those who are not in its last group, which is at `group`. Until that is committed, they may
+    /// be needed for an election.
+    fn dismisses(&self, group: Index, commit: Index) -> bool {
+        group <= commit
+    }
+
+    /// Whether a replica stays in its epoch when a dismissed one asks in a later one (thesis, §4.2.3).
+    fn ignores_outsiders(&self) -> bool {
+        true
+    }
+
+    /// Whether a replica whose log ends at `last` removes its data, if it is no member as of the entry `at`. With a later entry
+    /// it may have become a member again.
+    fn obeys_dismissal(&self, last: EntryId, at: EntryId) -> bool {
+        last <= at
     }
 
     /// Not a decision: who counts the branches that are taken. Only the checker does.

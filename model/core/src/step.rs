@@ -31,6 +31,10 @@ where
         held: Vec::new(),
     };
     match input {
+        // Its log is about to go.
+        Input::Receive { .. } | Input::Compact { .. } if step.node.moves.vacating.is_some() => {
+            rules.reached(Branch::Vacating)
+        }
         Input::Receive { from, message } => step.receive(from, message),
         Input::Timeout(Timer::Election) => step.on_election_timeout(),
         Input::Timeout(Timer::Heartbeat) => step.on_heartbeat_timeout(),
@@ -38,6 +42,7 @@ where
         Input::Synced(count) => step.on_synced(count),
         Input::Compact { to } => step.compact(to),
         Input::Transfer { to } => step.transfer(to),
+        Input::Regroup(wish) => step.regroup(wish),
         Input::StepDown => step.step_down(),
         Input::Clock { now_ms } => step.expire(now_ms),
         Input::Connected { peer } => step.on_connected(peer),
@@ -64,9 +69,12 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 self.node.id()
             );
         }
-        match self.is_new_to(from) {
-            true => self.receive_as_new(from, &message),
-            false => self.receive_as_member(from, message),
+        if !self.answers_outsider(from, &message) {
+            self.ask_whom_it_hears_of(from, &message);
+            match self.is_new_to(from) {
+                true => self.receive_as_new(from, &message),
+                false => self.receive_as_member(from, message),
+            }
         }
     }
 
@@ -76,6 +84,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             self.rules.reached(Branch::LaterEpochEntered);
             self.enter_epoch(message.epoch());
         } else if self.rules.ignores_stale_epoch(&message, self.node.epoch()) {
+            self.answer_earlier_leader(from, &message);
             return self.rules.reached(Branch::StaleEpochIgnored);
         }
         match message {
@@ -106,7 +115,10 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             Message::Confirmed { round, .. } => self.on_confirmed(from, round),
             Message::TimeoutNow { .. } => self.on_timeout_now(),
             Message::Restarted { .. } => self.on_restarted(from),
-            Message::Promised { promise, last, .. } => self.on_promised(from, promise, last),
+            Message::Promised { promise, last, .. } | Message::PromisedAmong { promise, last, .. } => {
+                self.on_promised(from, promise, last)
+            }
+            Message::Dismissed { at, members, .. } => self.on_dismissed(at, members),
         }
     }
 
@@ -160,6 +172,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         for entry in &entries {
             self.node.log.append(entry.clone());
         }
+        self.node.moves.appended(after, entries.iter());
         self.record.tail = Some(Tail {
             after,
             entries: Entries::from(entries),
@@ -200,10 +213,19 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Ends the step. The record comes first, because only then are the watermarks right: an entry that this
     /// step has truncated is no longer durable, and must not be applied as if it were.
     fn finish(mut self) {
+        if let Record {
+            tail: None,
+            base: None,
+            ..
+        } = self.record
+        {
+            self.continue_move();
+        }
         if !self.record.is_empty() {
             self.persist();
         }
         self.apply_committed();
+        self.finish_vacating();
         for effect in std::mem::take(&mut self.held) {
             self.node.sync_queue.hold(effect);
         }

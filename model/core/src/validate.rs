@@ -1,14 +1,14 @@
 //! Which messages no well-behaved peer sends. The caller asks before each step, so that bytes from outside
 //! cannot reach an assertion.
 
-use crate::{EntryId, Epoch, EpochHistory, Index, Log, Message, Node, NodeId, Role, Store};
+use crate::{Entry, EntryId, Epoch, EpochHistory, Index, Log, Message, Node, NodeId, Payload, Role, Store};
 use std::fmt;
 
 /// Why a peer's message is refused. The peer is broken, or belongs to another cluster: close its connection,
 /// and tell the operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Violation {
-    /// The sender is not a member of this partition's group.
+    /// The sender is not a member of this partition's group, or names members that no group can have.
     NotAPeer,
     /// The message names an epoch that its sender cannot be in, or an entry of an epoch that has not begun.
     EpochOutOfRange(Epoch),
@@ -53,7 +53,9 @@ impl fmt::Display for Violation {
 impl<L: Log, S: Store> Node<L, S> {
     /// Whether a well-behaved peer can have sent `message`. Late messages are valid: `step` ignores them.
     pub fn validate(&self, from: NodeId, message: &Message) -> Result<(), Violation> {
-        self.config.place_of(from).ok_or(Violation::NotAPeer)?;
+        if !self.listens_to(from) {
+            return Err(Violation::NotAPeer);
+        }
         let epoch = message.epoch();
         let ahead = epoch.0.saturating_sub(self.epoch().0);
         // Before the first election, replicas exchange pre-votes, and questions about promises.
@@ -69,10 +71,25 @@ impl<L: Log, S: Store> Node<L, S> {
         }
         match message {
             Message::Vote { .. } | Message::PreVoted { .. } | Message::Restarted { .. } => Ok(()),
-            Message::Promised { promise, last, .. } if promise.epoch.max(last.epoch) > epoch => {
+            Message::PromisedAmong { members, .. } | Message::Dismissed { members, .. }
+                if !members.is_valid() =>
+            {
+                Err(Violation::NotAPeer)
+            }
+            Message::Dismissed { members, .. } if members.contains(self.id()) => Err(Violation::NotAPeer),
+            Message::Dismissed { at, .. } if at.epoch > epoch => Err(Violation::EpochOutOfRange(at.epoch)),
+            Message::Dismissed { at, .. } if at.index == Index::ZERO => {
+                Err(Violation::IndexOutOfRange(at.index))
+            }
+            Message::Dismissed { at, .. } => in_range(at.index),
+            Message::Promised { promise, last, .. } | Message::PromisedAmong { promise, last, .. }
+                if promise.epoch.max(last.epoch) > epoch =>
+            {
                 Err(Violation::EpochOutOfRange(promise.epoch.max(last.epoch)))
             }
-            Message::Promised { promise, last, .. } => in_range(promise.durable.index.max(last.index)),
+            Message::Promised { promise, last, .. } | Message::PromisedAmong { promise, last, .. } => {
+                in_range(promise.durable.index.max(last.index))
+            }
             // A candidate has entered a later epoch than that of any of its entries. A pre-vote enters none.
             Message::RequestVote { last, .. } if last.epoch >= epoch => {
                 Err(Violation::EpochOutOfRange(last.epoch))
@@ -93,6 +110,10 @@ impl<L: Log, S: Store> Node<L, S> {
                 if last.epoch > epoch {
                     return Err(Violation::NotConsecutive(last));
                 }
+                let is_wrong = |entry: &Entry| matches!(&entry.payload, Payload::Group(group) if !group.is_valid() || group.at != entry.id.index);
+                if entries.iter().any(is_wrong) {
+                    return Err(Violation::NotAPeer);
+                }
                 if epoch < self.epoch() {
                     return Ok(());
                 }
@@ -105,7 +126,11 @@ impl<L: Log, S: Store> Node<L, S> {
             }
             Message::Snapshot { snapshot, .. } => {
                 let last = snapshot.last();
-                if !snapshot.epoch_history.is_valid() || last == EntryId::ZERO {
+                let has_later_group = snapshot
+                    .epoch_history
+                    .group()
+                    .is_some_and(|group| group.at > last.index);
+                if !snapshot.epoch_history.is_valid() || last == EntryId::ZERO || has_later_group {
                     return Err(Violation::InvalidEpochHistory(last));
                 }
                 in_range(last.index)?;

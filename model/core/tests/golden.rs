@@ -82,6 +82,17 @@ scripts! {
     leader_cut_off
     level_status
     levels
+    move_by_stages
+    move_dismissal
+    move_finished_by_the_newcomer
+    move_in_a_snapshot
+    move_levels
+    move_of_the_leader
+    move_recall
+    move_refused
+    move_truncated
+    move_undone
+    move_validate
     pre_vote
     pre_vote_after_isolation
     pre_vote_freshness

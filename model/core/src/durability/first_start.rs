@@ -37,11 +37,16 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn receive_as_new(&mut self, from: NodeId, message: &Message) {
         match *message {
             Message::Restarted { .. } => self.on_restarted(from),
-            Message::Promised { epoch, last, .. } if last != EntryId::ZERO => {
+            Message::Promised {
+                epoch,
+                last: EntryId::ZERO,
+                ..
+            } => self.on_empty_log(from, epoch),
+            // A dismissed peer has an empty log, too, but it knows of a group.
+            Message::Promised { epoch, last, .. } | Message::PromisedAmong { epoch, last, .. } => {
                 self.enter_epoch(epoch);
                 self.rebuild_itself(last);
             }
-            Message::Promised { epoch, .. } => self.on_empty_log(from, epoch),
             // It has gone on without this peer, and its timer does not ask any more.
             _ if !self.node.is_recalling() => self.on_connected(from),
             _ => {}
@@ -64,7 +69,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// If it is new and waits no longer, it enters the latest epoch of which it has heard.
     pub(crate) fn begin_if_new(&mut self) {
-        let is_answered = !self.node.config.peers.iter().any(|peer| self.node.asks(*peer));
+        let is_answered = self.node.unanswered().next().is_none();
         let begins = self.is_new() && (is_answered || !self.node.is_recalling());
         let vote = self.rules.vote_of_empty_disk(self.node.id());
         if let Some(recall) = &mut self.node.recall

@@ -95,7 +95,7 @@ pub(crate) fn quarantine(store: &mut impl Store, entries: impl IntoIterator<Item
     let is_operation = |entry: &Entry| {
         !matches!(
             entry.payload,
-            Payload::Barrier | Payload::Promote { .. } | Payload::Expire { .. }
+            Payload::Barrier | Payload::Promote { .. } | Payload::Expire { .. } | Payload::Group(_)
         )
     };
     let operations: Vec<Entry> = entries.into_iter().filter(is_operation).collect();

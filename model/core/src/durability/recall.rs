@@ -44,6 +44,7 @@ use crate::{
     Promise, REPLICAS, Rules, Store, Timer,
 };
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// What a replica has found on its disk, until both peers have said what it had promised to them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -56,6 +57,9 @@ pub(crate) struct Recall {
     unanswered: [bool; REPLICAS - 1],
     /// How many election timeouts have passed.
     attempts: u32,
+    /// Where members change: for everybody else whom it asks, whether the answer is missing.
+    #[serde(default, with = "crate::vocabulary::in_text")]
+    others: BTreeMap<NodeId, bool>,
 }
 
 impl Recall {
@@ -66,7 +70,20 @@ impl Recall {
             log: log.epoch_history(log.last().index),
             unanswered: [true; REPLICAS - 1],
             attempts: 0,
+            others: BTreeMap::new(),
         })
+    }
+
+    /// Asks these in place of the founders.
+    pub(crate) fn ask_only(&mut self, peers: impl Iterator<Item = NodeId>) {
+        self.unanswered = [false; REPLICAS - 1];
+        self.others = peers.map(|peer| (peer, true)).collect();
+    }
+
+    /// How many answers are missing.
+    fn missing(&self) -> usize {
+        let all = self.unanswered.iter().chain(self.others.values());
+        all.filter(|is_missing| **is_missing).count()
     }
 
     /// Renames the members. `exchanged`: the peers change places.
@@ -100,14 +117,17 @@ impl<L, S> Node<L, S> {
 
     /// Whether it still has to ask `peer` what it had promised to it.
     pub fn asks(&self, peer: NodeId) -> bool {
-        let place = self.config.place_of(peer);
-        (self.recall.as_ref().zip(place)).is_some_and(|(recall, place)| recall.unanswered[place])
+        self.unanswered().any(|asked| asked == peer)
     }
 
-    /// What `peer` has promised to this replica, as far as it remembers.
-    pub fn promise_of(&self, peer: NodeId) -> Promise {
-        let place = self.config.place_of(peer);
-        place.map_or(Promise::default(), |place| self.promises[place])
+    /// The peers that it still has to ask.
+    pub fn unanswered(&self) -> impl Iterator<Item = NodeId> {
+        self.recall.iter().flat_map(|recall| {
+            let founders = self.config.peers.iter().zip(&recall.unanswered);
+            founders
+                .chain(&recall.others)
+                .filter_map(|(peer, is_missing)| is_missing.then_some(*peer))
+        })
     }
 }
 
@@ -119,9 +139,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// Whether it knows what it had promised before it restarted, or has waited long enough.
     pub(crate) fn has_recalled(&self) -> bool {
-        let unanswered = |recall: &Recall| recall.unanswered.iter().filter(|missing| **missing).count();
         let recall = self.node.recall.as_ref().filter(|_| self.node.is_recalling());
-        self.rules.has_recalled(recall.map_or(0, unanswered))
+        self.rules.has_recalled(recall.map_or(0, Recall::missing))
     }
 
     /// A connection to or from `peer` is new: a question may get through now.
@@ -129,6 +148,25 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if self.node.asks(peer) {
             let epoch = self.node.epoch();
             self.send(peer, Message::Restarted { epoch });
+        }
+    }
+
+    /// Its disk may have gone back to before a move, and it may have promised something to members that its log does not name. So
+    /// while it asks, it also asks the sender of a message, and the members that an answer names.
+    pub(crate) fn ask_whom_it_hears_of(&mut self, from: NodeId, message: &Message) {
+        let named = match message {
+            Message::PromisedAmong { members, .. } => Some(members.all()),
+            _ => None,
+        };
+        for peer in named.into_iter().flatten().chain([from]) {
+            let is_other = self.node.start_id().is_some() && peer != self.node.id() && !self.node.asks(peer);
+            if let Some(recall) = &mut self.node.recall
+                && is_other
+                && !recall.others.contains_key(&peer)
+            {
+                recall.others.insert(peer, true);
+                self.on_connected(peer);
+            }
         }
     }
 
@@ -140,7 +178,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             recall.attempts = recall.attempts.saturating_add(counts.into());
         }
         self.begin_if_new();
-        for peer in self.node.config.peers {
+        for peer in Vec::from_iter(self.node.unanswered()) {
             self.on_connected(peer);
         }
         self.arm(Timer::Election);
@@ -149,12 +187,12 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Remembers what a peer promises to this replica in the present epoch: a vote, or that its disk has what
     /// is in this log up to `durable`.
     pub(crate) fn remember(&mut self, peer: NodeId, voted: bool, durable: Index) {
-        if let Some(place) = self.node.config.place_of(peer)
-            && let Some(of) = self.node.log.epoch_at(durable)
+        if let Some(of) = self.node.log.epoch_at(durable)
             && self.node.config.limits.recall_attempts > 0
         {
-            self.node.promises[place].add(Promise {
-                epoch: self.node.epoch(),
+            let epoch = self.node.epoch();
+            self.node.promise_mut(peer).add(Promise {
+                epoch,
                 voted,
                 durable: EntryId::new(of, durable),
             });
@@ -181,7 +219,16 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn on_restarted(&mut self, from: NodeId) {
         let (epoch, promise) = (self.node.epoch(), self.node.promise_of(from));
         let last = self.node.log.last();
-        self.send(from, Message::Promised { epoch, promise, last });
+        let answer = match self.node.group().map(|group| group.members) {
+            Some(members) => Message::PromisedAmong {
+                epoch,
+                promise,
+                last,
+                members,
+            },
+            None => Message::Promised { epoch, promise, last },
+        };
+        self.send(from, answer);
     }
 
     /// A peer whose log ends at `last` says what this replica had promised to it.
@@ -205,26 +252,34 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     }
 
     pub(super) fn answered(&mut self, peer: NodeId) {
-        if let (Some(recall), Some(place)) = (&mut self.node.recall, self.node.config.place_of(peer)) {
-            recall.unanswered[place] = false;
+        if let Some(recall) = &mut self.node.recall {
+            if let Some(place) = self.node.config.place_of(peer) {
+                recall.unanswered[place] = false;
+            }
+            if self.node.moves.start_id.is_some() || recall.others.contains_key(&peer) {
+                recall.others.insert(peer, false);
+            }
         }
     }
 
     /// Forgets the questions, if all are answered.
     pub(super) fn end_recall(&mut self) {
-        self.node
-            .recall
-            .take_if(|recall| recall.unanswered == [false; REPLICAS - 1]);
+        self.node.recall.take_if(|recall| recall.missing() == 0);
     }
 
     /// The disk has gone back: the replica lacks a promise, or may lack one. It becomes a learner with the log that it
     /// has. The entries in it are real, and a learner may begin with any of them.
     pub(super) fn rebuild_itself(&mut self, last_of_peer: EntryId) {
         self.rules.reached(Branch::PromiseForgotten);
+        self.become_learner(last_of_peer);
+    }
+
+    /// Begins a rebuild of its own, when a peer's log ends at `last_of_peer`.
+    pub(crate) fn become_learner(&mut self, last_of_peer: EntryId) {
         self.follow(None);
         // Held votes and acknowledgements must not be sent: a learner makes no promises.
         self.node.sync_queue.forget_held();
-        let rebuild_id = rebuild_id_after(last_of_peer.max(self.node.log.last()));
+        let rebuild_id = rebuild_id_after(last_of_peer.max(self.node.log.last()), self.node.start_id());
         self.node.hard.membership = Membership::Learner { rebuild_id };
         self.persist_hard();
         self.node.recall = None;

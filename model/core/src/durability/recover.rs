@@ -4,6 +4,7 @@ use crate::durability::checkpoint::Beginning;
 use crate::durability::quarantine::{missing_in, quarantine, truncated_after};
 use crate::durability::recall::Recall;
 use crate::durability::sync_queue::SyncQueue;
+use crate::moves::dismissal::{empty_log, empty_store};
 use crate::replication::rebuild::promotion;
 use crate::{
     Base, Config, Effect, Entry, EntryId, EpochHistory, HardState, Index, Input, Limits, Log, Membership,
@@ -47,6 +48,15 @@ impl<L: Log> Recovery<L> {
 
     /// Takes the next durable record.
     pub fn push(&mut self, record: Record) -> Result<(), RecoverError> {
+        // A vacant replica has nothing from before this record, so it does not matter what was purged.
+        if let (Some(hard), Some(Base::Installed(snapshot))) = (record.hard, &record.base)
+            && snapshot.last() == EntryId::ZERO
+            && !hard.membership.is_voter()
+        {
+            empty_log(&mut self.log, snapshot.epoch_history.clone());
+            (self.hard, self.staged, self.beginning) = (hard, None, Beginning::Complete);
+            return Ok(());
+        }
         // The checkpoint that follows repeats what is left of purged records. One that has begun lacks its end.
         if self.beginning != Beginning::Complete {
             self.beginning = Beginning::Purged;
@@ -137,7 +147,7 @@ impl<L: Log> Recovery<L> {
                 None => Err(RecoverError::StoreBehind { applied, compacted }),
             };
         }
-        if self.log.epoch_at(applied.index) == Some(applied.epoch) {
+        if self.log.epoch_at(applied.index) == Some(applied.epoch) || self.was_dismissed() {
             Ok(())
         } else {
             Err(RecoverError::StoreAhead { applied, last })
@@ -152,6 +162,9 @@ impl<L: Log> Recovery<L> {
         effects: &mut Vec<Effect>,
     ) -> Result<Node<L, S>, RecoverError> {
         self.agrees_with(store.applied())?;
+        if self.was_dismissed() {
+            empty_store(&mut store);
+        }
         let compacted = self.log.compacted();
         // The snapshot's record was synced, and the store did not have it yet, or has lost it again.
         if store.applied().index < compacted.index
@@ -181,7 +194,7 @@ impl<L: Log> Recovery<L> {
             membership,
             ..self.hard
         };
-        Ok(Node {
+        let mut node = Node {
             config,
             hard,
             recall: Recall::begin(&config, hard, &self.log),
@@ -193,7 +206,10 @@ impl<L: Log> Recovery<L> {
             store,
             role: Role::Follower { leader: None },
             staged: None,
-        })
+            moves: Default::default(),
+        };
+        node.read_members();
+        Ok(node)
     }
 
     /// Applies the whole log to `store`, as if all of it were committed. Only for a partition that never runs again: its

@@ -7,11 +7,10 @@
 //! candidate's own vote. Its vote requests wait as well: they name the end of its log, which a crash could
 //! still truncate.
 
-use crate::node::QUORUM;
 use crate::step::Step;
 use crate::{
-    Branch, EntryId, Epoch, HardState, Index, Leadership, Log, Message, NodeId, Payload, PendingWrite,
-    Progress, Refusal, Reply, Role, Rules, Store, Timer,
+    Branch, EntryId, Epoch, HardState, Index, Leadership, Log, Members, Message, NodeId, Payload,
+    PendingWrite, Progress, Refusal, Reply, Role, Rules, Store, Timer,
 };
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
@@ -24,7 +23,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.arm(Timer::Election);
         self.vote_when_synced();
         let (epoch, last) = (self.node.epoch(), self.node.log.last());
-        for peer in self.node.config.peers {
+        for peer in self.node.peers() {
             self.send(peer, Message::RequestVote { epoch, last });
         }
     }
@@ -57,30 +56,39 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if from != self.node.id() {
             self.remember(from, true, Index::ZERO);
         }
+        let electors = self.electors();
         // The election may be won already, or another replica leads.
         let Role::Candidate { votes } = &mut self.node.role else {
             return self.rules.reached(Branch::VoteLate);
         };
         insert(votes, from);
-        if votes.len() >= QUORUM {
+        if electors.quorum(|member| votes.contains(&member)) {
             self.rules.reached(Branch::ElectionWon);
             self.lead();
         }
     }
 
+    /// Whose votes count for this replica.
+    pub(crate) fn electors(&self) -> Members {
+        self.rules
+            .electors(self.node.members(), self.node.committed_members())
+    }
+
+    /// Whether it may campaign: it is a voter, and its own vote counts.
+    pub(crate) fn is_eligible(&self) -> bool {
+        self.rules.is_voter(self.node.membership()) && self.node.members().counts(self.node.id())
+    }
+
     /// The election is won. The leader's first entry is the barrier. All earlier entries commit with it.
     fn lead(&mut self) {
         let barrier = self.node.log.last().index.next();
-        let progress = Progress {
-            next: barrier,
-            probing: true,
-            ..Progress::default()
-        };
         self.node.role = Role::Leader(Leadership {
             barrier,
-            progress: [progress.clone(), progress],
             ..Leadership::default()
         });
+        for peer in self.node.peers() {
+            self.restart_follower(peer, Progress::probing_at(barrier));
+        }
         self.append_own(Payload::Barrier);
         self.arm(Timer::Heartbeat);
         self.replicate_to_all();
@@ -113,6 +121,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         match std::mem::replace(&mut self.node.role, Role::Follower { leader }) {
             Role::Leader(leadership) => {
                 self.rules.reached(Branch::LeaderStepsDown);
+                self.node.moves.followers.clear();
                 for read in leadership.reads.waiting {
                     self.reply(read.request, Refusal::NotLeader { leader });
                 }

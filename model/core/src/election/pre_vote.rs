@@ -15,7 +15,6 @@
 //! A late pre-vote can cause an unnecessary campaign, which is safe at any time.
 
 use crate::election::campaign::insert;
-use crate::node::QUORUM;
 use crate::step::Step;
 use crate::{Branch, EntryId, Log, Message, NodeId, Role, Rules, Store, Timer};
 
@@ -30,13 +29,17 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             return self.ask_again();
         }
         // A learner waits for a leader, however long that takes.
-        if !self.rules.is_voter(self.node.membership()) {
+        if !self.is_eligible() {
             self.rules.reached(Branch::LearnerWaits);
+            let leader = self.node.leader();
             self.follow(None);
-            if self.node.hard.vote == Some(self.node.id()) {
-                // It campaigned before it found out what its disk had lost. The others may never have heard of that
-                // epoch, and it ignores their leader until they enter it. It does not count their answers.
-                self.send_pre_votes();
+            // It campaigned before it found out what its disk had lost. The others may never have heard of that epoch, and it
+            // ignores their leader until they enter it. It does not count their answers.
+            let has_campaigned = self.node.hard.vote == Some(self.node.id());
+            // A newcomer whose move was undone finds out by asking. Its log need not name the leader.
+            let may_be_dismissed = self.node.start_id().is_some() && !self.node.is_vacant();
+            if has_campaigned && self.node.members().contains(self.node.id()) || may_be_dismissed {
+                self.send_pre_votes(leader);
             }
             return self.arm(Timer::Election);
         }
@@ -53,13 +56,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let granted = vec![self.node.id()];
         self.node.role = Role::PreCandidate { granted };
         self.arm(Timer::Election);
-        self.send_pre_votes();
+        self.send_pre_votes(None);
     }
 
     /// A peer in an earlier epoch enters this one.
-    fn send_pre_votes(&mut self) {
+    fn send_pre_votes(&mut self, also_to: Option<NodeId>) {
         let (epoch, last) = (self.node.epoch(), self.node.log.last());
-        for peer in self.node.config.peers {
+        let other = also_to.filter(|other| !self.node.members().contains(*other));
+        for peer in self.node.peers().chain(other) {
             self.send(peer, Message::PreVote { epoch, last });
         }
     }
@@ -76,12 +80,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// A peer would vote for this replica.
     pub(crate) fn on_pre_voted(&mut self, from: NodeId) {
+        let electors = self.electors();
         // It may have heard a leader since, or campaigns already.
         let Role::PreCandidate { granted } = &mut self.node.role else {
             return self.rules.reached(Branch::PreVoteLate);
         };
         insert(granted, from);
-        if granted.len() >= QUORUM {
+        if electors.quorum(|member| granted.contains(&member)) {
             self.rules.reached(Branch::PreVoteWon);
             self.campaign();
         }

@@ -39,19 +39,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if self.check_serving().is_err() {
             return self.rules.reached(Branch::NothingToTransfer);
         }
-        let peers = self.node.config.peers;
-        let leadership = self.leadership();
-        let most_matched = || {
-            let order = |place: &usize| {
-                let progress = &leadership.progress[*place];
-                // Of two equal ones, the one that answered last is more likely to be up.
-                let missed = Reverse(progress.missed_heartbeats);
-                (progress.matched, missed, Reverse(*place))
-            };
-            (0..peers.len()).max_by_key(order).map(|place| peers[place])
-        };
-        if let Some(to) = to.or_else(most_matched).filter(|to| peers.contains(to)) {
-            leadership.transfer = Some(Transfer {
+        let members = self.node.members();
+        let may_lead = |peer: NodeId| members.counts(peer) && to.is_none_or(|to| to == peer);
+        let target = (self.node.followers())
+            .filter(|(peer, _)| may_lead(*peer))
+            // Of two equal ones, the one that answered last is more likely to be up.
+            .max_by_key(|(peer, progress)| (progress.matched, Reverse((progress.missed_heartbeats, *peer))));
+        if let Some((to, _)) = target {
+            self.leadership().transfer = Some(Transfer {
                 to,
                 heartbeats: 0,
                 timeout_now_sent: false,
@@ -85,14 +80,18 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Sends `TimeoutNow` once nothing is left to wait for. It is called at the end of each step.
     pub(crate) fn finish_transfer(&mut self) {
         let (epoch, last) = (self.node.epoch(), self.node.log.last().index);
-        let (peers, applied) = (self.node.config.peers, self.node.applied().index);
+        let applied = self.node.applied().index;
+        let target = self
+            .node
+            .transfer_target()
+            .and_then(|to| self.node.progress_of(to));
+        let has_all = target.is_some_and(|progress| progress.matched == last);
         if let Role::Leader(leadership) = &mut self.node.role
             && let Some(transfer) = leadership.transfer.as_mut().filter(|transfer| !transfer.timeout_now_sent)
             // Any other write would have an unknown outcome. An applied one waits for a node that may be
             // down: its client can ask the next leader.
             && leadership.pending.iter().all(|write| write.index <= applied)
-            && (peers.iter().zip(&leadership.progress))
-                .any(|(peer, progress)| *peer == transfer.to && progress.matched == last)
+            && has_all
         {
             self.rules.reached(Branch::TransferTargetReady);
             transfer.timeout_now_sent = true;
@@ -103,7 +102,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// The leader of this epoch transfers its leadership to this replica. It asks again if nothing happens.
     pub(crate) fn on_timeout_now(&mut self) {
-        match self.may_promise() {
+        match self.has_recalled() && self.is_eligible() {
             true => self.campaign(),
             false => self.rules.reached(Branch::CannotCampaignYet),
         }

@@ -18,9 +18,7 @@ pub fn level_status<L: Log, S: Store>(node: &Node<L, S>, at: EntryId, level: Ack
         return Refusal::NotLeader { leader }.into();
     };
     let log = node.log();
-    let commit = node.commit();
-    let committed = EntryId::new(log.epoch_at(commit).expect("it is in the log"), commit);
-    if fate(log, committed, at) == Fate::Truncated {
+    if fate(log, node.committed(), at) == Fate::Truncated {
         return Reply::Lost(lost_range(log, at));
     }
     if !node.holds(at) {

@@ -12,10 +12,9 @@
 //!
 //! Rounds are messages of their own. If appends carried them, reads would wait for the followers' disks.
 
-use crate::node::QUORUM;
 use crate::step::Step;
 use crate::{
-    Branch, Bytes, Effect, Index, Leadership, Log, Message, NodeId, Progress, REPLICAS, Refusal, Reply,
+    Branch, Bytes, Effect, Index, Leadership, Log, Message, Node, NodeId, REPLICAS, Refusal, Reply,
     RequestId, Role, Rules, Store,
 };
 use serde::{Deserialize, Serialize};
@@ -45,12 +44,12 @@ pub struct WaitingRead {
     pub round: u64,
 }
 
-impl Reads {
-    /// The last round that a quorum has confirmed. The leader confirms its own at once.
-    fn confirmed(&self) -> u64 {
-        let mut rounds = [self.round, self.confirmed_rounds[0], self.confirmed_rounds[1]];
-        rounds.sort_by(|a, b| b.cmp(a));
-        rounds[QUORUM - 1]
+impl<L, S> Node<L, S> {
+    /// The last round that a quorum has confirmed, if reads wait. The leader confirms its own at once.
+    fn confirmed_round(&self) -> Option<u64> {
+        let reads = &self.leadership()?.reads;
+        let of = |member| self.follower(member).map_or(reads.round, |(_, round)| round);
+        (!reads.waiting.is_empty()).then(|| self.members().quorum(of))
     }
 }
 
@@ -91,12 +90,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// ask again, because a message may be lost. An answer to the last round confirms all earlier ones.
     pub(crate) fn ask_for_confirmation(&mut self) {
         let epoch = self.node.epoch();
-        let Leadership { reads, progress, .. } = self.leadership();
-        let (round, confirmed) = (reads.round, reads.confirmed());
-        let read_waits = reads.waiting.back().is_some_and(|read| read.round > confirmed);
-        let is_silent = |progress: &Progress| progress.missed_heartbeats > 1;
-        if read_waits || progress.iter().all(is_silent) {
-            for peer in self.node.config.peers {
+        let confirmed = self.node.confirmed_round();
+        let reads = &self.leadership().reads;
+        let (round, read_waits) = (
+            reads.round,
+            reads.waiting.back().map(|read| read.round) > confirmed,
+        );
+        if read_waits || !self.has_quorum_with(|progress| progress.missed_heartbeats <= 1) {
+            for peer in self.node.peers() {
                 self.send(peer, Message::Confirm { epoch, round });
             }
         }
@@ -115,21 +116,22 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// A follower still followed this leader after `round` began.
     pub(crate) fn on_confirmed(&mut self, from: NodeId, round: u64) {
-        let Some(place) = self.place_of_follower(from) else {
+        if self.node.progress_of(from).is_none() {
             return self.rules.reached(Branch::ConfirmationLate);
-        };
-        self.heard(place);
-        let reads = &mut self.leadership().reads;
-        if !reads.waiting.is_empty() {
-            reads.confirmed_rounds[place] = reads.confirmed_rounds[place].max(round);
+        }
+        self.heard(from);
+        if !self.leadership().reads.waiting.is_empty() {
+            let (_, confirmed) = self.node.follower_mut(from);
+            *confirmed = round.max(*confirmed);
         }
     }
 
     /// Answers the reads that are confirmed and whose read index is applied, at the end of each step.
     pub(crate) fn answer_reads(&mut self) {
         let applied = self.node.store.applied();
-        if let Role::Leader(Leadership { reads, .. }) = &mut self.node.role {
-            let confirmed = reads.confirmed();
+        if let Some(confirmed) = self.node.confirmed_round()
+            && let Role::Leader(Leadership { reads, .. }) = &mut self.node.role
+        {
             let is_ready = |read: &mut WaitingRead| {
                 read.round <= confirmed && self.rules.reads_applied(applied.index, read.index)
             };
@@ -142,6 +144,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             if reads.waiting.is_empty() {
                 // The next read begins a later round than any of these answers.
                 reads.confirmed_rounds = [0; REPLICAS - 1];
+                self.node
+                    .moves
+                    .followers
+                    .values_mut()
+                    .for_each(|(_, round)| *round = 0);
             }
         }
     }

@@ -3,17 +3,17 @@
 //! The watermarks that answer a waiting write also answer a later question about its level, so a level always
 //! means the same.
 
-use crate::node::QUORUM;
 use crate::step::Step;
+use crate::vocabulary::members::QUORUM;
 use crate::{
-    AckLevel, Branch, Effect, EntryId, Index, Log, Node, Outcome, PendingWrite, REPLICAS, Reply, Role, Rules,
-    Store,
+    AckLevel, Branch, Effect, EntryId, Index, Log, Members, Node, Outcome, PendingWrite, REPLICAS, Reply,
+    Role, Rules, Store,
 };
 
 /// What a leader knows about the copies of its entries.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Levels {
-    /// How far each replica's log is durable and equal to the leader's; the leader's own first.
+    /// How far the leader's log is durable on one replica, on two, and on all three.
     copies: [Index; REPLICAS],
     commit: Index,
     /// How far the leader acknowledges entries that are durable only on itself.
@@ -50,15 +50,31 @@ impl Levels {
 impl<L: Log, S: Store> Node<L, S> {
     /// How far the levels are reached; `None` if it does not lead.
     pub(crate) fn levels(&self) -> Option<Levels> {
-        let [first, second] = &self.leadership()?.progress;
+        self.leadership()?;
+        let mut copies = self.copies(self.members());
+        // The last entry of a move may still be replaced by the other way to end it, so it is open which replica is the third.
+        if self
+            .group()
+            .is_some_and(|group| group.members.moving.is_none() && group.at > self.commit)
+        {
+            copies[REPLICAS - 1] = Index::ZERO;
+        }
         let (durable, commit) = (self.durable(), self.commit);
         // A failover truncates what only the leader has. This bounds how much of it is acknowledged (Redis
         // does it with `min-replicas-to-write`: it refuses writes once its replicas lag).
         let bound = commit.plus(self.config.limits.leader_acks_max as usize);
         Some(Levels {
-            copies: [durable, first.matched, second.matched],
+            copies,
             commit,
             acknowledged: durable.min(bound),
+        })
+    }
+
+    /// How far a leader's log is durable on one of `members`, on two, and on all three.
+    fn copies(&self, members: Members) -> [Index; REPLICAS] {
+        members.ranked(|member| match self.follower(member) {
+            _ if member == self.id() => self.durable(),
+            follower => follower.map_or(Index::ZERO, |(progress, _)| progress.matched),
         })
     }
 
@@ -73,8 +89,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Commits what enough copies have, and answers the writes that have reached their level. The leader's
     /// own copy counts once it is synced, so it may write and replicate in parallel (thesis, §10.2.1).
     pub(crate) fn maybe_commit(&mut self) {
-        let mut copies = self.node.levels().expect("only a leader commits").copies;
-        copies.sort_by(|a, b| b.cmp(a));
+        let copies = self.node.copies(self.rules.committers(self.node.members()));
         let reached = copies[self.rules.commit_quorum() - 1];
         let epoch = self.node.log.epoch_at(reached).expect("copies are of the log");
         if reached > self.node.commit && self.rules.may_commit(epoch, self.node.epoch()) {

@@ -1,8 +1,10 @@
 //! What is left of dropped entries: their epochs. Kafka's leader epoch cache is the same.
 
-use crate::{EntryId, Epoch, Index};
+use crate::{EntryId, Epoch, Group, Index};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 /// How many epochs the history of a log keeps when the log is compacted. Without a bound, records could become too
 /// large to be read.
@@ -10,9 +12,57 @@ const EPOCHS_MAX: usize = 1 << 18;
 
 /// Which entries each epoch has in a log. It answers whether the log still has the entry of a session token,
 /// without the entries themselves. So it outlives them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+///
+/// At the beginning of a log, in a snapshot and in a checkpoint it also has the last [`Group`] among these entries.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
 pub struct EpochHistory {
     runs: Vec<Run>,
+    group: Option<Arc<Group>>,
+}
+
+/// An epoch history on a disk or a wire. The numbers of a group follow the runs, as runs of epoch 0. So a history without
+/// a group has the bytes of 0.1.0, and that program refuses one with a group.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    runs: Vec<Run>,
+}
+
+impl From<EpochHistory> for Stored {
+    fn from(EpochHistory { mut runs, group }: EpochHistory) -> Stored {
+        let words = group.iter().flat_map(|group| group.to_words());
+        runs.extend(words.map(|word| Run {
+            epoch: Epoch::ZERO,
+            last: Index(word),
+        }));
+        Stored { runs }
+    }
+}
+
+impl From<Stored> for EpochHistory {
+    fn from(Stored { mut runs }: Stored) -> EpochHistory {
+        let end = runs
+            .iter()
+            .rposition(|run| run.epoch != Epoch::ZERO)
+            .map_or(0, |last| last + 1);
+        let group = Group::from_words(&Vec::from_iter(runs[end..].iter().map(|run| run.last.0)));
+        // Numbers that are no group stay, and make the history invalid.
+        if group.is_some() {
+            runs.truncate(end);
+        }
+        EpochHistory {
+            runs,
+            group: group.map(Arc::new),
+        }
+    }
+}
+
+/// The checker orders messages by their hashes, and its traces stay the same where there is no group.
+impl Hash for EpochHistory {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.runs.hash(state);
+        self.group.iter().for_each(|group| group.hash(state));
+    }
 }
 
 /// The entries of `epoch`: from where the run before it ends, up to `last`.
@@ -53,6 +103,17 @@ impl EpochHistory {
         self.runs.len() <= EPOCHS_MAX
             && self.runs.first().is_none_or(begins)
             && self.runs.windows(2).all(grows)
+    }
+
+    /// The last group among its entries, if it has kept one.
+    pub fn group(&self) -> Option<&Arc<Group>> {
+        self.group.as_ref()
+    }
+
+    /// The same with another group, or none. A backup has none: its data goes on with other members.
+    #[must_use]
+    pub fn with_group(self, group: Option<Arc<Group>>) -> EpochHistory {
+        EpochHistory { group, ..self }
     }
 
     /// How many epochs have entries.
@@ -141,7 +202,7 @@ mod tests {
                 last: Index(last),
             };
             let runs = runs.iter().map(run).collect();
-            EpochHistory { runs }.is_valid()
+            EpochHistory { group: None, runs }.is_valid()
         };
         assert!(is_valid(&[]) && is_valid(&[(1, 1)]) && is_valid(&[(2, 3), (4, 4)]));
         for broken in [
@@ -242,5 +303,25 @@ mod tests {
         };
         let message = Message::Snapshot { epoch, snapshot };
         assert_eq!(node.validate(NodeId(1), &message), Ok(()));
+    }
+
+    #[test]
+    fn a_group_is_stored_after_the_runs() {
+        let members = crate::Members::new([0, 1, 3].map(crate::NodeId));
+        let (at, note) = (Index(1), "a note".into());
+        let group = Arc::new(Group { at, members, note });
+        let hash = |history: &EpochHistory| {
+            let mut hasher = std::hash::DefaultHasher::new();
+            history.hash(&mut hasher);
+            hasher.finish()
+        };
+        let mut without = EpochHistory::default();
+        for number in 1..4 {
+            let with = without.clone().with_group(Some(Arc::clone(&group)));
+            assert_eq!(Stored::from(without.clone()).runs, without.runs);
+            assert_eq!(EpochHistory::from(Stored::from(with.clone())), with);
+            assert_ne!(hash(&with), hash(&without));
+            without.append(EntryId::new(Epoch(number), Index(number)));
+        }
     }
 }

@@ -14,7 +14,6 @@
 //! probing. A heartbeat names the last entry that was sent. So it repeats a lost probe, and a lost append is
 //! rejected and found.
 
-use crate::node::QUORUM;
 use crate::replication::log::last_up_to_epoch;
 use crate::step::Step;
 use crate::{
@@ -33,15 +32,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             return self.follow(None);
         }
         self.wait_for_target();
-        for progress in &mut self.leadership().progress {
+        for peer in self.node.peers() {
             // The probe or its answer may be lost. To ask for the place alone is enough: if it matches, the
             // entries follow. A follower that is down is not sent them again and again.
+            let progress = self.progress(peer);
             if progress.probing {
                 progress.in_flight.clear();
             }
-        }
-        for place in 0..self.node.config.peers.len() {
-            self.append_nothing(place);
+            self.append_nothing(peer);
         }
         self.ask_for_confirmation();
         self.arm(Timer::Heartbeat);
@@ -51,68 +49,75 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// replace a leader that is cut off from them, and it has no other way to find out. Counts this heartbeat
     /// as missed until it is answered.
     fn hears_quorum(&mut self) -> bool {
-        let rules = self.rules;
         let heartbeats_max = self.node.config.limits.quorum_heartbeats;
-        let progress = &mut self.leadership().progress;
-        let is_heard = |progress: &&Progress| {
-            !rules.limit_reached(progress.missed_heartbeats.into(), heartbeats_max.into())
-        };
-        let heard = progress.iter().filter(is_heard).count();
-        for progress in progress {
+        let is_heard = self.has_quorum_with(|progress| {
+            !self
+                .rules
+                .limit_reached(progress.missed_heartbeats.into(), heartbeats_max.into())
+        });
+        for peer in self.node.peers() {
+            let progress = self.progress(peer);
             progress.missed_heartbeats = heartbeats_max.min(progress.missed_heartbeats + 1);
         }
-        heard + 1 >= QUORUM
+        is_heard
+    }
+
+    /// Whether this leader is a quorum together with the followers for which `counts` holds.
+    pub(crate) fn has_quorum_with(&self, counts: impl Fn(&Progress) -> bool) -> bool {
+        let node = &*self.node;
+        node.members()
+            .quorum(|member| node.follower(member).is_none_or(|(progress, _)| counts(progress)))
     }
 
     /// A follower is durable up to `matched`.
     pub(crate) fn on_appended(&mut self, from: NodeId, matched: Index) {
-        let Some(place) = self.place_of_follower(from) else {
+        if self.node.progress_of(from).is_none() {
             return self.rules.reached(Branch::AcknowledgementLate);
-        };
+        }
         self.remember(from, false, matched);
-        let progress = &mut self.leadership().progress[place];
+        let progress = self.progress(from);
         // Below its promotion, a rebuilt follower may have said this before it lost its disk.
         if matched >= progress.promoted_at {
             progress.matched = progress.matched.max(matched);
         }
-        self.heard(place);
-        self.advance(place, matched);
+        self.heard(from);
+        self.advance(from, matched);
         self.maybe_commit();
     }
 
     /// The follower's log is equal to the leader's up to `reached`: its window moves on.
-    pub(crate) fn advance(&mut self, place: usize, reached: Index) {
-        let progress = &mut self.leadership().progress[place];
+    pub(crate) fn advance(&mut self, peer: NodeId, reached: Index) {
+        let progress = self.progress(peer);
         progress.in_flight.retain(|last| *last > reached);
         progress.probing = false;
         let after_in_flight = progress.in_flight.back().map_or(Index::ZERO, |last| last.next());
         progress.next = progress.next.max(reached.next()).max(after_in_flight);
-        self.replicate(place);
+        self.replicate(peer);
     }
 
     /// A follower lacks the entry before an append.
     pub(crate) fn on_rejected(&mut self, from: NodeId, prev: Index, hint: EntryId) {
-        let Some(place) = self.place_of_follower(from) else {
+        if self.node.progress_of(from).is_none() {
             return self.rules.reached(Branch::RejectionLate);
-        };
-        self.heard(place);
-        let progress = &self.leadership().progress[place];
+        }
+        self.heard(from);
+        let progress = &*self.progress(from);
         // It may be late: the entry is known to match by now, or the rejection answers an older probe.
         if prev <= progress.matched || (progress.probing && prev != progress.next.previous()) {
             return self.rules.reached(Branch::RejectionStale);
         }
         // The follower has no entry of a later epoch than the hint before it, so the logs cannot agree there.
         let agreement = last_up_to_epoch(&self.node.log, hint.epoch, hint.index.min(prev.previous()));
-        let progress = &mut self.leadership().progress[place];
+        let progress = self.progress(from);
         progress.probing = true;
         progress.in_flight.clear();
         progress.next = progress.matched.max(agreement).next();
-        self.replicate(place);
+        self.replicate(from);
     }
 
     /// A follower has answered in this epoch. A learner does not count: leader and learner are no quorum.
-    pub(crate) fn heard(&mut self, place: usize) {
-        let progress = &mut self.leadership().progress[place];
+    pub(crate) fn heard(&mut self, peer: NodeId) {
+        let progress = self.progress(peer);
         if !progress.is_learner() {
             progress.missed_heartbeats = 0;
         }
@@ -120,13 +125,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// Sends each follower what its window allows.
     pub(crate) fn replicate_to_all(&mut self) {
-        for place in 0..self.node.config.peers.len() {
-            self.replicate(place);
+        for peer in self.node.peers() {
+            self.replicate(peer);
         }
     }
 
     /// Sends one append while probing, otherwise as many as the window allows.
-    fn replicate(&mut self, place: usize) {
+    fn replicate(&mut self, peer: NodeId) {
         let Limits {
             window,
             append_entries_max,
@@ -134,8 +139,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             ..
         } = self.node.config.limits;
         let last = self.node.log.last().index;
-        while self.leadership().progress[place].next <= last {
-            let progress = &self.leadership().progress[place];
+        while self.progress(peer).next <= last {
+            let progress = self.progress(peer);
             let window = if progress.probing { 1 } else { window };
             let (next, in_flight) = (progress.next, progress.in_flight.len() as u64);
             if self.rules.limit_reached(in_flight, window.into()) {
@@ -143,7 +148,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             }
             if next <= self.node.log.compacted().index {
                 self.rules.reached(Branch::SnapshotNeeded);
-                return self.send_snapshot(place);
+                return self.send_snapshot(peer);
             }
             let entries = self.node.log.entries_after(
                 next.previous(),
@@ -151,8 +156,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 append_bytes_max as usize,
             );
             let sent = next.previous().plus(entries.len());
-            self.send_append(place, next.previous(), entries.into());
-            let progress = &mut self.leadership().progress[place];
+            self.send_append(peer, next.previous(), entries.into());
+            let progress = self.progress(peer);
             progress.in_flight.push_back(sent);
             if progress.probing {
                 return self.rules.reached(Branch::Probed);
@@ -162,15 +167,15 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     }
 
     /// Sends an append without entries, at the end of what was sent: a heartbeat, or news of a commit.
-    fn append_nothing(&mut self, place: usize) {
-        let prev = self.leadership().progress[place].next.previous();
-        self.send_append(place, prev, Entries::default());
+    fn append_nothing(&mut self, peer: NodeId) {
+        let prev = self.progress(peer).next.previous();
+        self.send_append(peer, prev, Entries::default());
     }
 
-    fn send_append(&mut self, place: usize, prev: Index, entries: Entries) {
+    fn send_append(&mut self, peer: NodeId, prev: Index, entries: Entries) {
         let commit = self.node.commit;
         if self.node.config.limits.push_commit {
-            let progress = &mut self.leadership().progress[place];
+            let progress = self.progress(peer);
             progress.commit_sent = commit.min(prev.plus(entries.len())).max(progress.commit_sent);
         }
         let durable = match self.node.config.limits.recall_attempts {
@@ -185,27 +190,26 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             entries,
             durable,
         };
-        self.send(self.node.config.peers[place], message);
+        self.send(peer, message);
     }
 
     /// Sends the commit index to idle followers that do not know it yet. The others learn it from their next
     /// append, or after they have acknowledged what is in flight.
     pub(crate) fn push_commit(&mut self) {
-        for place in 0..self.node.config.peers.len() {
+        for peer in self.node.peers() {
             let commit = self.node.commit;
-            let progress = &self.leadership().progress[place];
+            let progress = self.progress(peer);
             let known = commit.min(progress.matched);
             if !progress.probing && progress.in_flight.is_empty() && progress.commit_sent < known {
                 self.rules.reached(Branch::CommitPushed);
-                self.append_nothing(place);
+                self.append_nothing(peer);
             }
         }
     }
 
-    /// The follower's place in `Config::peers`, if this replica leads and so expects its answers.
-    pub(crate) fn place_of_follower(&self, from: NodeId) -> Option<usize> {
-        self.node.leadership()?;
-        self.node.config.place_of(from)
+    /// What this leader knows of a follower.
+    pub(crate) fn progress(&mut self, peer: NodeId) -> &mut Progress {
+        self.node.follower_mut(peer).0
     }
 
     pub(crate) fn leadership(&mut self) -> &mut Leadership {
@@ -217,6 +221,15 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 }
 
 impl Progress {
+    /// Of a follower of which the leader knows nothing: it begins with the entry `next`.
+    pub(crate) fn probing_at(next: Index) -> Progress {
+        Progress {
+            next,
+            probing: true,
+            ..Progress::default()
+        }
+    }
+
     /// Whether the follower has lost its disk and is not known to be a voter again.
     pub(crate) fn is_learner(&self) -> bool {
         self.matched < self.promoted_at

@@ -32,8 +32,9 @@ pub fn rebuild(rebuild_id: u64) -> Record {
 
 /// The id of a rebuild that a replica begins by itself, when no log that it knows goes beyond `last` (see
 /// `recall.rs`). Ids of `katakv rebuild` are random, so they differ from it.
-pub(crate) fn rebuild_id_after(last: EntryId) -> u64 {
-    (last.epoch.0 << 40).wrapping_add(last.index.0).max(1)
+pub(crate) fn rebuild_id_after(last: EntryId, start_id: Option<u64>) -> u64 {
+    let of_log = (last.epoch.0 << 40).wrapping_add(last.index.0);
+    of_log.wrapping_add(start_id.unwrap_or(0)).max(1)
 }
 
 /// The first entry after `after` that promotes the learner of this rebuild.
@@ -49,21 +50,21 @@ pub(crate) fn promotion(log: &impl Log, rebuild_id: u64, after: Index) -> Option
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// A learner has the leader's log up to `reached`. This may be late: it may be a voter by now.
     pub(crate) fn on_learner_appended(&mut self, from: NodeId, rebuild_id: u64, reached: Index) {
-        let Some(place) = self.place_of_follower(from) else {
+        if self.node.progress_of(from).is_none() {
             return self.rules.reached(Branch::LearnerAcknowledgementLate);
-        };
-        self.add_learner(place, rebuild_id, reached, reached);
-        self.advance(place, reached);
+        }
+        self.add_learner(from, rebuild_id, reached, reached);
+        self.advance(from, reached);
         self.maybe_commit();
         self.replicate_to_all();
     }
 
     /// A learner lacks the entry before an append.
     pub(crate) fn on_learner_rejected(&mut self, from: NodeId, rebuild_id: u64, prev: Index, hint: EntryId) {
-        let Some(place) = self.place_of_follower(from) else {
+        if self.node.progress_of(from).is_none() {
             return self.rules.reached(Branch::LearnerRejectionLate);
-        };
-        self.add_learner(place, rebuild_id, Index::ZERO, prev);
+        }
+        self.add_learner(from, rebuild_id, Index::ZERO, prev);
         self.on_rejected(from, prev, hint);
         self.replicate_to_all();
     }
@@ -71,11 +72,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Appends the promotion of a learner that the leader has not heard of, and restarts its window at
     /// `at`. Appends another promotion for a learner that has skipped the first one: it got a snapshot, which
     /// holds no entries.
-    fn add_learner(&mut self, place: usize, rebuild_id: u64, reached: Index, at: Index) {
+    fn add_learner(&mut self, peer: NodeId, rebuild_id: u64, reached: Index, at: Index) {
         // A snapshot is of committed entries. If the learner has the promotion as an entry and has yet to
         // hear that it is committed, the second promotion does no harm.
         let skipped = reached.min(self.node.commit);
-        let progress = &mut self.leadership().progress[place];
+        let progress = self.progress(peer);
         if progress.rebuild_id != rebuild_id {
             progress.rebuild_id = rebuild_id;
             progress.matched = Index::ZERO;
@@ -87,6 +88,6 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             return self.rules.reached(Branch::LearnerKnown);
         }
         let promoted_at = self.append_own(Payload::Promote { rebuild_id });
-        self.leadership().progress[place].promoted_at = promoted_at;
+        self.progress(peer).promoted_at = promoted_at;
     }
 }

@@ -25,23 +25,24 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if to <= self.node.log.compacted().index {
             return self.rules.reached(Branch::NothingToCompact);
         }
-        let epoch_history = self.node.log.epoch_history(to);
+        let epoch_history = self.node.base_at(to);
+        self.node.moves.compacted(to);
         self.node.log.rebase(epoch_history.clone());
         self.persist_base(Base::Compacted(epoch_history));
     }
 
-    /// Sends the follower at `place` a snapshot, as its one probe. If it is lost, the next heartbeat finds
+    /// Sends a follower a snapshot, as its one probe. If it is lost, the next heartbeat finds
     /// out and the snapshot is sent again.
-    pub(crate) fn send_snapshot(&mut self, place: usize) {
+    pub(crate) fn send_snapshot(&mut self, peer: NodeId) {
         let (last, state) = (self.node.applied().index, self.node.store.snapshot());
         assert!(
             self.node.log.compacted().index <= last,
             "the log continues where a snapshot ends"
         );
-        let epoch_history = self.node.log.epoch_history(last);
+        let epoch_history = self.node.base_at(last);
         let snapshot = Snapshot { epoch_history, state };
         let push_commit = self.node.config.limits.push_commit;
-        let progress = &mut self.leadership().progress[place];
+        let progress = self.progress(peer);
         progress.was_sent_snapshot = true;
         progress.probing = true;
         progress.in_flight.clear();
@@ -50,10 +51,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             progress.commit_sent = progress.commit_sent.max(last);
         }
         let epoch = self.node.epoch();
-        self.send(
-            self.node.config.peers[place],
-            Message::Snapshot { epoch, snapshot },
-        );
+        self.send(peer, Message::Snapshot { epoch, snapshot });
     }
 
     /// The leader of this epoch sends a snapshot in place of entries that it has dropped.
@@ -66,6 +64,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         } else {
             self.quarantine_missing_in(&snapshot.epoch_history);
             self.node.log.rebase(snapshot.epoch_history.clone());
+            self.node.moves.rebased(&snapshot.epoch_history);
             self.node.staged = Some(snapshot.clone());
             self.persist_base(Base::Installed(snapshot));
         }

@@ -91,7 +91,7 @@ impl<L, S> Node<L, S> {
 fn apply<R: Rules + ?Sized, S: Store>(rules: &R, store: &mut S, entry: &Entry) -> Outcome {
     let mut client = None;
     let (outcome, changes) = match &entry.payload {
-        Payload::Barrier | Payload::Promote { .. } => (Outcome::Done, Vec::new()),
+        Payload::Barrier | Payload::Promote { .. } | Payload::Group(_) => (Outcome::Done, Vec::new()),
         Payload::Op(op) => execute(rules, store, &[], slice::from_ref(op)),
         Payload::Transaction(transaction) => {
             let Transaction { conditions, ops } = &**transaction;

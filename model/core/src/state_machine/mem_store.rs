@@ -124,7 +124,10 @@ impl Store for MemStore {
     }
 
     fn install(&mut self, applied: EntryId, state: &SnapshotData) {
-        assert!(applied.index > self.applied.index, "a store never goes back");
+        assert!(
+            applied.index > self.applied.index || applied == EntryId::ZERO,
+            "a store never goes back"
+        );
         let SnapshotData::Inline(state) = state else {
             panic!("a store in memory holds its snapshots inline");
         };

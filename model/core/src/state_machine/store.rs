@@ -41,7 +41,8 @@ pub trait Store {
     /// A snapshot of everything but the quarantine, as of [`Store::applied`].
     fn snapshot(&self) -> SnapshotData;
 
-    /// Replaces all data but the quarantine by a snapshot that ends with `applied`.
+    /// Replaces all data but the quarantine by a snapshot that ends with `applied`. A store goes back only if its
+    /// replica is dismissed: then `applied` is [`EntryId::ZERO`], and the snapshot is inline and empty.
     fn install(&mut self, applied: EntryId, state: &SnapshotData);
 
     /// Keeps truncated entries beside the data. Some may be here already.

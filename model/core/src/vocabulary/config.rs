@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 pub struct Config {
     /// This replica.
     pub id: NodeId,
-    /// The other two, in ascending order.
+    /// The other two with which the group has begun, in ascending order. [`Node::peers`](crate::Node::peers) has those of
+    /// today.
     pub peers: [NodeId; REPLICAS - 1],
     /// Its limits.
     pub limits: Limits,

@@ -1,6 +1,6 @@
 //! What goes into a step, and what comes out of it.
 
-use crate::{Index, Message, NodeId, Record, Reply, Request, RequestId};
+use crate::{Index, Message, NodeId, Record, Regroup, Reply, Request, RequestId};
 use serde::{Deserialize, Serialize};
 
 /// What can happen to a replica.
@@ -43,6 +43,8 @@ pub enum Input {
     /// If this replica leads, it stops at once: its disk hangs, so a transfer would wait for ever. The others elect a
     /// leader when their timers fire.
     StepDown,
+    /// Something about the members: above all, that a replica is to be replaced.
+    Regroup(Regroup),
 }
 
 /// What the caller has to do, in order and at once: what must wait for the disk is held in the node.

@@ -1,6 +1,6 @@
 //! Log entries, and what they ask for.
 
-use crate::{Bytes, EntryId, IdempotentWrite, Transaction, WriteId, bounded_list};
+use crate::{Bytes, EntryId, Group, IdempotentWrite, Transaction, WriteId, bounded_list};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::ops::Deref;
@@ -156,6 +156,8 @@ pub enum Payload {
         /// remove the same keys, whatever their configurations are.
         keys_max: u32,
     },
+    /// The group has other members from here on, or another note. The store stays as it is.
+    Group(Arc<Group>),
 }
 
 impl Payload {
@@ -198,6 +200,7 @@ impl Payload {
         const WRITE_ID: usize = 40;
         match self {
             Payload::Op(op) => op.bytes(),
+            Payload::Group(group) => group.note.len(),
             _ => self
                 .transaction()
                 .map_or(0, |transaction| WRITE_ID + transaction.bytes()),
@@ -222,6 +225,7 @@ impl fmt::Display for Payload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Payload::Barrier => f.write_str("barrier"),
+            Payload::Group(group) => write!(f, "members {}", group.members),
             Payload::Promote { rebuild_id } => write!(f, "promote the learner of rebuild {rebuild_id}"),
             Payload::Op(op) => write!(f, "{op}"),
             Payload::Transaction(transaction) => write!(f, "[{transaction}]"),

@@ -1,6 +1,6 @@
 //! The messages between the replicas of one partition.
 
-use crate::{Entries, EntryId, Epoch, Index, Promise, Snapshot};
+use crate::{Entries, EntryId, Epoch, Index, Members, Promise, Snapshot};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -125,6 +125,27 @@ pub enum Message {
         /// The last entry of the sender's log.
         last: EntryId,
     },
+    /// `Promised` from a replica whose log has a [`Group`](crate::Group). The receiver's disk may have gone back to before that,
+    /// so it asks these members, too.
+    PromisedAmong {
+        /// The sender's epoch.
+        epoch: Epoch,
+        /// The promises.
+        promise: Promise,
+        /// The last entry of the sender's log.
+        last: EntryId,
+        /// The members, by that log.
+        members: Members,
+    },
+    /// The receiver has asked for a vote or a pre-vote, and is no member (see `dismissal.rs`).
+    Dismissed {
+        /// The sender's epoch.
+        epoch: Epoch,
+        /// A committed entry.
+        at: EntryId,
+        /// The members as of that entry.
+        members: Members,
+    },
 }
 
 impl Message {
@@ -145,14 +166,22 @@ impl Message {
             | Message::LearnerAppended { epoch, .. }
             | Message::LearnerRejected { epoch, .. }
             | Message::Restarted { epoch }
+            | Message::PromisedAmong { epoch, .. }
+            | Message::Dismissed { epoch, .. }
             | Message::Promised { epoch, .. } => *epoch,
         }
     }
 
     /// Whether a receiver in the epoch `own` ignores it: a message of an earlier epoch means nothing any more
-    /// (Raft §5.1). Only a restarted replica may be behind, and asks all the same.
+    /// (Raft §5.1). Only a restarted replica may be behind, and asks all the same. A dismissed one may be ahead.
     pub fn is_stale(&self, own: Epoch) -> bool {
-        let is_about_the_past = matches!(self, Message::Restarted { .. } | Message::Promised { .. });
+        let is_about_the_past = matches!(
+            self,
+            Message::Restarted { .. }
+                | Message::Promised { .. }
+                | Message::PromisedAmong { .. }
+                | Message::Dismissed { .. }
+        );
         self.epoch() < own && !is_about_the_past
     }
 }
@@ -210,6 +239,15 @@ impl fmt::Display for Message {
                     f,
                     "LearnerRejected {epoch} rebuild {rebuild_id} prev {prev} hint {hint}"
                 )
+            }
+            Message::PromisedAmong {
+                promise,
+                last,
+                members,
+                ..
+            } => write!(f, "Promised {epoch}: {promise}, last {last}, members {members}"),
+            Message::Dismissed { at, members, .. } => {
+                write!(f, "Dismissed {epoch} as of {at}, members {members}")
             }
             Message::Restarted { .. } => write!(f, "Restarted {epoch}"),
             Message::Promised { promise, last, .. } => write!(f, "Promised {epoch}: {promise}, last {last}"),

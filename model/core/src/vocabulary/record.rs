@@ -62,7 +62,7 @@ impl Tail {
 pub enum Base {
     /// The entries up to the end of this history are dropped. The store's own disk has them.
     Compacted(EpochHistory),
-    /// A leader's snapshot replaces the whole log.
+    /// A leader's snapshot replaces the whole log. A snapshot of no entries empties log and store: the replica is vacant.
     Installed(Snapshot),
 }
 

@@ -20,6 +20,18 @@ pub struct Replica {
     pub flushed: MemStore,
 }
 
+impl Replica {
+    /// With an empty disk.
+    pub fn new(config: Config) -> Replica {
+        Replica {
+            node: restart(config, &[], MemStore::default()),
+            synced: Vec::new(),
+            in_flight: VecDeque::new(),
+            flushed: MemStore::default(),
+        }
+    }
+}
+
 /// A message in the network.
 #[derive(Clone, Debug)]
 pub struct Envelope {
@@ -30,9 +42,12 @@ pub struct Envelope {
 
 /// The three replicas and their network.
 pub struct Cluster {
-    pub replicas: [Replica; REPLICAS],
+    /// By id. After the members there may be newcomers.
+    pub replicas: Vec<Replica>,
     /// In the order in which they were sent.
     pub network: Vec<Envelope>,
+    /// The last start id, once replicas take part in moves.
+    pub start_id: Option<u64>,
     leaders: BTreeMap<Epoch, NodeId>,
     applied: Vec<Entry>,
     /// The data after each applied entry, from the first replica that had it.
@@ -42,15 +57,12 @@ pub struct Cluster {
 impl Cluster {
     /// Three replicas with empty disks.
     pub fn new(limits: Limits) -> Cluster {
-        let replicas = MEMBERS.map(|id| Replica {
-            node: restart(Config::new(id, MEMBERS, limits), &[], MemStore::default()),
-            synced: Vec::new(),
-            in_flight: VecDeque::new(),
-            flushed: MemStore::default(),
-        });
         let mut cluster = Cluster {
-            replicas,
+            replicas: MEMBERS
+                .map(|id| Replica::new(Config::new(id, MEMBERS, limits)))
+                .into(),
             network: Vec::new(),
+            start_id: None,
             leaders: BTreeMap::new(),
             applied: Vec::new(),
             stores: BTreeMap::new(),
@@ -120,7 +132,12 @@ impl Cluster {
         if self.replica(at).node.config().limits.recall_attempts > 0 {
             self.network.retain(|envelope| envelope.from != at);
         }
-        for peer in self.replica(at).node.config().peers {
+        if let Some(last) = &mut self.start_id {
+            *last += 1000;
+            let start_id = *last;
+            self.step(at, Input::Regroup(Regroup::Allow { start_id }));
+        }
+        for peer in self.replica(at).node.peers() {
             self.step(at, Input::Connected { peer });
         }
     }
@@ -223,9 +240,7 @@ fn places(effects: &[Effect], is: impl Fn(&Effect) -> bool) -> Vec<usize> {
 /// All that is held is a message to a peer, except a candidate's own vote.
 fn assert_held(node: &Node<MemLog, MemStore>) {
     let own_vote = matches!(node.role(), Role::Candidate { votes } if !votes.contains(&node.id()));
-    let to_peers = node
-        .held_messages()
-        .filter(|(to, _)| node.config().peers.contains(to));
+    let to_peers = node.held_messages().filter(|(to, _)| *to != node.id());
     let others = node.held_effects() - to_peers.count();
     assert!(others == 0 || others == 1 && (own_vote || node.leader() == Some(node.id())));
 }

@@ -213,6 +213,30 @@ pub enum Command {
         to: Option<Name>,
     },
 
+    /// Lets the replicas take part in moves, and starts so many vacant ones: `newcomers 1` is n3.
+    Newcomers(u8),
+
+    /// A replica is told to begin as a vacant one.
+    Join(Name),
+
+    /// Asks a leader for a move: `move n0 from=n2 to=n3`.
+    Move {
+        at: Name,
+        #[arg(key)]
+        from: Name,
+        #[arg(key)]
+        to: Name,
+    },
+
+    /// Asks a leader to undo its move.
+    Undo(Name),
+
+    /// Asks a leader to keep a note of so many bytes: `note n0 5`.
+    Note(Name, usize),
+
+    /// Sends heartbeats and settles, until the leader's move is finished.
+    Finish(Name),
+
     /// A leader finds that its disk hangs: `step_down n0`.
     StepDown(Name),
 

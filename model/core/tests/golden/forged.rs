@@ -1,8 +1,9 @@
 //! Messages in scripts, written as messages are shown.
 
-use super::arguments::{Id, epoch, number};
+use super::arguments::{Id, Name, epoch, number};
 use katakv_core::*;
 use std::str::FromStr;
+use std::sync::Arc;
 
 /// A message that is parsed from its text.
 pub struct Forged(pub Message);
@@ -72,6 +73,39 @@ impl FromStr for Forged {
                 },
                 last: last.parse::<Id>()?.0,
             },
+            ["Dismissed", of, "as", "of", at, "members", ref ids @ ..] => Message::Dismissed {
+                epoch: epoch(of)?,
+                at: at.trim_end_matches(',').parse::<Id>()?.0,
+                members: members(ids)?,
+            },
+            ["Promised", of, "last", last, "members", ref ids @ ..] => Message::PromisedAmong {
+                epoch: epoch(of)?,
+                promise: Promise::default(),
+                last: last.trim_end_matches(',').parse::<Id>()?.0,
+                members: members(ids)?,
+            },
+            ["Append", of, "prev", prev, "group", at, "members", ref ids @ ..] => {
+                let (epoch, Id(prev)) = (epoch(of)?, prev.parse()?);
+                let entry = Entry {
+                    id: EntryId::new(epoch, prev.index.next()),
+                    payload: Payload::Group(group(at, ids)?),
+                };
+                Message::Append {
+                    epoch,
+                    prev,
+                    commit: Index::ZERO,
+                    entries: vec![entry].into(),
+                    durable: Index::ZERO,
+                }
+            }
+            ["Snapshot", of, "of", run, "group", at, "members", ref ids @ ..] => Message::Snapshot {
+                epoch: epoch(of)?,
+                snapshot: Snapshot {
+                    epoch_history: epoch_history(&[run])?.with_group(Some(group(at, ids)?)),
+                    state: SnapshotData::Inline(Box::default()),
+                },
+            },
+            ["Restarted", of] => Message::Restarted { epoch: epoch(of)? },
             ["TimeoutNow", of] => Message::TimeoutNow { epoch: epoch(of)? },
             ["PreVoted", of] => Message::PreVoted { epoch: epoch(of)? },
             ["Snapshot", of, "of", ref runs @ ..] => Message::Snapshot {
@@ -113,6 +147,17 @@ impl FromStr for Forged {
         };
         Ok(Forged(message))
     }
+}
+
+fn members(ids: &[&str]) -> Result<Members, String> {
+    let ids = ids.iter().map(|id| id.parse().map(|Name(id)| id));
+    let replicas = ids.collect::<Result<Vec<NodeId>, String>>()?.try_into();
+    Ok(Members::new(replicas.map_err(|_| "a group has three replicas")?))
+}
+
+fn group(at: &str, ids: &[&str]) -> Result<Arc<Group>, String> {
+    let (at, members, note) = (Index(number(at)?), members(ids)?, Bytes::default());
+    Ok(Arc::new(Group { at, members, note }))
 }
 
 fn barriers(ids: &[&str]) -> Result<Entries, String> {

@@ -4,7 +4,7 @@ use super::arguments::{Asked, Id, Level, Name, read, transaction, with_ttl, writ
 use super::commands::Command;
 use super::forged::Forged;
 use super::words;
-use crate::cluster::{Cluster, Envelope, MEMBERS};
+use crate::cluster::{Cluster, Envelope};
 use katakv_core::*;
 use std::error::Error;
 
@@ -244,6 +244,18 @@ impl goldenscript::Runner for Runner {
                 self.print(&format!("{at}: transfer leadership to {target}"));
                 self.act(*at, Input::Transfer { to });
             }
+            Command::Newcomers(count) => self.add_newcomers(*count),
+            Command::Move { at, from, to } => self.regroup(
+                at.0,
+                Regroup::Move {
+                    from: from.0,
+                    to: to.0,
+                },
+            ),
+            Command::Join(Name(at)) => self.regroup(*at, Regroup::Join { start_id: 1 }),
+            Command::Undo(Name(at)) => self.regroup(*at, Regroup::Undo),
+            Command::Note(Name(at), bytes) => self.regroup(*at, Regroup::Note(vec![b'x'; *bytes].into())),
+            Command::Finish(Name(at)) => self.finish(*at),
             Command::StepDown(Name(at)) => {
                 self.print(&format!("{at}: step down"));
                 self.act(*at, Input::StepDown);
@@ -254,7 +266,7 @@ impl goldenscript::Runner for Runner {
             }
             Command::Survivors(Name(at)) => self.survivors(*at),
             Command::Status(names) => {
-                for id in MEMBERS {
+                for id in self.ids() {
                     if names.is_empty() || names.contains(&Name(id)) {
                         self.print(&words::status(self.cluster.replica(id)));
                     }

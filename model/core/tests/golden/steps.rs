@@ -3,7 +3,7 @@
 use super::arguments::Name;
 use super::runner::Runner;
 use super::words::{self, Summary};
-use crate::cluster::{Envelope, MEMBERS, restart};
+use crate::cluster::{Envelope, MEMBERS, Replica, restart};
 use katakv_core::*;
 use std::fmt::Write as _;
 
@@ -136,9 +136,45 @@ impl Runner {
         self.print(&format!("{at} {outcome} {epoch}"));
     }
 
+    pub(super) fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.cluster.replicas.len() as u8).map(NodeId)
+    }
+
+    pub(super) fn add_newcomers(&mut self, count: u8) {
+        self.cluster.start_id = Some(0);
+        for at in MEMBERS {
+            self.cluster
+                .step(at, Input::Regroup(Regroup::Allow { start_id: 0 }));
+        }
+        let limits = self.cluster.replica(MEMBERS[0]).node.config().limits;
+        for at in (REPLICAS as u8..).take(count.into()).map(NodeId) {
+            let config = Config::new(at, [MEMBERS[0], MEMBERS[1], at], limits);
+            self.cluster.replicas.push(Replica::new(config));
+            let start_id = 10 * u64::from(at.0);
+            self.regroup(at, Regroup::Join { start_id });
+            self.sync(at, None);
+        }
+    }
+
+    pub(super) fn regroup(&mut self, at: NodeId, wish: Regroup) {
+        self.print(&format!("{at}: {wish}"));
+        self.act(at, Input::Regroup(wish));
+    }
+
+    pub(super) fn finish(&mut self, leader: NodeId) {
+        for _ in 0..3 {
+            self.settle();
+            self.act(leader, Input::Timeout(Timer::Heartbeat));
+        }
+        self.settle();
+        self.output.clear();
+        let members = self.cluster.replica(leader).node.committed_members();
+        self.print(&format!("{leader} has committed the members {members}"));
+    }
+
     pub(super) fn settle(&mut self) {
         loop {
-            for at in MEMBERS {
+            for at in self.ids() {
                 if self.cluster.replica(at).node.records_in_flight() > 0 {
                     self.sync(at, None);
                 }

@@ -161,6 +161,17 @@ pub fn status(replica: &Replica) -> String {
             node.held_effects(),
         ),
     ];
+    if let Some(Group { at, members, note }) = node.group() {
+        let committed = node.committed_group().map_or(Index::ZERO, |group| group.at);
+        lines.push(format!(
+            "  members {members} from {at} on, committed those of {committed}, a note of {}",
+            note.len()
+        ));
+    }
+    if node.start_id().is_some() && node.unanswered().next().is_some() {
+        let asked = Vec::from_iter(node.unanswered().map(|peer| peer.to_string()));
+        lines.push(format!("  asks {}", asked.join(" ")));
+    }
     let data = node.store().data();
     if !data.is_empty() {
         let pairs: Vec<String> = data
@@ -191,7 +202,7 @@ pub fn status(replica: &Replica) -> String {
         lines.push(format!("  quarantine {}", listed(quarantine)));
     }
     if let Role::Leader(leadership) = node.role() {
-        for (peer, progress) in node.config().peers.iter().zip(&leadership.progress) {
+        for (peer, progress) in node.followers() {
             lines.push(format!("  {peer} {}", window(progress)));
         }
         for write in &leadership.pending {

@@ -1,0 +1,129 @@
+//! A replica that is no member any more finds out, and removes its data.
+//!
+//! It hears no leader, so it asks for pre-votes. A replica that has committed a group without it answers `Dismissed`, and does not
+//! enter its epoch. The answer names a committed entry as of which it is no member. It may be late: the node may have been made a
+//! member again since. So it counts only for a log that goes no further than that entry.
+//!
+//! What is left is a *vacant* replica: a learner with an empty log, as after a lost disk. It keeps its epoch, and never votes. If it
+//! becomes a member again, it is promoted like any learner. A node that has never held the partition begins the same way.
+
+use crate::durability::sync_queue::SyncQueue;
+use crate::step::Step;
+use crate::{
+    Base, Branch, Bytes, EntryId, EpochHistory, Group, Index, Log, Members, Membership, Message, Node,
+    NodeId, Recovery, Rules, Snapshot, SnapshotData, Store,
+};
+
+/// The beginning of a log that has lost all of its entries: a snapshot of nothing.
+fn nothing(group: Option<Group>) -> Base {
+    Base::Installed(Snapshot {
+        epoch_history: EpochHistory::default().with_group(group.map(Into::into)),
+        state: SnapshotData::Inline(Box::default()),
+    })
+}
+
+/// Empties a log, which then begins with `base`.
+pub(crate) fn empty_log(log: &mut impl Log, base: EpochHistory) {
+    log.truncate_after(log.compacted().index);
+    log.rebase(base);
+}
+
+/// Removes all data from a store, if it has any.
+pub(crate) fn empty_store(store: &mut impl Store) {
+    if store.applied() != EntryId::ZERO {
+        store.install(EntryId::ZERO, &SnapshotData::Inline(Box::default()));
+    }
+}
+
+impl<L: Log, S: Store> Node<L, S> {
+    /// Whether it is a learner without any entry.
+    pub fn is_vacant(&self) -> bool {
+        !self.membership().is_voter() && self.log.last() == EntryId::ZERO
+    }
+
+    /// The last entry that it knows to be committed.
+    pub(crate) fn committed(&self) -> EntryId {
+        let epoch = self.log.epoch_at(self.commit).expect("it is in the log");
+        EntryId::new(epoch, self.commit)
+    }
+}
+
+impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
+    /// A replica without any record becomes vacant. It has never promised anything.
+    pub(crate) fn join(&mut self, start_id: u64) {
+        self.node.allow_moves(start_id);
+        self.become_learner(EntryId::ZERO);
+        self.persist_base(nothing(None));
+    }
+
+    /// Answers a message of a replica that this one knows to be dismissed. Returns whether it is one.
+    pub(crate) fn answers_outsider(&mut self, from: NodeId, message: &Message) -> bool {
+        let members = self.node.members();
+        let knows = self.node.membership().is_voter()
+            && self.node.commit > Index::ZERO
+            && self.rules.dismisses(self.node.group_index(), self.node.commit);
+        if members.contains(from) || !knows {
+            return false;
+        }
+        let (epoch, at) = (self.node.epoch(), self.node.committed());
+        match *message {
+            // With a longer log it may be a member of a group that this replica has yet to hear of.
+            Message::PreVote { last, .. } | Message::RequestVote { last, .. } if last <= at => {
+                self.send(from, Message::Dismissed { epoch, at, members });
+            }
+            Message::Restarted { .. } => self.on_restarted(from),
+            _ => return false,
+        }
+        self.rules.ignores_outsiders()
+    }
+
+    /// A dismissed replica may be in an epoch that the members have never entered. If their leader wants it back, it has to say so:
+    /// it ignores that leader, and never campaigns.
+    pub(crate) fn answer_earlier_leader(&mut self, from: NodeId, message: &Message) {
+        if self.node.start_id().is_some()
+            && self.node.is_vacant()
+            && matches!(message, Message::Append { .. })
+        {
+            let (epoch, last) = (self.node.epoch(), EntryId::ZERO);
+            self.send(from, Message::PreVote { epoch, last });
+        }
+    }
+
+    /// As of the committed entry `at`, these are the `members`. This replica is none of them.
+    pub(crate) fn on_dismissed(&mut self, at: EntryId, members: Members) {
+        if self.node.is_vacant() || !self.rules.obeys_dismissal(self.node.log.last(), at) {
+            return self.rules.reached(Branch::DismissalLate);
+        }
+        self.become_learner(at);
+        let group = Group {
+            at: at.index,
+            members,
+            note: Bytes::default(),
+        };
+        self.persist_base(nothing(Some(group.clone())));
+        self.node.moves.vacating = Some(group.into());
+    }
+
+    /// Removes the data once the record of the dismissal is synced. Before that, a crash brings back a log that needs the store.
+    pub(crate) fn finish_vacating(&mut self) {
+        let node = &mut *self.node;
+        let is_synced = node.records_in_flight() == 0;
+        if let Some(group) = node.moves.vacating.take_if(|_| is_synced) {
+            let base = EpochHistory::default().with_group(Some(group));
+            node.moves.rebased(&base);
+            empty_log(&mut node.log, base);
+            empty_store(&mut node.store);
+            (node.commit, node.staged) = (Index::ZERO, None);
+            node.sync_queue = SyncQueue::default();
+        }
+    }
+}
+
+impl<L: Log> Recovery<L> {
+    /// Whether the records are of a dismissed replica. Its store may still have what it had before.
+    pub(crate) fn was_dismissed(&self) -> bool {
+        matches!(self.hard.membership, Membership::Learner { .. })
+            && self.log.compacted() == EntryId::ZERO
+            && self.log.epoch_history(Index::ZERO).group().is_some()
+    }
+}

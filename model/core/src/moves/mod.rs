@@ -1,0 +1,17 @@
+//! How one replica of a partition is replaced by another, while it serves (Raft §6). `specs/moves.md` says why it is safe.
+//!
+//! ```text
+//!   n0 n1 n2  -->  n0 n1 n2, n3 catches up  -->  n0 n1 n2 with n0 n1 n3  -->  n0 n1 n3
+//!       ^                    |                             |
+//!       +------------------ undo --------------------------+
+//! ```
+//!
+//! Each arrow is an entry.
+//!
+//! - `peers.rs`: who the members are by a replica's log, and what it keeps about each
+//! - `stages.rs`: when a leader appends the next of these entries
+//! - `dismissal.rs`: a replica that is no member any more finds out, and removes its data
+
+pub(crate) mod dismissal;
+pub(crate) mod peers;
+pub(crate) mod stages;

@@ -1,0 +1,217 @@
+//! A replica's peers, by id.
+//!
+//! The members are those of the last [`Group`] in its log. Before there is one, they are the *founders*, which its
+//! [`Config`](crate::Config) names. What it keeps about a founder is at that one's place in the arrays of [`Leadership`](crate::Leadership)
+//! and [`Node`]; everybody else is in a map. This file hides the difference.
+
+use crate::{
+    Entry, EpochHistory, Group, Index, Log, Members, Node, NodeId, Payload, Progress, Promise, Role,
+};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What a replica keeps about moves. A replica that has just started has nothing here that its log does not say, except
+/// its start id.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Moves {
+    /// See [`Node::allow_moves`].
+    pub(crate) start_id: Option<u64>,
+    /// The groups in its log, oldest first. The first may be from a dropped entry.
+    groups: Vec<Arc<Group>>,
+    /// As a leader: its followers that are no founders, and the last round that each has confirmed.
+    pub(crate) followers: BTreeMap<NodeId, (Progress, u64)>,
+    /// What others than the founders have promised to it.
+    promises: BTreeMap<NodeId, Promise>,
+    /// It is dismissed from this group, and removes its data once the record of that is synced.
+    pub(crate) vacating: Option<Arc<Group>>,
+}
+
+impl Moves {
+    /// Takes the groups from a whole log.
+    pub(crate) fn read(&mut self, log: &impl Log) {
+        let (compacted, last) = (log.compacted().index, log.last().index);
+        self.rebased(&log.epoch_history(compacted));
+        if last > compacted {
+            let entries = (compacted.next().0..=last.0).filter_map(|index| log.entry(Index(index)));
+            self.appended(compacted, entries);
+        }
+    }
+
+    /// The whole log is replaced by one that begins after `base`.
+    pub(crate) fn rebased(&mut self, base: &EpochHistory) {
+        self.groups = Vec::from_iter(base.group().cloned());
+    }
+
+    /// What followed `after` in the log is replaced by `entries`. A group that is truncated is no longer in force.
+    pub(crate) fn appended<'a>(&mut self, after: Index, entries: impl Iterator<Item = &'a Entry>) {
+        self.groups.retain(|group| group.at <= after);
+        self.groups
+            .extend(entries.filter_map(|entry| match &entry.payload {
+                Payload::Group(group) => Some(Arc::clone(group)),
+                _ => None,
+            }));
+    }
+
+    /// The entries up to `to` are dropped.
+    pub(crate) fn compacted(&mut self, to: Index) {
+        let dropped = self.groups.partition_point(|group| group.at <= to);
+        self.groups.drain(..dropped.saturating_sub(1));
+    }
+
+    /// The group that was in force when the log ended at `index`.
+    pub(crate) fn group_at(&self, index: Index) -> Option<&Arc<Group>> {
+        self.groups.iter().rfind(|group| group.at <= index)
+    }
+}
+
+impl<L, S> Node<L, S> {
+    /// The last group in its log. `None` if the founders have never been changed, as far as it knows.
+    pub fn group(&self) -> Option<&Group> {
+        self.moves.groups.last().map(|group| &**group)
+    }
+
+    /// The last group that it knows to be committed.
+    pub fn committed_group(&self) -> Option<&Group> {
+        self.moves.group_at(self.commit).map(|group| &**group)
+    }
+
+    /// The members, by its log. A learner may be wrong about them: its log need not have come so far.
+    pub fn members(&self) -> Members {
+        self.members_by(self.group())
+    }
+
+    /// The members, by the part of its log that it knows to be committed.
+    pub fn committed_members(&self) -> Members {
+        self.members_by(self.committed_group())
+    }
+
+    fn members_by(&self, group: Option<&Group>) -> Members {
+        let [first, second] = self.config.peers;
+        group.map_or_else(|| Members::new([self.id(), first, second]), |group| group.members)
+    }
+
+    /// The members other than itself.
+    pub fn peers(&self) -> impl Iterator<Item = NodeId> + Clone + use<L, S> {
+        let own = self.id();
+        self.members().all().filter(move |member| *member != own)
+    }
+
+    /// If it leads: what it knows of each follower.
+    pub fn followers(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
+        self.peers()
+            .filter_map(|peer| Some((peer, self.follower(peer)?.0)))
+    }
+
+    /// If it leads, and `peer` is a member: what it knows of that follower.
+    pub fn progress_of(&self, peer: NodeId) -> Option<&Progress> {
+        let (progress, _) = self.follower(peer)?;
+        self.members().contains(peer).then_some(progress)
+    }
+
+    /// The progress of a follower, and the last round that it has confirmed.
+    pub(crate) fn follower(&self, peer: NodeId) -> Option<(&Progress, u64)> {
+        let leadership = self.leadership()?;
+        match self.config.place_of(peer) {
+            Some(place) => Some((
+                &leadership.progress[place],
+                leadership.reads.confirmed_rounds[place],
+            )),
+            None => (self.moves.followers.get(&peer)).map(|(progress, round)| (progress, *round)),
+        }
+    }
+
+    pub(crate) fn follower_mut(&mut self, peer: NodeId) -> (&mut Progress, &mut u64) {
+        let Role::Leader(leadership) = &mut self.role else {
+            unreachable!("only a leader has followers")
+        };
+        match self.config.place_of(peer) {
+            Some(place) => (
+                &mut leadership.progress[place],
+                &mut leadership.reads.confirmed_rounds[place],
+            ),
+            None => {
+                let (progress, round) = self.moves.followers.entry(peer).or_default();
+                (progress, round)
+            }
+        }
+    }
+
+    /// What `peer` has promised to this replica, as far as it remembers.
+    pub fn promise_of(&self, peer: NodeId) -> Promise {
+        match self.config.place_of(peer) {
+            Some(place) => self.promises[place],
+            None => self.moves.promises.get(&peer).copied().unwrap_or_default(),
+        }
+    }
+
+    pub(crate) fn promise_mut(&mut self, peer: NodeId) -> &mut Promise {
+        match self.config.place_of(peer) {
+            Some(place) => &mut self.promises[place],
+            None => self.moves.promises.entry(peer).or_default(),
+        }
+    }
+
+    /// The number that it got from [`Node::allow_moves`].
+    pub fn start_id(&self) -> Option<u64> {
+        self.moves.start_id
+    }
+
+    /// Whether it takes messages from `node`. A replica that is behind does not know its leader.
+    pub(crate) fn listens_to(&self, node: NodeId) -> bool {
+        node != self.id() && (self.start_id().is_some() || self.members().contains(node))
+    }
+}
+
+impl<L: Log, S> Node<L, S> {
+    /// Lets a replica that has just started take part in moves: it takes messages from nodes that its log does not name. All
+    /// replicas of the partition need this, at each start.
+    ///
+    /// `start_id` becomes a part of each rebuild id that it chooses. It should be random, or the time in nanoseconds: where
+    /// members change, the end of a peer's log is not enough to make such an id new.
+    pub fn allow_moves(&mut self, start_id: u64) {
+        self.moves.start_id = Some(start_id);
+        self.read_members();
+    }
+
+    /// A replica that starts finds its members in its log, and asks these what it had promised.
+    pub(crate) fn read_members(&mut self) {
+        self.moves.read(&self.log);
+        let peers = self.group().is_some().then(|| self.peers());
+        if let (Some(recall), Some(peers)) = (&mut self.recall, peers) {
+            recall.ask_only(peers);
+        }
+    }
+
+    /// The epoch history up to `to`, with the group that is in force there: all that is left if those entries are dropped.
+    pub(crate) fn base_at(&self, to: Index) -> EpochHistory {
+        let group = self.moves.group_at(to).cloned();
+        self.log.epoch_history(to).with_group(group)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_the_dropped_groups_only_the_last_is_kept() {
+        let (members, note) = (Members::new([0, 1, 2].map(NodeId)), crate::Bytes::default());
+        let group = |at| {
+            Arc::new(Group {
+                at: Index(at),
+                members,
+                note: note.clone(),
+            })
+        };
+        for (to, kept) in [(1, &[2, 4, 6][..]), (3, &[2, 4, 6]), (4, &[4, 6]), (7, &[6])] {
+            let groups = [2, 4, 6].map(group).into();
+            let mut moves = Moves {
+                groups,
+                ..Moves::default()
+            };
+            moves.compacted(Index(to));
+            assert_eq!(Vec::from_iter(moves.groups.iter().map(|group| group.at.0)), kept);
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! A leader takes a move from one stage to the next.
+//!
+//! - It appends a group only when its barrier is committed, and the group before. So any two groups that are in force
+//!   somewhere have quorums that overlap, or one of them can no longer elect anybody.
+//! - It goes on when the newcomer is a voter and has the entry of the present stage. So a move never ends at a node that does
+//!   not answer, and the newcomer has all that the replica which leaves had been counted for.
+//! - All of that is in the log, so the next leader goes on where this one has stopped.
+//! - It never appends a group without itself, but transfers its leadership. It sends the last entry of a move only to those
+//!   that stay. So no leader or candidate is outside its own group.
+
+use crate::step::Step;
+use crate::{
+    Branch, Bytes, Group, HardState, Index, Log, Members, Move, Node, NodeId, Payload, Progress, Rules, Store,
+};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// What the caller wants of a group. A leader that may not do it now does nothing, so the caller repeats it until
+/// [`Node::committed_group`] shows it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Regroup {
+    /// Begin to replace a replica.
+    Move {
+        /// The replica that leaves.
+        from: NodeId,
+        /// The node that takes its place.
+        to: NodeId,
+    },
+    /// Go back to the old group, if the move is not finished by then.
+    Undo,
+    /// Replace [`Group::note`].
+    Note(Bytes),
+    /// The first input of a replica that has started: [`Node::allow_moves`].
+    Allow {
+        /// As there.
+        start_id: u64,
+    },
+    /// The same for a replica without any record, on a node that is no founder. It becomes vacant, and waits for a leader. Its
+    /// configuration names it and any two other nodes.
+    Join {
+        /// As there.
+        start_id: u64,
+    },
+}
+
+impl<L, S> Node<L, S> {
+    /// The index of the group in force; 0 for the founders.
+    pub(crate) fn group_index(&self) -> Index {
+        self.group().map_or(Index::ZERO, |group| group.at)
+    }
+}
+
+impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
+    pub(crate) fn regroup(&mut self, wish: Regroup) {
+        let now = self.node.members();
+        match wish {
+            Regroup::Allow { start_id } => self.node.allow_moves(start_id),
+            Regroup::Join { start_id } if self.node.hard == HardState::default() => self.join(start_id),
+            _ if !self.may_regroup() => {}
+            Regroup::Move { from, to } => {
+                let is_joint = false;
+                let next = now.with_move(Some(Move { from, to, is_joint }));
+                if now.moving.is_none() && next.is_valid() {
+                    self.append_group(next, None);
+                }
+            }
+            Regroup::Undo if now.moving.is_some() => self.append_group(now.with_move(None), None),
+            Regroup::Note(note) if note.len() <= Group::NOTE_BYTES_MAX => self.append_group(now, Some(note)),
+            _ => {}
+        }
+    }
+
+    /// Appends the next stage of a move, if it is time for that. It is called at the end of each step that has not changed the log.
+    pub(crate) fn continue_move(&mut self) {
+        let members = self.node.group().map(|group| group.members);
+        if let Some((members, Some(moving))) = members.map(|members| (members, members.moving))
+            && self.may_regroup()
+            && self.has_caught_up(moving.to)
+        {
+            self.append_group(self.rules.next_stage(members), None);
+        }
+    }
+
+    fn may_regroup(&self) -> bool {
+        let (group, commit) = (self.node.group_index(), self.node.commit);
+        self.node.start_id().is_some()
+            && self.node.leadership().is_some_and(|leadership| {
+                leadership.transfer.is_none() && self.rules.may_regroup(leadership.barrier, group, commit)
+            })
+    }
+
+    /// A learner's copies are not in `matched`, so this one is a voter.
+    fn has_caught_up(&self, newcomer: NodeId) -> bool {
+        let matched = self.node.progress_of(newcomer).map(|progress| progress.matched);
+        // If this leader keeps nothing about the newcomer, it is the newcomer.
+        matched.is_none_or(|matched| self.rules.has_caught_up(matched, self.node.group_index()))
+    }
+
+    fn append_group(&mut self, members: Members, note: Option<Bytes>) {
+        if !members.contains(self.node.id()) {
+            self.rules.reached(Branch::LeaderLeaves);
+            return self.transfer(None);
+        }
+        let at = self.node.log.last().index.next();
+        let before = self.node.members();
+        for gone in before.all().filter(|member| !members.contains(*member)) {
+            self.restart_follower(gone, Progress::default());
+            self.node.moves.followers.remove(&gone);
+        }
+        for new in members.all().filter(|member| !before.contains(*member)) {
+            self.restart_follower(new, Progress::probing_at(at));
+        }
+        let note = note.or_else(|| self.node.group().map(|group| group.note.clone()));
+        let note = note.unwrap_or_default();
+        self.append_own(Payload::Group(Group { at, members, note }.into()));
+        self.replicate_to_all();
+    }
+
+    pub(crate) fn restart_follower(&mut self, peer: NodeId, from: Progress) {
+        let (progress, round) = self.node.follower_mut(peer);
+        (*progress, *round) = (from, 0);
+    }
+}
+
+/// `move from n2 to n3`.
+impl fmt::Display for Regroup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Regroup::Move { from, to } => write!(f, "move from {from} to {to}"),
+            Regroup::Allow { .. } => f.write_str("take part in moves"),
+            Regroup::Join { .. } => f.write_str("wait for a leader"),
+            Regroup::Undo => f.write_str("undo the move"),
+            Regroup::Note(note) => write!(f, "keep a note of {} bytes", note.len()),
+        }
+    }
+}
