@@ -27,7 +27,7 @@ use crate::search::stateright_model::{SystemModel, listed, picture};
 use crate::transitions::action::Action;
 use crate::transitions::perform::Transition;
 use crate::transitions::step::Step;
-use crate::transitions::system::{MEMBERS, System};
+use crate::transitions::system::{MEMBERS, NEWCOMER, System};
 use crate::world::client::CLIENT;
 use crate::world::ledger::Ledger;
 use crate::world::network::NetworkKind;
@@ -70,7 +70,10 @@ impl Actors {
             router,
             ..
         } = system.empty();
-        let count = MEMBERS.len() + usize::from(client.is_some()) + usize::from(router.is_some());
+        let count = match system.scope.moves {
+            0 => MEMBERS.len() + usize::from(client.is_some()) + usize::from(router.is_some()),
+            _ => usize::from(NEWCOMER.0) + 1,
+        };
         let inner = ActorModel::new((), ledger)
             .actors((0..count).map(|_| Process(Arc::clone(&system))))
             .init_network(network::to_stateright(&system, &network));
@@ -147,10 +150,16 @@ impl Actors {
                 Some(ProcessState::Replica(step)) => Arc::clone(&step.replica),
                 _ => unreachable!("the members are replicas"),
             }),
-            network: network::from_stateright(self.system.scope.network, &actors.network),
+            newcomer: match process(NEWCOMER) {
+                Some(ProcessState::Replica(step)) => Some(Arc::clone(&step.replica)),
+                _ => None,
+            },
+            network: network::from_stateright(&self.system, &actors.network),
             ledger: Arc::clone(&actors.history),
             client: match process(CLIENT) {
-                Some(ProcessState::Client(client)) => Some(Box::new(client.clone())),
+                Some(ProcessState::Client(client)) if self.system.scope.client.is_some() => {
+                    Some(Box::new(client.clone()))
+                }
                 _ => None,
             },
             router: match process(ROUTER) {
@@ -193,7 +202,7 @@ impl Model for Actors {
         self.inner.actions(&state.actors, &mut possible);
         actions.extend(possible.into_iter().filter_map(|action| match action {
             ActorModelAction::Deliver { src, dst, msg } => {
-                let [from, to] = [src, dst].map(|end| node(end).min(CLIENT));
+                let [from, to] = [src, dst].map(|end| self.system.at_address(end));
                 Some(Action::Deliver { from, to, msg })
             }
             _ => None,

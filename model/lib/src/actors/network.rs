@@ -2,17 +2,14 @@
 //!
 //! Stateright's `Network::iter_all` repeats messages (0.31), so its variants are read here.
 
-use super::process::node;
 use crate::transitions::system::System;
-use crate::world::client::CLIENT;
 use crate::world::network::{Envelope, Msg, Network, NetworkKind};
 use stateright::actor::{self, Id};
 
-pub(super) fn from_stateright(kind: NetworkKind, network: &actor::Network<Msg>) -> Network {
-    let mut own = Network::new(kind);
+pub(super) fn from_stateright(system: &System, network: &actor::Network<Msg>) -> Network {
+    let mut own = Network::new(system.scope.network);
     let mut send = |src: Id, dst: Id, msg: &Msg| {
-        // The router is at the client's side.
-        let [from, to] = [src, dst].map(|end| node(end).min(CLIENT));
+        let [from, to] = [src, dst].map(|end| system.at_address(end));
         own.send(Envelope::new(from, to, msg.clone()));
     };
     match network {

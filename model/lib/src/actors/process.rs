@@ -12,7 +12,7 @@ use stateright::actor::{Actor, Id, Out, model_timeout};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// The router's id. The replicas and the client come before it.
+/// The router's id. The founders and the client come before it. A scope with moves has the newcomer there instead.
 pub(super) const ROUTER: NodeId = NodeId(CLIENT.0 + 1);
 
 /// An actor: a replica, the client or the router, by its id.
@@ -56,7 +56,7 @@ impl Actor for Process {
     fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> ProcessState {
         match node(id) {
             CLIENT => ProcessState::Client(Client::default()),
-            ROUTER => ProcessState::Router(Router::default()),
+            ROUTER if self.0.scope.moves == 0 => ProcessState::Router(Router::default()),
             member => {
                 let replica = self.0.first_start(member);
                 out.set_timer(replica.timer(), model_timeout());
@@ -164,6 +164,14 @@ impl System {
         match node {
             CLIENT if self.scope.router.is_some() => id(ROUTER),
             node => id(node),
+        }
+    }
+
+    /// The other way round. The router is at the client's side.
+    pub(super) fn at_address(&self, address: Id) -> NodeId {
+        match node(address) {
+            ROUTER if self.scope.router.is_some() => CLIENT,
+            node => node,
         }
     }
 }

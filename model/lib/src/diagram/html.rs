@@ -31,7 +31,9 @@ pub fn page(trace_steps: &TraceSteps) -> String {
         picture = picture(trace_steps),
         members = trace_steps
             .members
+            .iter()
             .map(|member| format!("<th>{member}</th>"))
+            .collect::<Vec<_>>()
             .concat(),
         data = data,
         js = include_str!("page.js")

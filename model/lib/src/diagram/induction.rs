@@ -52,10 +52,10 @@ impl TraceSteps {
             description,
             sends: Vec::new(),
             changes,
-            band_roles: [0, 1, 2].map(|node| role(rows, node)),
+            band_roles: [0, 1, 2].map(|node| role(rows, node)).into(),
             violations: Vec::new(),
             state_table: StateTable::of_rows(
-                rows.iter().map(|row| row.1.clone()).collect(),
+                rows.iter().map(|row| row.1.to_vec()).collect(),
                 found.facts.clone(),
             ),
         };
@@ -85,7 +85,7 @@ impl TraceSteps {
                 found.about
             ),
             divergence: None,
-            members: MEMBERS,
+            members: MEMBERS.into(),
             rows: found.before.iter().map(|row| row.0).collect(),
             steps,
             sent_messages: Vec::new(),

@@ -47,6 +47,7 @@ impl RecordedStep {
             Some(Input::Transfer { to: None }) => format!("{node} is asked to transfer leadership"),
             Some(Input::Connected { peer }) => format!("{node} has a new connection with {peer}"),
             Some(Input::Clock { .. }) => format!("{node} is given the time"),
+            Some(Input::Regroup(wish)) => Action::Regroup { node, wish }.to_string(),
             Some(Input::StepDown) => Action::StepDown { node }.to_string(),
         };
         format!("{} ({})", short(&sentence), self.place)
@@ -71,40 +72,43 @@ pub(super) fn short(text: &str) -> String {
 }
 
 impl TraceSteps {
-    /// Prepares `recorded`, which are steps of the replicas on `members`. `wrong` is what is wrong after the last one.
+    /// Prepares `recorded`, which are steps of the replicas on up to four `members`. `wrong` is what is wrong after the last one.
     pub fn of_recording(
         title: String,
-        members: [NodeId; REPLICAS],
+        members: &[NodeId],
         recorded: &[RecordedStep],
         wrong: Option<String>,
     ) -> TraceSteps {
         let mut messages = SentMessages::between(members);
         // Each replica begins as its first step has found it.
-        let mut nodes = members.map(|member| {
-            let first = recorded.iter().find(|step| step.after.id() == member);
+        let mut nodes = Vec::from_iter(members.iter().map(|member| {
+            let first = recorded.iter().find(|step| step.after.id() == *member);
             first.and_then(|step| step.before.as_ref())
-        });
-        let drawn = |nodes: [Option<&MemNode>; REPLICAS]| DrawnStep {
+        }));
+        let drawn = |nodes: &[Option<&MemNode>]| DrawnStep {
             node: None,
             description: "Before these steps".to_owned(),
             sends: Vec::new(),
             changes: Vec::new(),
-            band_roles: nodes.map(|node| node.map_or(BandRole::Follower, BandRole::of)),
+            band_roles: nodes
+                .iter()
+                .map(|node| node.map_or(BandRole::Follower, BandRole::of))
+                .collect(),
             violations: Vec::new(),
             state_table: StateTable::of_nodes(nodes),
         };
-        let mut steps = vec![drawn(nodes)];
+        let mut steps = vec![drawn(&nodes)];
         for step in recorded {
             let Some(lane) = messages.lane(step.after.id()) else {
                 continue;
             };
-            nodes[usize::from(lane.0)] = Some(&step.after);
+            nodes[usize::from(lane.0).min(REPLICAS)] = Some(&step.after);
             messages.take_recorded(steps.len(), lane, step);
             steps.push(DrawnStep {
                 node: Some(lane),
                 description: step.description(),
                 changes: changes::of_recorded(step),
-                ..drawn(nodes)
+                ..drawn(&nodes)
             });
         }
         let sent_messages = messages.all;
@@ -120,7 +124,7 @@ impl TraceSteps {
                     delivered here may have arrived later."
                 .to_owned(),
             divergence: None,
-            members,
+            members: members.into(),
             rows: NODE_ROWS.map(|(name, _)| name).into(),
             has_client: sent_messages.iter().any(|sent| sent.is_clients()),
             steps,

@@ -4,7 +4,7 @@ use super::recorded::{RecordedStep, short};
 use crate::trace::records::{joined, node_name};
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
-use crate::transitions::system::{MEMBERS, System};
+use crate::transitions::system::{MEMBERS, NEWCOMER, System};
 use crate::world::client::CLIENT;
 use crate::world::network::{Envelope, Msg, NetworkKind};
 use katakv_core::{Effect, Input, Message, NodeId};
@@ -80,7 +80,8 @@ pub(super) struct SentMessages {
     pub(super) all: Vec<SentMessage>,
     /// Whether a message stays on the network after its delivery.
     duplicates: bool,
-    members: [NodeId; 3],
+    /// Of real nodes: each lane, and the node in it.
+    lanes: Vec<(NodeId, NodeId)>,
 }
 
 impl SentMessages {
@@ -88,20 +89,24 @@ impl SentMessages {
         SentMessages {
             all: Vec::new(),
             duplicates: network == NetworkKind::Duplicating,
-            members: MEMBERS,
+            lanes: Vec::new(),
         }
     }
 
     /// Those of real nodes.
-    pub(super) fn between(members: [NodeId; 3]) -> SentMessages {
+    pub(super) fn between(members: &[NodeId]) -> SentMessages {
         SentMessages {
-            members,
+            lanes: MEMBERS
+                .into_iter()
+                .chain([NEWCOMER])
+                .zip(members.iter().copied())
+                .collect(),
             ..SentMessages::new(NetworkKind::Ordered)
         }
     }
 
     pub(super) fn lane(&self, node: NodeId) -> Option<NodeId> {
-        Some(MEMBERS[self.members.iter().position(|member| *member == node)?])
+        Some(self.lanes.iter().find(|(_, member)| *member == node)?.0)
     }
 
     /// Takes the step with this number, of the real node in `lane`.
@@ -188,9 +193,8 @@ impl SentMessages {
             return;
         }
         let name = |lane: NodeId| {
-            self.members
-                .get(usize::from(lane.0))
-                .map_or(node_name(CLIENT), NodeId::to_string)
+            let real = self.lanes.iter().find(|(other, _)| *other == lane);
+            real.map_or(node_name(lane), |(_, node)| node.to_string())
         };
         self.all.push(SentMessage {
             from,

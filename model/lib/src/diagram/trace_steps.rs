@@ -8,7 +8,7 @@ use crate::trace::state_table::{ROWS, StateTable};
 use crate::trace::{ReplayError, Trace};
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
-use crate::transitions::system::{MEMBERS, System};
+use crate::transitions::system::{MEMBERS, NEWCOMER, System};
 use crate::world::client::CLIENT;
 use crate::world::ledger::Ack;
 use crate::world::state::State;
@@ -24,8 +24,8 @@ pub struct TraceSteps {
     pub about: String,
     /// Where a real node does something else than the model, if one does.
     pub divergence: Option<Divergence>,
-    /// The nodes of the three lanes.
-    pub(super) members: [NodeId; 3],
+    /// The nodes of the lanes.
+    pub(super) members: Vec<NodeId>,
     /// The names of the rows of each state.
     pub(super) rows: Vec<&'static str>,
     /// The initial state, and then each step.
@@ -53,7 +53,7 @@ pub(super) struct DrawnStep {
     pub(super) sends: Vec<String>,
     pub(super) changes: Vec<Change>,
     /// What each replica is after it.
-    pub(super) band_roles: [BandRole; 3],
+    pub(super) band_roles: Vec<BandRole>,
     /// Why properties are violated after it that held before.
     pub(super) violations: Vec<String>,
     /// The whole state after it.
@@ -82,6 +82,11 @@ impl BandRole {
 }
 
 impl TraceSteps {
+    /// The lanes of the replicas, from the left. Each has the id that the model has there.
+    pub(super) fn lanes(&self) -> impl Iterator<Item = NodeId> + use<> {
+        MEMBERS.into_iter().chain([NEWCOMER]).take(self.members.len())
+    }
+
     /// Prepares `trace`.
     pub fn of(trace: &Trace) -> Result<TraceSteps, ReplayError> {
         let system = trace.system()?;
@@ -118,10 +123,7 @@ pub(crate) fn build_steps(
             description: initial_text(state),
             sends: Vec::new(),
             changes: Vec::new(),
-            band_roles: state
-                .replicas
-                .each_ref()
-                .map(|replica| BandRole::of(replica.node())),
+            band_roles: state.all().map(|replica| BandRole::of(replica.node())).collect(),
             violations: properties::reasons(system, state, violated & !violated_before),
             state_table: StateTable::of(state),
         };
@@ -157,7 +159,7 @@ pub(crate) fn build_steps(
         title,
         about,
         divergence: None,
-        members: MEMBERS,
+        members: states[0].all().map(|replica| replica.node().id()).collect(),
         rows: ROWS.map(|(name, _)| name).into(),
         has_client: sent_messages.iter().any(SentMessage::is_clients)
             || steps.iter().any(|step| step.node == Some(CLIENT)),
@@ -172,7 +174,11 @@ fn departure(system: &System, states: &[State], actions: &[Action]) -> Option<us
     sound.checks_refinement = system.checks_refinement;
     let outcome = |system: &System, before, action| {
         let transition = system.perform(before, action)?;
-        Some((transition.state.replicas, transition.effects))
+        Some((
+            transition.state.replicas,
+            transition.state.newcomer,
+            transition.effects,
+        ))
     };
     let mut steps = (1..).zip(states.iter().zip(actions));
     let departs = steps

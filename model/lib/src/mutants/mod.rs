@@ -8,6 +8,7 @@ mod durability;
 mod expiry;
 mod fates;
 mod leadership;
+mod moves;
 pub mod protocol;
 mod reads;
 mod rebuilds;
@@ -127,6 +128,20 @@ pub const ALL: &[Mutant] = &[
     recalls::rebuild_id_used_again::MUTANT,
     recalls::empty_disks::INIT_IS_BELIEVED,
     recalls::empty_disks::EMPTY_DISK_VOTES_AGAIN,
+    moves::quorums::OLD_GROUP_ELECTS,
+    moves::quorums::NEW_GROUP_ELECTS,
+    moves::quorums::NEW_GROUP_COMMITS,
+    moves::quorums::IN_FORCE_WHEN_COMMITTED,
+    moves::stages::REGROUPS_BEFORE_BARRIER,
+    moves::stages::TWO_STAGES_AT_ONCE,
+    moves::stages::NO_JOINT_STAGE,
+    moves::stages::NEWCOMER_NOT_AWAITED,
+    moves::stages::MOVE_ABANDONED,
+    moves::stages::SNAPSHOT_WITHOUT_MEMBERS,
+    moves::stages::COMPACTION_FORGETS_MEMBERS,
+    moves::dismissals::DISMISSED_EARLY,
+    moves::dismissals::DISMISSED_IS_HEARD,
+    moves::dismissals::LATE_DISMISSAL_OBEYED,
     reads::no_token_check::MUTANT,
     reads::no_owner_check::MUTANT,
     reads::reads_keep_old_token::MUTANT,

@@ -20,7 +20,7 @@ const LEADER: NodeId = MEMBERS[0];
 const FIRST_EPOCH: Epoch = Epoch(1);
 
 fn why(system: &System, state: &State) -> Option<String> {
-    if !system.scope.limits.pre_vote || system.scope.start != Start::Leading {
+    if !system.scope.limits.pre_vote || system.scope.start != Start::Leading || system.scope.moves > 0 {
         return None;
     }
     let suspects = |member: &NodeId| state.ledger.has_suspected_leader(*member);

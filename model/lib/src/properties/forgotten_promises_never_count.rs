@@ -34,8 +34,12 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
 pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node).node();
     let (hard, log) = (replica.hard(), replica.log());
-    replica.config().peers.into_iter().any(|peer| {
-        let promise = state.replica(peer).node().promise_of(node);
+    // A dismissed replica gives up what it had acknowledged.
+    let mut peers = state
+        .all()
+        .filter(|_| !replica.is_vacant() || state.newcomer.is_none());
+    peers.any(|peer| {
+        let promise = peer.node().promise_of(node);
         let lacks_vote = promise.voted && hard.vote.is_none();
         let lacks_entry = log.epoch_at(promise.durable.index) != Some(promise.durable.epoch);
         promise.epoch > hard.epoch || (promise.epoch == hard.epoch && (lacks_vote || lacks_entry))

@@ -2,7 +2,7 @@ use super::steps::StepProperty;
 use crate::transitions::action::Action;
 use crate::world::network::Msg;
 use crate::world::state::State;
-use katakv_core::{Membership, Message, NodeId, Progress, Role};
+use katakv_core::{Membership, Message, NodeId, Progress};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a learner is promoted",
@@ -47,9 +47,5 @@ pub(super) fn passed_over(before: &State, action: &Action) -> Option<NodeId> {
 }
 
 fn progress(state: &State, leader: NodeId, follower: NodeId) -> Option<&Progress> {
-    let leader = state.replica(leader).node();
-    let Role::Leader(leadership) = leader.role() else {
-        return None;
-    };
-    Some(&leadership.progress[leader.config().place_of(follower)?])
+    state.replica(leader).node().progress_of(follower)
 }

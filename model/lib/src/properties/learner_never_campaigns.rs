@@ -1,6 +1,5 @@
-use super::queries::is_learner;
+use super::queries::{is_learner, nodes};
 use super::{Property, State, System};
-use crate::transitions::system::MEMBERS;
 use katakv_core::Role;
 
 pub(super) const PROPERTY: Property = Property {
@@ -13,7 +12,9 @@ pub(super) const PROPERTY: Property = Property {
 
 fn why(_: &System, state: &State) -> Option<String> {
     let follows = |member| matches!(state.replica(member).node().role(), Role::Follower { .. });
-    let mut learners = MEMBERS.into_iter().filter(|member| is_learner(state, *member));
+    let mut learners = nodes(state)
+        .map(|node| node.id())
+        .filter(|member| is_learner(state, *member));
     let id = learners.find(|member| !follows(*member))?;
     Some(format!(
         "{id} campaigns or leads, and has lost entries with its disk: it is not a voter again"

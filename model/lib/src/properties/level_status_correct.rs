@@ -3,7 +3,7 @@
 
 use super::queries::{MemNode, leaders};
 use super::{Property, State, System};
-use katakv_core::{AckLevel, EntryId, Leadership, Log, Reply};
+use katakv_core::{AckLevel, EntryId, Log, Reply};
 
 pub(super) const PROPERTY: Property = Property {
     name: "level status is correct",
@@ -18,29 +18,23 @@ pub(super) const PROPERTY: Property = Property {
 const LEVELS: [AckLevel; 3] = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All];
 
 fn why(system: &System, state: &State) -> Option<String> {
-    leaders(state).find_map(|(node, leadership)| {
+    leaders(state).find_map(|(node, _)| {
         let acks = state.ledger.acks.iter();
         let mut statuses = acks.flat_map(|ack| LEVELS.map(|level| (ack.at, level)));
-        statuses.find_map(|(at, level)| wrong_status(system, node, leadership, at, level))
+        statuses.find_map(|(at, level)| wrong_status(system, node, at, level))
     })
 }
 
 /// What is wrong with the leader's report about `level` of the entry `at`.
-fn wrong_status(
-    system: &System,
-    node: &MemNode,
-    leadership: &Leadership,
-    at: EntryId,
-    level: AckLevel,
-) -> Option<String> {
+fn wrong_status(system: &System, node: &MemNode, at: EntryId, level: AckLevel) -> Option<String> {
     let (id, commit) = (node.id(), node.commit());
     let owner = |index| node.log().epoch_at(index);
     let has_it = owner(at.index) == Some(at.epoch);
-    let [one, other] = &leadership.progress;
+    let followers = node.followers().filter(|(peer, _)| node.members().counts(*peer));
     let reached = match level {
         AckLevel::Leader => node.log().last().index,
         AckLevel::Quorum => commit,
-        AckLevel::All => commit.min(one.matched).min(other.matched),
+        AckLevel::All => followers.fold(commit, |all, (_, progress)| all.min(progress.matched)),
     };
     // Epochs never decrease along a log. So a later epoch at the commit index owns every index after it, too.
     let is_lost = match commit >= at.index {

@@ -15,9 +15,11 @@ mod client_reads_its_writes;
 mod compaction_keeps_epoch_history;
 mod connected_leader_stays;
 mod deposed_never_acknowledges;
+mod dismissed_stays_out;
 mod election_safety;
 mod exactly_once;
 mod forgotten_promises_never_count;
+mod groups_never_decide_apart;
 mod leader_acks_bounded;
 mod leader_acks_durable;
 mod leader_completeness;
@@ -31,6 +33,7 @@ mod log_matching;
 mod log_time_monotonic;
 mod lost_writes_quarantined;
 mod monotonic_reads;
+mod moving_loses_nothing;
 mod no_early_expiry;
 mod no_false_duplicate;
 mod no_needless_rebuild;
@@ -51,7 +54,7 @@ mod sick_leader_steps_down;
 mod stale_reads_report_lag;
 mod state_machine_safety;
 mod steps;
-mod steps_refine;
+pub(crate) mod steps_refine;
 pub(crate) mod subjects;
 mod transaction_outcomes_final;
 mod transfer_target_caught_up;
@@ -126,6 +129,9 @@ pub const ALL: &[Property] = &[
     Property::of_step::<12>(),
     Property::of_step::<13>(),
     Property::of_step::<14>(),
+    Property::of_step::<15>(),
+    groups_never_decide_apart::PROPERTY,
+    moving_loses_nothing::PROPERTY,
     steps_refine::PROPERTY,
 ];
 

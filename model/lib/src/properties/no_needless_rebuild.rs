@@ -1,13 +1,16 @@
 use super::steps::StepProperty;
+use katakv_core::Message;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a whole disk needs no rebuild",
-    description: "A voter becomes a learner only if its disk has lost synced records, or is still empty. A crash is no reason.",
+    description: "A voter becomes a learner only if its disk has lost synced records, or is still empty, or if it is \
+        dismissed. A crash is no reason.",
     source: "each learner brings the group nearer to the loss of its quorum",
     violation: "a replica has become a learner, although its disk has everything that it had synced",
     holds: |_, step| {
         let node = step.action.node();
         !step.becomes_learner()
+            || matches!(step.delivered(), Some((_, _, Message::Dismissed { .. })))
             || step.transition.state.ledger.has_lost_disk(node)
             || step.before.replica(node).node().is_new()
     },

@@ -9,7 +9,7 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &System, state: &State) -> Option<String> {
-    state.replicas.iter().find_map(|replica| {
+    state.all().find_map(|replica| {
         let id = replica.node().id();
         if replica.disk().damaged() {
             return Some(format!(

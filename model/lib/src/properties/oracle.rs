@@ -91,7 +91,7 @@ impl Oracle {
     /// Applies the next entry.
     pub fn apply(&mut self, entry: &Entry) {
         match &entry.payload {
-            Payload::Barrier | Payload::Promote { .. } => {}
+            Payload::Barrier | Payload::Promote { .. } | Payload::Group(_) => {}
             Payload::Op(op) => self.transact(entry.id, &op.clone().into()),
             Payload::Transaction(transaction) => self.transact(entry.id, transaction),
             Payload::Expire { time_ms, keys_max } => self.expire(*time_ms, *keys_max),

@@ -1,11 +1,12 @@
 //! What properties and witnesses ask of a state, and how their reasons name entries and writes.
 
-use crate::transitions::system::System;
+use crate::transitions::system::{MEMBERS, System};
 use crate::world::ledger::Ack;
 use crate::world::replica::Replica;
 use crate::world::state::State;
 use katakv_core::{
-    AckLevel, Entry, Index, Leadership, Log, MemLog, MemStore, Node, NodeId, Payload, Role, SessionRead,
+    AckLevel, Entry, Index, Leadership, Log, MemLog, MemStore, Members, Node, NodeId, Payload, Role,
+    SessionRead,
 };
 
 /// A replica's protocol state, as the model holds it.
@@ -13,7 +14,7 @@ pub(super) type MemNode = Node<MemLog, MemStore>;
 
 /// The protocol state of each replica.
 pub(super) fn nodes(state: &State) -> impl Iterator<Item = &MemNode> {
-    state.replicas.iter().map(|replica| replica.node())
+    state.all().map(|replica| replica.node())
 }
 
 /// Whether a replica is being rebuilt. The ledger knows it of a lost disk, whatever the replica says. After its
@@ -24,10 +25,16 @@ pub(super) fn is_learner(state: &State, node: NodeId) -> bool {
 
 /// Each two of them, once.
 pub(super) fn pairs(state: &State) -> impl Iterator<Item = (&MemNode, &MemNode)> {
-    let node = |place: usize| state.replicas[place].node();
-    [(0, 1), (0, 2), (1, 2)]
-        .map(|(one, other)| (node(one), node(other)))
-        .into_iter()
+    let with_later = move |(place, one)| nodes(state).skip(place + 1).map(move |other| (one, other));
+    nodes(state).enumerate().flat_map(with_later)
+}
+
+/// The members of the last group that any replica knows to be committed.
+pub(super) fn last_committed_members(state: &State) -> Members {
+    let groups = nodes(state).filter_map(MemNode::committed_group);
+    groups
+        .max_by_key(|group| group.at)
+        .map_or(Members::new(MEMBERS), |group| group.members)
 }
 
 /// Those that lead, each in its epoch.
@@ -87,12 +94,7 @@ pub(super) fn is_payload_of(system: &System, payload: &Payload, ack: &Ack) -> bo
 /// On how many synced disks the acknowledged write is.
 pub(super) fn synced_copies(system: &System, state: &State, ack: &Ack) -> usize {
     let has_copy = |replica: &&Replica| holds_write(system, state, replica.disk().log(), ack);
-    state
-        .replicas
-        .iter()
-        .map(|replica| &**replica)
-        .filter(has_copy)
-        .count()
+    state.all().map(|replica| &**replica).filter(has_copy).count()
 }
 
 /// Whether a replica has applied the acknowledged write.

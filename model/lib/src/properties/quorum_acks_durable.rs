@@ -44,7 +44,7 @@ fn why(system: &System, state: &State) -> Option<String> {
 
 /// The replicas whose synced disks lack the write. Two of them are a majority.
 fn without(system: &System, state: &State, ack: &Ack) -> Vec<NodeId> {
-    let replicas = state.replicas.iter();
+    let replicas = state.all();
     let without = replicas.filter(|replica| !holds_write(system, state, replica.disk().log(), ack));
     without.map(|replica| replica.node().id()).collect()
 }
@@ -65,7 +65,7 @@ fn copies_promised(system: &System, state: &State, ack: &Ack) -> usize {
     };
     // Disks that are lost together get one excuse. So such a scope shows what the promise does not cover.
     let excused_max = if system.scope.losses_at_once { 1 } else { REPLICAS };
-    copies - state.replicas.iter().filter(is_excused).take(excused_max).count()
+    copies - state.all().filter(is_excused).take(excused_max).count()
 }
 
 /// Whether the write comes after the entry that promotes this learner. Then its lost disk did not have it.
@@ -74,7 +74,7 @@ fn follows_promotion(system: &System, state: &State, learner: &Replica, ack: &Ac
         return false;
     };
     let promotes = |entry: &Entry| entry.payload == Payload::Promote { rebuild_id };
-    let mut logs = state.replicas.iter().map(|replica| replica.node().log());
+    let mut logs = state.all().map(|replica| replica.node().log());
     logs.any(|log| holds_write(system, state, log, ack) && entries(state, log, ack.at.index).any(promotes))
 }
 

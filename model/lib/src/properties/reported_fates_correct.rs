@@ -33,7 +33,7 @@ fn wrong_fate(system: &System, state: &State, node: &MemNode, id: EntryId) -> Op
         }
         Fate::Truncated if acked(id) => "which was acknowledged at level quorum or all".to_owned(),
         Fate::Truncated => {
-            let candidate = electable_holder(state, id)?;
+            let candidate = electable_holder(system, state, id)?;
             format!("but {candidate} holds it and can still win an election")
         }
         Fate::Unknown if applied.index >= id.index || applied.epoch > id.epoch => {
@@ -50,9 +50,11 @@ fn wrong_fate(system: &System, state: &State, node: &MemNode, id: EntryId) -> Op
 /// Every entry in a log, in memory or on a disk, every entry that a log has dropped, and every acknowledged
 /// one.
 fn listed_entries(state: &State) -> impl Iterator<Item = EntryId> {
-    let in_memory = state.replicas.each_ref().map(|replica| replica.node().log());
-    let on_disks = state.replicas.each_ref().map(|replica| replica.disk().log());
-    let logs = move || in_memory.into_iter().chain(on_disks);
+    let logs = move || {
+        nodes(state)
+            .map(MemNode::log)
+            .chain(state.all().map(|replica| replica.disk().log()))
+    };
     let in_logs = logs().enumerate().flat_map(move |(place, log)| {
         // Each entry once: most of them are in all six logs.
         let lists = |log: &MemLog, id: EntryId| log.entry(id.index).is_some_and(|entry| entry.id == id);
@@ -64,29 +66,33 @@ fn listed_entries(state: &State) -> impl Iterator<Item = EntryId> {
     in_logs.chain(dropped).chain(acknowledged)
 }
 
-/// A replica that holds the entry and can still win an election. It cannot if the disks of both others are lost
-/// or more up to date than all that it has, nor if its own disk is lost. A disk that has forgotten a promise is
-/// as good as lost.
-fn electable_holder(state: &State, id: EntryId) -> Option<NodeId> {
-    let is_no_voter = |replica: &Replica| {
-        let (node, id) = (replica.node(), replica.node().id());
-        let starts_over = state.ledger.has_gone_back(id) && (node.is_new() || !node.membership().is_voter());
-        state.ledger.is_rebuilding(id) || has_forgotten(state, id) || starts_over
-    };
+/// A replica that holds the entry and can still win an election.
+fn electable_holder(system: &System, state: &State, id: EntryId) -> Option<NodeId> {
     let is_electable = |holder: &&Arc<Replica>| {
         let logs = [holder.node().log(), holder.disk().log()];
-        let Some(last) = logs.into_iter().find(|log| has(log, id)).map(Log::last) else {
-            return false;
-        };
-        let votes = |other: &Replica| !is_no_voter(other) && other.disk().log().last() <= last;
-        let mut others = state
-            .replicas
-            .iter()
-            .filter(|other| other.node().id() != holder.node().id());
-        !is_no_voter(holder) && others.any(|other| votes(other))
+        let last = logs.into_iter().find(|log| has(log, id)).map(Log::last);
+        last.is_some_and(|last| can_win(system, state, holder.node(), last))
     };
-    let holder = state.replicas.iter().find(is_electable)?;
-    Some(holder.node().id())
+    Some(state.all().find(is_electable)?.node().id())
+}
+
+/// Whether a replica can win an election with a log that ends at `last`: its own disk is not lost, and those of a quorum are
+/// neither lost nor more up to date. A disk that has forgotten a promise is as good as lost.
+pub(super) fn can_win(system: &System, state: &State, candidate: &MemNode, last: EntryId) -> bool {
+    let is_voter = |id: NodeId| {
+        let node = state.replica(id).node();
+        let may_start_over = state.ledger.has_gone_back(id) || state.newcomer.is_some();
+        let starts_over = may_start_over
+            && ((node.is_new() && state.ledger.has_gone_back(id)) || !node.membership().is_voter());
+        !(state.ledger.is_rebuilding(id) || has_forgotten(state, id) || starts_over)
+    };
+    let (own, members) = (candidate.id(), candidate.members());
+    let electors = system
+        .rules
+        .rules()
+        .electors(members, candidate.committed_members());
+    let votes = |id| is_voter(id) && (id == own || state.replica(id).disk().log().last() <= last);
+    members.counts(own) && is_voter(own) && electors.quorum(votes)
 }
 
 fn has(log: &MemLog, id: EntryId) -> bool {

@@ -4,10 +4,10 @@
 //! of the state that it leads to, and the property holds in every state without that bit.
 
 use super::{
-    Property, deposed_never_acknowledges, forgotten_promises_never_count, learner_is_promoted,
-    learner_never_counted, learner_never_votes, no_early_expiry, no_false_duplicate, no_needless_rebuild,
-    no_write_during_transfer, only_a_leader_transfers, pre_vote_predicts_vote, publication_monotonic,
-    refusals_change_nothing, sick_leader_steps_down, transfer_target_caught_up,
+    Property, deposed_never_acknowledges, dismissed_stays_out, forgotten_promises_never_count,
+    learner_is_promoted, learner_never_counted, learner_never_votes, no_early_expiry, no_false_duplicate,
+    no_needless_rebuild, no_write_during_transfer, only_a_leader_transfers, pre_vote_predicts_vote,
+    publication_monotonic, refusals_change_nothing, sick_leader_steps_down, transfer_target_caught_up,
 };
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
@@ -27,7 +27,7 @@ pub(super) struct StepProperty {
 }
 
 /// Every one of them, in the order of the ledger's bits.
-pub(super) const ALL: [StepProperty; 15] = [
+pub(super) const ALL: [StepProperty; 16] = [
     pre_vote_predicts_vote::PROPERTY,
     transfer_target_caught_up::PROPERTY,
     no_write_during_transfer::PROPERTY,
@@ -43,6 +43,7 @@ pub(super) const ALL: [StepProperty; 15] = [
     forgotten_promises_never_count::PROPERTY,
     no_needless_rebuild::PROPERTY,
     sick_leader_steps_down::PROPERTY,
+    dismissed_stays_out::PROPERTY,
 ];
 
 /// The properties that a step violates, as the ledger's bits.

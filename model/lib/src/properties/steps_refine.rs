@@ -1,7 +1,7 @@
 use super::{Property, State, System};
 use crate::proof::refinement;
 
-pub(super) const PROPERTY: Property = Property {
+pub(crate) const PROPERTY: Property = Property {
     name: refinement::NAME,
     description: "Each step of a replica is some actions of the protocol that `katakv-model prove` proves, or none. \
         Only the loss of a disk is outside of it.",

@@ -1,10 +1,10 @@
 //! What each property is about. Where that never occurs the property says nothing, and is *not exercised*.
 
-use super::queries::{has_applied, leader_acks, nodes, quorum_acks};
+use super::queries::{has_applied, last_committed_members, leader_acks, nodes, quorum_acks};
 use super::witnesses::{self, Seen};
 use crate::proof::refinement;
 use crate::transitions::action::Action;
-use crate::transitions::system::System;
+use crate::transitions::system::{NEWCOMER, System};
 use crate::world::scope::Scope;
 use katakv_core::{Index, Log, Message, Store};
 use std::sync::LazyLock;
@@ -35,6 +35,7 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
     let pre_votes: fn(&Scope) -> bool = |scope| scope.limits.pre_vote;
     let losses: fn(&Scope) -> bool = |scope| scope.losses.0 > 0;
     let transfers: fn(&Scope) -> bool = |scope| scope.transfers > 0;
+    let moves: fn(&Scope) -> bool = |scope| scope.moves > 0;
     let ttls: fn(&Scope) -> bool = |scope| scope.ttl.is_some();
     vec![
         subject(
@@ -219,6 +220,23 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
             &["no key expires early", "one expiry at a time"],
             ttls,
             witness("a key expires"),
+        ),
+        subject(
+            &["two groups never decide apart"],
+            moves,
+            Seen::InState(|_, state| nodes(state).any(|node| node.group().is_some())),
+        ),
+        subject(
+            &["moving loses nothing"],
+            moves,
+            Seen::InState(|_, state| {
+                quorum_acks(state).next().is_some() && last_committed_members(state).contains(NEWCOMER)
+            }),
+        ),
+        subject(
+            &["a dismissed replica neither wins nor disturbs"],
+            moves,
+            Seen::InStep(|step| step.sends(|message| matches!(message, Message::Dismissed { .. }))),
         ),
         subject(
             &[refinement::NAME],

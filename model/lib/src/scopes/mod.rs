@@ -28,6 +28,9 @@ const FILES: &[(&str, &str)] = &files! {
     "retries" "client-evicted" "retried-conflict" "retried-crash" "retried-duplicating"
     "retried-rebuild" "retried-restored" "retried-transfer" "increments" "increments-crash" "retried-snapshot"
     "retried-refusals" "router" "expiry" "clocks" "expiry-crash" "expiry-snapshot"
+    "move" "move-joint" "move-failover" "move-undone" "move-leader" "move-back" "move-crash" "move-unsynced"
+    "move-rebuild" "move-restored"
+    "move-reads" "move-expiry" "move-production" "move-writes" "move-retried" "move-snapshot" "move-cancelled" "move-rivals"
     "production" "two-failovers" "production-storm"
 };
 

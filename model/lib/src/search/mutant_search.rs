@@ -99,12 +99,7 @@ pub fn trace_until(mutant: &'static Mutant, property: &Property) -> Option<Trace
 /// more states than it took to catch it.
 pub fn departure(caught: &MutantResult) -> Option<(Trace, String)> {
     let system = system(caught.mutant).with_refinement();
-    let how = |state: &State| {
-        state
-            .replicas
-            .iter()
-            .find_map(|replica| replica.departure().map(str::to_owned))
-    };
+    let how = |state: &State| (properties::steps_refine::PROPERTY.why)(&system, state);
     let search = shortest::search(&system, caught.unique + STATES_AFTER_KILL, |state| {
         how(state).is_some()
     });

@@ -237,7 +237,7 @@ pub(crate) fn breadth_first(
                 return reached;
             }
             // After a refusal the protocol has failed: the model only keeps the replica as it was.
-            if is_new && !transition.state.replicas.iter().any(|replica| replica.refused()) {
+            if is_new && !transition.state.all().any(|replica| replica.refused()) {
                 frontier.push_back((transition.state, place));
             }
         }

@@ -2,15 +2,16 @@
 //! it is shown here, too.
 
 use super::records::joined;
+use crate::mutants::protocol::MemNode;
 use katakv_core::{
     Expiry, Index, Leadership, NodeId, PendingWrite, Progress, Reads, Transfer, Unapplied, WaitingRead,
 };
 
-/// All of `leadership`. `peers` are the followers in the order of its windows.
-pub(super) fn describe(peers: &[NodeId], leadership: &Leadership) -> Vec<String> {
+/// All of `leadership`, which is that of `node`.
+pub(super) fn describe(node: &MemNode, leadership: &Leadership) -> Vec<String> {
     let Leadership {
         barrier,
-        progress,
+        progress: _,
         pending,
         reads,
         transfer,
@@ -18,8 +19,7 @@ pub(super) fn describe(peers: &[NodeId], leadership: &Leadership) -> Vec<String>
         expiry,
     } = leadership;
     let mut lines = vec![format!("barrier at {barrier}")];
-    let windows = peers.iter().zip(progress);
-    lines.extend(windows.map(|(peer, progress)| window(*peer, progress)));
+    lines.extend(node.followers().map(|(peer, progress)| window(peer, progress)));
     for PendingWrite {
         request,
         index,
@@ -39,7 +39,7 @@ pub(super) fn describe(peers: &[NodeId], leadership: &Leadership) -> Vec<String>
         waiting,
     } = reads;
     if *round > 0 {
-        let confirmed_rounds = peers
+        let confirmed_rounds = (node.config().peers)
             .iter()
             .zip(confirmed_rounds)
             .map(|(peer, round)| format!("{peer} {round}"));

@@ -41,6 +41,9 @@ pub(crate) fn record_text(record: &Record) -> String {
     }
     match base {
         Some(Base::Compacted(epoch_history)) => parts.push(format!("compacted to {}", epoch_history.last())),
+        Some(Base::Installed(snapshot)) if snapshot.last().index == Index::ZERO => {
+            parts.push("no data".to_owned())
+        }
         Some(Base::Installed(snapshot)) => parts.push(format!("snapshot to {}", snapshot.last())),
         None => {}
     }

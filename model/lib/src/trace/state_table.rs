@@ -4,7 +4,6 @@
 use super::leadership;
 use super::records::{joined, log_text, membership_text, record_text};
 use crate::mutants::protocol::MemNode;
-use crate::transitions::system::MEMBERS;
 use crate::world::client::Client;
 use crate::world::ledger::Ack;
 use crate::world::replica::Replica;
@@ -49,9 +48,7 @@ pub(crate) const ROWS: [Row; 20] = [
     }),
     ("promises to it", |replica| {
         let node = replica.node();
-        let promises = node.config().peers.map(|peer| (peer, node.promise_of(peer)));
-        let known = promises
-            .into_iter()
+        let known = (node.peers().map(|peer| (peer, node.promise_of(peer))))
             .filter(|(_, promise)| *promise != Promise::default());
         joined(known.map(|(peer, promise)| format!("{peer}: {promise}")), "\n")
     }),
@@ -85,7 +82,14 @@ pub(crate) const ROWS: [Row; 20] = [
                 "asks its peers what it had promised",
             ),
         ]);
-        joined(staged.into_iter().chain(on_disk).chain(faults), "\n")
+        let members = replica
+            .node()
+            .group()
+            .map(|group| format!("members: {}", group.members));
+        joined(
+            members.into_iter().chain(staged).chain(on_disk).chain(faults),
+            "\n",
+        )
     }),
 ];
 
@@ -108,7 +112,7 @@ pub(crate) const NODE_ROWS: [NodeRow; 7] = [
 #[derive(Serialize)]
 pub(crate) struct StateTable {
     /// The cells of each of [`ROWS`].
-    rows: Vec<[String; 3]>,
+    rows: Vec<Vec<String>>,
     /// The messages in flight.
     network: Vec<String>,
     /// What clients and the router know.
@@ -117,11 +121,16 @@ pub(crate) struct StateTable {
 
 impl StateTable {
     /// With the cells of [`NODE_ROWS`].
-    pub(crate) fn of_nodes(nodes: [Option<&MemNode>; 3]) -> StateTable {
+    pub(crate) fn of_nodes(nodes: &[Option<&MemNode>]) -> StateTable {
         let unknown = vec!["not in a recording".to_owned()];
         StateTable {
             rows: NODE_ROWS
-                .map(|(_, cell)| nodes.map(|node| node.map(cell).unwrap_or_default()))
+                .map(|(_, cell)| {
+                    nodes
+                        .iter()
+                        .map(|node| node.map(cell).unwrap_or_default())
+                        .collect()
+                })
                 .into(),
             network: unknown.clone(),
             clients: unknown,
@@ -129,7 +138,7 @@ impl StateTable {
     }
 
     /// With these cells, and with what has been said in the place of the network.
-    pub(crate) fn of_rows(rows: Vec<[String; 3]>, network: Vec<String>) -> StateTable {
+    pub(crate) fn of_rows(rows: Vec<Vec<String>>, network: Vec<String>) -> StateTable {
         let clients = Vec::new();
         StateTable {
             rows,
@@ -139,7 +148,7 @@ impl StateTable {
     }
 
     pub(crate) fn of(state: &State) -> StateTable {
-        let cells = |cell: fn(&Replica) -> String| state.replicas.each_ref().map(|replica| cell(replica));
+        let cells = |cell: fn(&Replica) -> String| state.all().map(|replica| cell(replica)).collect();
         let ledger = &state.ledger;
         let mut clients: Vec<String> = ledger.acks.iter().map(Ack::to_string).collect();
         let outcomes = ledger.outcomes.iter();
@@ -163,8 +172,8 @@ impl StateTable {
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let table = StateTable::of(self);
-        for (place, member) in MEMBERS.iter().enumerate() {
-            writeln!(f, "{member}")?;
+        for (place, replica) in self.all().enumerate() {
+            writeln!(f, "{}", replica.node().id())?;
             let cells = ROWS.iter().zip(table.rows.iter().map(|row| &row[place]));
             for ((name, _), cell) in cells.filter(|(_, cell)| !cell.is_empty()) {
                 writeln!(f, "  {name}: {}", cell.replace('\n', "; "))?;
@@ -222,7 +231,7 @@ fn role(node: &MemNode) -> String {
             } else {
                 "does not serve yet"
             };
-            let details = leadership::describe(&node.config().peers, leadership);
+            let details = leadership::describe(node, leadership);
             format!("leader, {serves}\n{}", details.join("\n"))
         }
     }

@@ -3,7 +3,7 @@
 use crate::world::client::CLIENT;
 use crate::world::network::Msg;
 use crate::world::renaming::Renaming;
-use katakv_core::{AckLevel, Elected, EntryId, Input, NodeId, Refusal, Reply, Timer};
+use katakv_core::{AckLevel, Elected, EntryId, Input, NodeId, Refusal, Regroup, Reply, Timer};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -71,6 +71,8 @@ pub enum Action {
     Expire { node: NodeId },
     /// A leader finds that its disk hangs.
     StepDown { node: NodeId },
+    /// A leader is asked to begin a move, or to undo it.
+    Regroup { node: NodeId, wish: Regroup },
 }
 
 /// The condition of a write.
@@ -130,6 +132,7 @@ impl Action {
             | Action::Tick { node }
             | Action::Expire { node }
             | Action::StepDown { node }
+            | Action::Regroup { node, .. }
             | Action::Lose { node, .. } => *node,
             Action::NotifyRouter { .. } | Action::ResetRouter => CLIENT,
         }
@@ -171,6 +174,7 @@ impl Action {
             | Action::Tick { node }
             | Action::Expire { node }
             | Action::StepDown { node }
+            | Action::Regroup { node, .. }
             | Action::Lose { node, .. } => name(node),
         }
         action
@@ -238,6 +242,7 @@ impl fmt::Display for Action {
             }
             Action::ResetRouter => write!(f, "the router forgets everything"),
             Action::Transfer { to, .. } => write!(f, "{node} is asked to transfer leadership to {to}"),
+            Action::Regroup { wish, .. } => write!(f, "{node} is asked to {wish}"),
             Action::StepDown { .. } => write!(f, "{node} is sick, and steps down"),
             Action::NoOp { input, .. } => match input {
                 Input::Requests(requests) => {

@@ -24,15 +24,13 @@ impl System {
     }
 
     pub(crate) fn enabled_besides_deliveries(&self, state: &State, actions: &mut Vec<Action>) {
-        let is_whole = state
-            .replicas
-            .iter()
-            .all(|replica| is_whole(replica, &state.ledger));
-        for replica in &state.replicas {
+        let is_whole = state.all().all(|replica| is_whole(replica, &state.ledger));
+        for replica in state.all() {
             let node = replica.node().id();
             self.enabled_at_disk_and_timer(replica, &state.ledger, actions);
             self.enabled_requests(replica, &state.ledger, actions);
             self.enabled_faults(replica, &state.ledger, actions);
+            self.enabled_moves(replica, &state.ledger, actions);
             if is_whole || self.scope.losses_at_once {
                 self.enabled_losses(replica, &state.ledger, actions);
             }
@@ -60,6 +58,9 @@ impl System {
             actions.push(Action::Sync { node });
         }
         let may_fire = match timer {
+            Timer::Election if self.only_asks(replica) => {
+                ledger.pre_votes < self.scope.pre_votes && !replica.node().is_vacant()
+            }
             Timer::Election => {
                 let may_ask = !self.scope.limits.pre_vote || ledger.pre_votes < self.scope.pre_votes;
                 may_ask && replica.node().epoch().0 < self.scope.epochs
@@ -123,7 +124,7 @@ impl System {
         }
         let leads = matches!(replica.node().role(), Role::Leader(_));
         if leads && ledger.transfers < scope.transfers && replica.node().epoch().0 < scope.epochs {
-            let peers = replica.node().config().peers.into_iter();
+            let peers = replica.node().peers();
             match scope.sick {
                 true => actions.push(Action::StepDown { node }),
                 false => actions.extend(peers.map(|to| Action::Transfer { node, to })),

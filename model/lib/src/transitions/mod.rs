@@ -15,6 +15,7 @@ pub(crate) mod action;
 pub(crate) mod enabled;
 pub(crate) mod event;
 pub(crate) mod idempotent;
+pub(crate) mod moves;
 pub(crate) mod no_op;
 pub(crate) mod perform;
 pub(crate) mod record;

@@ -16,13 +16,13 @@ use crate::properties;
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
 use crate::transitions::step_cache::ReplicaStep;
-use crate::transitions::system::System;
+use crate::transitions::system::{NEWCOMER, System};
 use crate::world::client::{CLIENT, FIRST_READ};
 use crate::world::network::{Envelope, Msg, NetworkKind};
 use crate::world::replica::Event;
 use crate::world::router::Router;
 use crate::world::state::State;
-use katakv_core::{Effect, Input, Message, RequestId};
+use katakv_core::{Effect, Epoch, Input, Message, RequestId};
 use std::sync::Arc;
 
 /// A transition.
@@ -67,7 +67,7 @@ impl System {
                 for envelope in &step.sent {
                     next.network.send(Arc::clone(envelope));
                 }
-                next.replicas[usize::from(action.node().0)] = Arc::clone(&step.replica);
+                next.replace(Arc::clone(&step.replica));
             }
             None => self.perform_at_client(&mut next, action),
         }
@@ -154,9 +154,17 @@ impl System {
 }
 
 fn drop_dead_messages(next: &mut State) {
-    let replicas = next.replicas.each_ref();
-    let durable = replicas.map(|replica| replica.disk().hard().epoch);
+    let has_moves = next.newcomer.is_some();
+    let mut is_vacant = [false; NEWCOMER.0 as usize + 1];
+    let mut durable = [Epoch::ZERO; NEWCOMER.0 as usize + 1];
+    for replica in next.all() {
+        durable[usize::from(replica.node().id().0)] = replica.disk().hard().epoch;
+        is_vacant[usize::from(replica.node().id().0)] = replica.node().is_vacant();
+    }
     next.network.drop_where(|envelope| match &envelope.msg {
+        // A dismissed replica gets an answer in any epoch, and gives one.
+        Msg::Peer(Message::PreVote { .. } | Message::RequestVote { .. }) if has_moves => false,
+        Msg::Peer(Message::Append { .. }) if has_moves && is_vacant[usize::from(envelope.to.0)] => false,
         Msg::Peer(message) => message.is_stale(durable[usize::from(envelope.to.0)]),
         Msg::Request(_) | Msg::Reply(..) => false,
     });

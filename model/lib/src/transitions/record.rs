@@ -6,11 +6,12 @@ use crate::transitions::no_op::NO_REQUESTER;
 use crate::transitions::system::System;
 use crate::world::client::{CLIENT, Client, FIRST_READ};
 use crate::world::ledger::Ledger;
+use crate::world::network::Msg;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;
 use crate::world::state::State;
 use katakv_core::{
-    Effect, Epoch, Log, Membership, Message, NodeId, Outcome, Payload, Reply, RequestId, Timer,
+    Effect, Epoch, Log, Membership, Message, NodeId, Outcome, Payload, Regroup, Reply, RequestId, Timer,
 };
 
 impl System {
@@ -30,6 +31,12 @@ impl System {
         }
         if node != CLIENT && next.ledger.is_rebuilding(node) && is_voter_again(next, node) {
             next.ledger_mut().rebuilding &= !(1 << node.0);
+        }
+        if is_dismissal(action, before, next) {
+            // It gives up what it had acknowledged at level leader.
+            let acks = next.ledger_mut().acks.iter_mut();
+            acks.filter(|ack| ack.node == node)
+                .for_each(|ack| ack.is_disk_lost = true);
         }
         if next.router.is_some() {
             let results = next.replicas.each_ref().map(|replica| replica.node().elected());
@@ -55,6 +62,8 @@ impl System {
         if self.scope.ttl.is_some() {
             record_clock(before, next, action);
         }
+        let group = |state: &State| Some(state.find(node)?.node().group()?.at);
+        let regroups = group(next) > group(before);
         let sent_writes = next.client.as_deref().map_or(0, Client::sent_writes);
         let ledger = next.ledger_mut();
         if suspects_leader {
@@ -94,6 +103,10 @@ impl System {
                 let script = self.scope.client.expect("a client has a script");
                 ledger.levels.push(script.writes[sent_writes - 1]);
             }
+            Action::Regroup {
+                wish: Regroup::Undo, ..
+            } => ledger.undos += u8::from(regroups),
+            Action::Regroup { .. } => ledger.moves += u8::from(regroups),
             Action::Crash { .. } => ledger.crashes += 1,
             Action::Lose { loss, .. } => ledger.lose_disk(node, *loss),
             Action::Compact { .. } => ledger.compactions += 1,
@@ -102,7 +115,10 @@ impl System {
             Action::Transfer { .. } | Action::StepDown { .. } => ledger.transfers += 1,
             Action::Timeout { timer, .. } => match timer {
                 Timer::Heartbeat => ledger.heartbeats += 1,
-                Timer::Election => ledger.pre_votes += u8::from(self.scope.limits.pre_vote),
+                Timer::Election => {
+                    ledger.pre_votes +=
+                        u8::from(self.scope.limits.pre_vote || self.only_asks(before.replica(node)))
+                }
             },
             Action::ResetRouter => {
                 ledger.router_resets += 1;
@@ -141,6 +157,18 @@ impl System {
             ledger.idempotent_writes.answered |= 1 << request.0;
         }
     }
+}
+
+/// Whether a replica obeys a dismissal.
+fn is_dismissal(action: &Action, before: &State, next: &State) -> bool {
+    let membership = |state: &State| state.replica(action.node()).node().membership();
+    matches!(
+        action,
+        Action::Deliver {
+            msg: Msg::Peer(Message::Dismissed { .. }),
+            ..
+        }
+    ) && membership(before) != membership(next)
 }
 
 /// Whether the action gives its replica a reason to suspect that nobody leads. Timeouts, crashes and

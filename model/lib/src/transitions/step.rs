@@ -18,9 +18,8 @@ impl<'a> Step<'a> {
     /// The replica that the step happens at, before and after it. A step of the client or the router has
     /// none.
     pub(crate) fn replica(&self) -> Option<(&'a Replica, &'a Replica)> {
-        let place = usize::from(self.action.node().0);
-        let after = &self.transition.state.replicas;
-        Some((self.before.replicas.get(place)?, after.get(place)?))
+        let node = self.action.node();
+        Some((self.before.find(node)?, self.transition.state.find(node)?))
     }
 
     /// The message between replicas that the step delivers: its sender, its receiver, and what it says.

@@ -15,15 +15,18 @@ use crate::world::client::Client;
 use crate::world::history::History;
 use crate::world::ledger::Ledger;
 use crate::world::network::{Network, NetworkKind};
-use crate::world::replica::{DynRules, Replica};
+use crate::world::replica::{DynRules, Replica, first_start_id};
 use crate::world::router::Router;
 use crate::world::scope::{Scope, Start};
 use crate::world::state::State;
-use katakv_core::{Bytes, Config, NodeId, Op, REPLICAS, Request, Timer};
+use katakv_core::{Bytes, Config, NodeId, Op, REPLICAS, Regroup, Request, Timer};
 use std::sync::Arc;
 
 /// The members of the one replication group that is modelled.
 pub const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
+
+/// The node that is no member at first, in scopes with moves. The id before it is the client's.
+pub const NEWCOMER: NodeId = NodeId(4);
 
 /// A second key, which some writes change besides the first one or instead of it.
 pub(crate) const OTHER_KEY: &str = "other";
@@ -87,10 +90,11 @@ impl System {
     }
 
     /// The same system, in which each step must refine the proved protocol. `check` searches such systems. Mutants are
-    /// searched without it: it would catch many of them first, and no longer show which guarantee they break.
+    /// searched without it: it would catch many of them first, and no longer show which guarantee they break. The proof has
+    /// no moves, so a scope with them stays as it is.
     pub fn with_refinement(self) -> System {
         System {
-            checks_refinement: true,
+            checks_refinement: self.scope.moves == 0,
             step_cache: StepCache::default(),
             ..self
         }
@@ -195,7 +199,9 @@ impl System {
             next = self
                 .next_drain_step(&state)
                 .map(|(action, _)| action)
-                .or_else(|| registers.then_some(Action::Register { node: NodeId(0) }));
+                .or_else(|| registers.then_some(Action::Register { node: NodeId(0) }))
+                .or_else(|| self.towards_stage(&state))
+                .filter(|_| !self.is_at_stage(&state));
         }
         (steps, state)
     }
@@ -204,6 +210,7 @@ impl System {
     pub fn empty(&self) -> State {
         let mut state = State {
             replicas: MEMBERS.map(|id| Arc::new(self.first_start(id))),
+            newcomer: (self.scope.moves > 0).then(|| Arc::new(self.first_start(NEWCOMER))),
             network: Network::new(self.scope.network),
             ledger: Arc::new(Ledger {
                 history: (self.scope.reads > 0).then(History::new),
@@ -227,7 +234,13 @@ impl System {
             .1
             .iter()
             .any(|loss| ![Loss::Disk, Loss::ALL_RECORDS].contains(loss));
-        Replica::new(Config::new(id, MEMBERS, self.scope.limits), corruptible)
+        let (start_id, limits) = (first_start_id(id), self.scope.limits);
+        let new = |members| Replica::new(Config::new(id, members, limits), corruptible);
+        match id {
+            NEWCOMER => new([MEMBERS[0], MEMBERS[1], id]).moving(Regroup::Join { start_id }),
+            _ if self.scope.moves > 0 => new(MEMBERS).moving(Regroup::Allow { start_id }),
+            _ => new(MEMBERS),
+        }
     }
 
     /// A sync or a delivery that changes something, if one is possible, and the state after it. On a duplicating

@@ -1,7 +1,7 @@
 //! A state as plain values: what a user's question can ask for, and what other tools get. `specs/questions.md` explains them.
 
 use crate::properties::holds_write;
-use crate::transitions::system::{MEMBERS, System};
+use crate::transitions::system::System;
 use crate::world::ledger::Ack;
 use crate::world::state::State;
 use katakv_core::{Entry, Log, MemLog, NodeId, Role, SessionRead, Store};
@@ -17,7 +17,7 @@ pub fn of(system: &System, state: &State, name: &str) -> Value {
         "n0" => node(NodeId(0)),
         "n1" => node(NodeId(1)),
         "n2" => node(NodeId(2)),
-        "nodes" => MEMBERS.into_iter().map(node).collect(),
+        "nodes" => state.all().map(|replica| node(replica.node().id())).collect(),
         "acks" => ledger.acks.iter().map(|one| ack(system, state, one)).collect(),
         "writes" => ledger.levels.len().into(),
         "crashes" => ledger.crashes.into(),
@@ -72,7 +72,7 @@ fn ack(system: &System, state: &State, ack: &Ack) -> Value {
         "node": ack.node.to_string(),
         "epoch": ack.at.epoch,
         "index": ack.at.index,
-        "copies": state.replicas.iter().filter(|replica| holds(replica.disk().log())).count(),
-        "answers": MEMBERS.map(answer),
+        "copies": state.all().filter(|replica| holds(replica.disk().log())).count(),
+        "answers": Vec::from_iter(state.all().map(|replica| answer(replica.node().id()))),
     })
 }

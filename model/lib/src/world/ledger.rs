@@ -2,7 +2,7 @@
 //! of the scope's budgets is spent. Properties and budgets use it; replicas do not.
 
 use crate::transitions::action::{Expects, Loss};
-use crate::transitions::system::MEMBERS;
+use crate::transitions::system::{MEMBERS, NEWCOMER};
 use crate::world::digest::{Digest, digest};
 use crate::world::history::History;
 use katakv_core::{AckLevel, Elected, Entry, EntryId, Index, Log, MemLog, NodeId, Outcome, RequestId};
@@ -20,7 +20,7 @@ pub struct Ack {
     pub level: AckLevel,
     /// The replica that acknowledged it.
     pub node: NodeId,
-    /// That replica has lost its disk since, or the disk has gone back.
+    /// That replica has lost its disk since, or the disk has gone back, or it is dismissed.
     pub is_disk_lost: bool,
 }
 
@@ -62,6 +62,10 @@ pub struct Ledger {
     pub ticks: u8,
     /// How often a leader was given the time while keys were due.
     pub expiries: u8,
+    /// Moves that have begun.
+    pub moves: u8,
+    /// Moves that were undone.
+    pub undos: u8,
     /// How often the router has forgotten everything.
     pub router_resets: u8,
     /// Whether it did so between the client's acknowledged write and its first read.
@@ -214,6 +218,11 @@ impl Ledger {
         let renamed = MEMBERS.map(|member| (sets >> member.0 & 0x0101_0101) << name(member).0);
         let rest = u32::from_le_bytes([self.router_resets, self.reset_within_session.into(), low, high]);
         hasher.write_u64(u64::from(renamed.iter().sum::<u32>()) << 32 | u64::from(rest));
+        // The newcomer is in none of the renamed sets.
+        let of_moves = (self.moves, self.undos, sets >> NEWCOMER.0 & 0x0101_0101);
+        if of_moves != (0, 0, 0) {
+            of_moves.hash(&mut hasher);
+        }
         for ack in &self.acks {
             name(ack.node).hash(&mut hasher);
         }

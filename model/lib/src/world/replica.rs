@@ -7,8 +7,8 @@ use crate::transitions::action::{Loss, StoreAfterCrash};
 use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
 use katakv_core::{
-    Config, Effect, EntryId, Epoch, Input, MemLog, MemStore, Message, Node, NodeId, Promise, Sound, Timer,
-    rebuild, recover, step,
+    Config, Effect, EntryId, Epoch, Input, MemLog, MemStore, Message, Node, NodeId, Promise, Regroup, Sound,
+    Timer, rebuild, recover, step,
 };
 use std::sync::Arc;
 
@@ -53,6 +53,11 @@ pub enum Event {
     Tick,
 }
 
+/// The start id of a replica until its disk is lost or goes back. A crash alone needs no new one.
+pub fn first_start_id(node: NodeId) -> u64 {
+    (u64::from(node.0) + 1) * 1000
+}
+
 impl Replica {
     /// A replica with an empty disk, at its first start. Synced records may be damaged only if the disk is
     /// `corruptible`.
@@ -77,6 +82,13 @@ impl Replica {
             digests: [0; 2],
         }
         .with_digests()
+    }
+
+    /// The same replica after its first input in a scope with moves, and with the record of that synced.
+    pub(crate) fn moving(&self, first: Regroup) -> Replica {
+        let (replica, _) = self.after(&Sound, &Event::Input(Input::Regroup(first)));
+        let records = replica.disk.unsynced().len() as u32;
+        replica.after(&Sound, &Event::Input(Input::Synced(records))).0
     }
 
     /// The protocol's state.
@@ -192,22 +204,22 @@ impl Replica {
         };
         let mut found = self.disk.crash(usize::from(keep));
         rules.edit_recovery(&mut found);
+        let start_id = self.node.start_id();
         match found.finish(*self.node.config(), store, effects) {
             Ok(node) => self.node = node,
             // It would stay down. The finding is reported, so its old state is as good as any.
             Err(_) => self.refused = true,
         }
-        self.connect(rules, effects);
+        self.connect(rules, start_id, effects);
     }
 
     /// It has restarted, and connects to its peers.
-    fn connect(&mut self, rules: &DynRules, effects: &mut Vec<Effect>) {
-        let config = *self.node.config();
-        for peer in config
-            .peers
-            .into_iter()
-            .filter(|_| config.limits.recall_attempts > 0)
-        {
+    fn connect(&mut self, rules: &DynRules, start_id: Option<u64>, effects: &mut Vec<Effect>) {
+        if let Some(start_id) = start_id {
+            self.node.allow_moves(start_id);
+        }
+        let asks = self.node.config().limits.recall_attempts > 0;
+        for peer in self.node.peers().filter(|_| asks) {
             rules.step(&mut self.node, Input::Connected { peer }, effects);
         }
     }
@@ -231,10 +243,11 @@ impl Replica {
         });
         rules.edit_recovery(&mut found);
         self.flushed = MemStore::default();
+        let start_id = self.node.start_id().map(|start_id| start_id + 100 * rebuild_id);
         self.node = found
             .finish(config, MemStore::default(), effects)
             .expect("an empty store is never ahead");
-        self.connect(rules, effects);
+        self.connect(rules, start_id, effects);
     }
 
     /// Computes two digests that do not contain any replica's id: one with the peers in their order, one with
@@ -256,6 +269,12 @@ impl Replica {
             (self.timer, findings, self.clock_ms),
         ));
         let mut names = self.node.without_data();
+        if names.start_id().is_some() {
+            // Entries name replicas, so a scope with moves renames nothing.
+            let whole = (&names, self.disk.digest_renamed(|id| id), without_names);
+            self.digests = [digest(&whole), digest(&(true, whole))];
+            return self;
+        }
         names.rename_nodes(as_seen(first));
         let disk = |one| self.disk.digest_renamed(as_seen(one));
         let in_order = mix([digest(&names), disk(first), without_names]);

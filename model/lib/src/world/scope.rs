@@ -68,7 +68,7 @@ pub struct Scope {
     /// Heartbeat timeouts.
     pub heartbeats: u8,
     /// Election timeouts, in all, where a replica asks for pre-votes first: it may ask again and again in one
-    /// epoch. Without pre-votes, `epochs` bounds them.
+    /// epoch. Without pre-votes, `epochs` bounds them. With `moves`, also those of replicas that may not campaign.
     pub pre_votes: u8,
     /// Leadership transfers, to either follower by name. A leader that may choose chooses one of them.
     pub transfers: u8,
@@ -87,6 +87,15 @@ pub struct Scope {
     pub losses: (u8, &'static [Loss]),
     /// Whether the next disk may be lost before that. This is beyond the promises, and shows why.
     pub losses_at_once: bool,
+    /// Moves of a replica to the one node of four that is no member. They need `symmetry=false`.
+    pub moves: u8,
+    /// The ids of the replicas that may leave.
+    #[serde(deserialize_with = "leaked")]
+    pub leaving: &'static [u8],
+    /// How often a move is undone.
+    pub undos: u8,
+    /// How far the first move is when the scope begins, if it has begun. What it has spent of the budgets is spent.
+    pub stage: Option<Stage>,
     /// Retries of idempotent writes.
     pub retries: u8,
     /// Clients that register besides the one that writes.
@@ -150,6 +159,17 @@ pub enum Start {
     Registered,
 }
 
+/// How far a move is. The first of `leaving` leaves, and replica 0 leads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Stage {
+    /// The newcomer has caught up, and the leader has just appended the entry from which both groups decide.
+    Joint,
+    /// The leader has just appended the last entry.
+    Last,
+    /// That is committed. The replica that has left does not know it.
+    Finished,
+}
+
 /// What ends a search early. Random walks end only this way.
 #[derive(Clone, Copy, Debug)]
 pub struct Stop {
@@ -211,6 +231,10 @@ impl Scope {
         no_ops: false,
         losses: (0, &[]),
         losses_at_once: false,
+        moves: 0,
+        leaving: &[2],
+        undos: 0,
+        stage: None,
         retries: 0,
         registrations: 0,
         client: None,
@@ -275,6 +299,22 @@ impl Scope {
             (
                 writes <= 8 && self.reads.max(script.1) <= 8,
                 "a scope has at most 8 writes and 8 reads",
+            ),
+            (
+                self.moves == 0 || (!self.symmetry && self.router.is_none()),
+                "`moves` need symmetry=false, and no `router`",
+            ),
+            (
+                self.moves > 0 || (self.undos == 0 && self.stage.is_none()),
+                "`undos` and a `stage` need `moves`",
+            ),
+            (
+                self.stage.is_none()
+                    || (self.start != Start::Fresh && matches!(self.leaving, [1 | 2, ..]))
+                    || (self.start != Start::Fresh
+                        && self.stage == Some(Stage::Joint)
+                        && self.leaving.first() == Some(&0)),
+                "a `stage` needs a `start` with a leader, and `leaving` begins with 1 or 2, or with 0 at stage=Joint",
             ),
             ((1..=100).contains(&self.epochs), "a scope has 1 to 100 `epochs`"),
             (!self.batches.contains(&0), "each of the `batches` has a write"),

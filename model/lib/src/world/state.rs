@@ -7,6 +7,7 @@
 //! Only those renamings are tried that sort the replicas by a signature without names. Mostly that is a
 //! single one.
 
+use crate::transitions::system::NEWCOMER;
 use crate::world::client::Client;
 use crate::world::digest::{digest, mix};
 use crate::world::ledger::Ledger;
@@ -23,6 +24,8 @@ use std::sync::Arc;
 pub struct State {
     /// The three replicas, by id.
     pub replicas: [Arc<Replica>; REPLICAS],
+    /// The replica on [`NEWCOMER`], in scopes with moves.
+    pub newcomer: Option<Arc<Replica>>,
     /// The messages in flight.
     pub network: Network,
     /// What clients were answered, and the budgets.
@@ -41,7 +44,27 @@ pub struct State {
 impl State {
     /// One replica.
     pub fn replica(&self, node: NodeId) -> &Replica {
-        &self.replicas[usize::from(node.0)]
+        self.find(node).expect("it is a replica")
+    }
+
+    /// The same, if `node` is a replica.
+    pub(crate) fn find(&self, node: NodeId) -> Option<&Arc<Replica>> {
+        match node {
+            NEWCOMER => self.newcomer.as_ref(),
+            founder => self.replicas.get(usize::from(founder.0)),
+        }
+    }
+
+    /// Every replica, in the order of their ids.
+    pub fn all(&self) -> impl Iterator<Item = &Arc<Replica>> + Clone {
+        self.replicas.iter().chain(&self.newcomer)
+    }
+
+    pub(crate) fn replace(&mut self, replica: Arc<Replica>) {
+        match replica.node().id() {
+            NEWCOMER => self.newcomer = Some(replica),
+            founder => self.replicas[usize::from(founder.0)] = replica,
+        }
     }
 
     pub(crate) fn ledger_mut(&mut self) -> &mut Ledger {
@@ -109,8 +132,9 @@ impl State {
             let exchanged = usize::from(name(first) > name(second));
             replicas[usize::from(name(config.id).0)] = replica.digests()[exchanged];
         }
+        let newcomer = self.newcomer.as_ref().map_or(0, |replica| replica.digests()[0]);
         let read_by_properties = mix([
-            mix(replicas),
+            mix(replicas) ^ newcomer,
             self.ledger_digest,
             self.ledger.digest_renamed(name),
             self.client.as_ref().map_or(0, digest),

@@ -57,13 +57,16 @@ pub(super) struct Layout {
     /// The upper edge of the legend.
     pub(super) legend: i32,
     first_lane: i32,
+    /// How many lanes are of replicas.
+    replicas: i32,
 }
 
 impl Layout {
     pub(super) fn of(trace_steps: &TraceSteps) -> Layout {
         let clients = if trace_steps.has_client { CLIENT_LANE } else { 0 };
         let first_lane = MARGIN + NUMBERS + clients + 14;
-        let width = first_lane + REPLICA_WIDTH * 3 + DESCRIPTIONS + MARGIN;
+        let replicas = trace_steps.members.len() as i32;
+        let width = first_lane + REPLICA_WIDTH * replicas + DESCRIPTIONS + MARGIN;
         let letters = ((width - 2 * MARGIN) * 10 / LETTER_WIDTH_TENTHS) as usize;
         let title = wrap(&trace_steps.title, letters * 2 / 3);
         let about = wrap(&trace_steps.about, letters);
@@ -94,6 +97,7 @@ impl Layout {
             about,
             legend,
             first_lane,
+            replicas,
         }
     }
 
@@ -101,13 +105,13 @@ impl Layout {
     pub(super) fn lane(&self, node: NodeId) -> i32 {
         match node {
             CLIENT => MARGIN + NUMBERS + CLIENT_LANE / 2,
-            NodeId(place) => self.first_lane + REPLICA_WIDTH * i32::from(place),
+            NodeId(place) => self.first_lane + REPLICA_WIDTH * i32::from(place).min(self.replicas - 1),
         }
     }
 
     /// Where the descriptions begin.
     pub(super) fn descriptions(&self) -> i32 {
-        self.first_lane + REPLICA_WIDTH * 3 - 4
+        self.first_lane + REPLICA_WIDTH * self.replicas - 4
     }
 }
 

@@ -11,7 +11,6 @@ mod shapes;
 
 use super::text::escape;
 use super::trace_steps::{BandRole, TraceSteps};
-use crate::transitions::system::MEMBERS;
 use crate::world::client::CLIENT;
 use layout::{HEAD_HEIGHT, LINE, Layout, MARGIN, REPLICA_WIDTH, TO_DISK, TO_MEMORY};
 pub use shapes::{Point, Svg};
@@ -34,7 +33,7 @@ pub fn picture(trace_steps: &TraceSteps) -> String {
     }
     svg.bands(&layout, trace_steps);
     let first = layout.rows.first().map_or(0, |row| row.top);
-    svg.lanes(&layout, trace_steps.has_client, first);
+    svg.lanes(&layout, trace_steps, first);
     for row in layout
         .rows
         .iter()
@@ -94,7 +93,7 @@ impl Svg {
     /// The names above the lanes.
     fn heads(&mut self, layout: &Layout, trace_steps: &TraceSteps, top: i32) {
         let y = top + HEAD_HEIGHT - 10;
-        for (lane, node) in MEMBERS.into_iter().zip(trace_steps.members) {
+        for (lane, node) in trace_steps.lanes().zip(&trace_steps.members) {
             let x = layout.lane(lane);
             self.label("head", (x - 7, y), &node.to_string());
             self.label("subhead", (x + TO_MEMORY + 6, y), "in memory");
@@ -111,20 +110,20 @@ impl Svg {
         }
     }
 
-    fn lanes(&mut self, layout: &Layout, has_client: bool, top: i32) {
+    fn lanes(&mut self, layout: &Layout, trace_steps: &TraceSteps, top: i32) {
         let bottom = layout.height - MARGIN / 2;
-        let clients = has_client.then_some(CLIENT);
-        for x in MEMBERS.into_iter().chain(clients).map(|node| layout.lane(node)) {
+        let clients = trace_steps.has_client.then_some(CLIENT);
+        for x in trace_steps.lanes().chain(clients).map(|node| layout.lane(node)) {
             self.line("lane", (x, top), (x, bottom));
         }
-        for x in MEMBERS.map(|node| layout.lane(node) + TO_DISK) {
+        for x in trace_steps.lanes().map(|node| layout.lane(node) + TO_DISK) {
             self.line("disk", (x, top), (x, bottom));
         }
     }
 
     /// The role of each replica, from step to step.
     fn bands(&mut self, layout: &Layout, trace_steps: &TraceSteps) {
-        for (place, node) in MEMBERS.into_iter().enumerate() {
+        for (place, node) in trace_steps.lanes().enumerate() {
             let x = layout.lane(node);
             let mut rows = layout.rows.iter();
             for steps in trace_steps

@@ -5,7 +5,7 @@ use super::shapes::Svg;
 use crate::diagram::changes::{Change, Kind};
 use crate::diagram::text::{escape, shortened};
 use crate::diagram::trace_steps::DrawnStep;
-use crate::transitions::system::MEMBERS;
+use crate::world::client::CLIENT;
 
 /// Letters of a change in memory, and on the disk.
 const MEMORY_LETTERS: usize = 12;
@@ -17,7 +17,7 @@ impl Svg {
         self.label("number end", (MARGIN + 22, y), &number.to_string());
         let y = self.lines("description", (x, y), LINE, &row.description);
         self.lines("notes", (x, y), LINE, &row.sends);
-        if let Some(node) = step.node.filter(|node| MEMBERS.contains(node)) {
+        if let Some(node) = step.node.filter(|node| *node != CLIENT) {
             self.dot("here", (layout.lane(node), row.arrives));
             self.changes(layout.lane(node), row.changes, &step.changes);
         }

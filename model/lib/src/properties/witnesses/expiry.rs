@@ -37,7 +37,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "the clock of a leader is behind its log",
         "log time is monotonic",
         |_, state| {
-            let mut replicas = state.replicas.iter().filter(|replica| replica.node().serving());
+            let mut replicas = state.all().filter(|replica| replica.node().serving());
             replicas.any(|replica| replica.clock_ms() < replica.node().store().clock_ms())
         },
     ),

@@ -10,6 +10,7 @@ mod elections;
 mod expiry;
 mod logs;
 mod lost;
+mod moves;
 mod reads;
 mod rebuilds;
 mod retries;
@@ -69,6 +70,7 @@ static ALL: LazyLock<Vec<&'static Witness>> = LazyLock::new(|| {
         lost::WITNESSES,
         rebuilds::WITNESSES,
         expiry::WITNESSES,
+        moves::WITNESSES,
     ];
     parts.into_iter().flatten().collect()
 });

@@ -30,7 +30,13 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_step(
         "a replica finds out that its disk has gone back",
         "forgotten promises never count",
-        |step| step.becomes_learner() && matches!(step.delivered(), Some((_, _, Message::Promised { .. }))),
+        |step| {
+            step.becomes_learner()
+                && matches!(
+                    step.delivered(),
+                    Some((_, _, Message::Promised { .. } | Message::PromisedAmong { .. }))
+                )
+        },
     ),
     Witness::in_step(
         "a new replica finds that its cluster has begun",

@@ -101,7 +101,7 @@ pub(super) const ALL: &[Fault] = &[
         |step| {
             let state = &step.transition.state;
             let is_cut_off = |node: NodeId| state.replica(node).node().epoch() == Epoch::ZERO;
-            let nodes = state.replicas.iter().map(|replica| replica.node());
+            let nodes = state.all().map(|replica| replica.node());
             nodes.clone().any(|node| is_cut_off(node.id())) && nodes.clone().any(|node| node.commit().0 > 0)
         },
     ),
@@ -111,12 +111,11 @@ pub(super) const ALL: &[Fault] = &[
             let at = step.action.node();
             let leads = |state: &State, node: NodeId| {
                 state
-                    .replicas
-                    .get(usize::from(node.0))
+                    .find(node)
                     .is_some_and(|replica| matches!(replica.node().role(), Role::Leader(_)))
             };
             leads(step.before, at)
-                && step.before.replicas.iter().any(|other| {
+                && step.before.all().any(|other| {
                     other.node().serving() && other.node().epoch() > step.before.replica(at).node().epoch()
                 })
         },

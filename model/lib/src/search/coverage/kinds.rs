@@ -40,7 +40,7 @@ kinds! {
     /// Messages between replicas.
     MessageKind of Message {
         PreVote, PreVoted, RequestVote, Vote, Append, Appended, Rejected, Snapshot, Confirm, Confirmed,
-        TimeoutNow, LearnerAppended, LearnerRejected, Restarted, Promised,
+        TimeoutNow, LearnerAppended, LearnerRejected, Restarted, Promised, PromisedAmong, Dismissed,
     }
 }
 
@@ -56,7 +56,7 @@ kinds! {
 
 kinds! {
     /// Entries.
-    EntryKind of Payload { Barrier, Op, Transaction, Promote, Register, Idempotent, Expire, }
+    EntryKind of Payload { Barrier, Op, Transaction, Promote, Register, Idempotent, Expire, Group, }
 }
 
 kinds! {
@@ -106,6 +106,7 @@ kinds! {
         Compact = Action::Compact { .. },
         Transfer = Action::Transfer { .. },
         StepDown = Action::StepDown { .. },
+        Regroup = Action::Regroup { .. },
         NoOp = Action::NoOp { .. },
         LoseDisk = Action::Lose { loss: Loss::Disk, .. },
         LoseRecord = Action::Lose { loss: Loss::Record, .. },

@@ -172,8 +172,7 @@ impl Coverage {
 
     /// Marks the entries that a replica applies.
     fn entries(&self, step: &Step<'_>) {
-        let after = &step.transition.state.replicas;
-        for (before, after) in step.before.replicas.iter().zip(after) {
+        if let Some((before, after)) = step.replica() {
             let log = after.node().log();
             let applied = before.node().applied().index.next().0..=after.node().applied().index.0;
             for entry in applied.filter_map(|index| log.entry(Index(index))) {

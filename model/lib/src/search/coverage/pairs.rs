@@ -137,6 +137,17 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
         ],
         "the core's random walks repeat messages among all of these; a search would take hours",
     ),
+    (
+        "move",
+        &["delete", "conditional write", "another client", "batch"],
+        "a move carries entries and snapshots, whatever is in them; the simulation has all of these among moves",
+    ),
+    (
+        "move",
+        &["damaged record", "repeated messages", "leadership transfer"],
+        "four nodes with these are too many states; a leader that leaves transfers its leadership in `move-leader`, \
+         and the simulation has damage and transfers among moves",
+    ),
 ];
 
 /// Every feature, and whether `scope` has it.
@@ -189,6 +200,10 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         losses_at_once: _,
         retries: _,
         registrations,
+        moves,
+        leaving: _,
+        undos: _,
+        stage: _,
     } = scope;
     let Limits {
         // Bounds of queues, windows and messages: a small one only lets more happen in a small scope.
@@ -238,6 +253,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         ("leader that steps down", *quorum_heartbeats > 0 || *sick),
         ("quarantine", *quarantine),
         ("recall", *recall_attempts > 0),
+        ("move", *moves > 0),
     ]
 }
 

@@ -2,7 +2,8 @@
 //! them.
 //!
 //! A state is *recovered* if a leader serves that has every write acknowledged at quorum, the other two
-//! follow it and have applied all that it has, and all three are voters. Every state of a scope must lead to
+//! follow it and have applied all that it has, and all three are voters. No move is in progress, and a fourth node
+//! has no data. Every state of a scope must lead to
 //! such a state by *fair* steps alone: deliveries, syncs and timeouts; no crash, no client.
 //!
 //! The search records the scope's graph, every state and every edge, and walks it backwards from the

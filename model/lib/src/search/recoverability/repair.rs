@@ -50,7 +50,7 @@ impl Repair<'_> {
                 return Some(timers);
             }
             let fired = nearest.iter().flat_map(|state| {
-                let timeouts = state.replicas.iter().map(|replica| Action::Timeout {
+                let timeouts = state.all().map(|replica| Action::Timeout {
                     node: replica.node().id(),
                     timer: replica.timer(),
                 });
@@ -96,7 +96,7 @@ impl Repair<'_> {
     }
 
     fn is_recovered(&self, state: &State) -> bool {
-        let nodes = || state.replicas.iter().map(|replica| replica.node());
+        let nodes = || state.all().map(|replica| replica.node());
         nodes().any(|leader| {
             let has_write = |ack| properties::holds_write(self.system, state, leader.log(), ack);
             let mut promised = state
@@ -106,7 +106,11 @@ impl Repair<'_> {
                 .filter(|ack| ack.level != AckLevel::Leader);
             leader.serving()
                 && promised.all(has_write)
+                && leader.members().moving.is_none()
                 && nodes().all(|node| {
+                    if !leader.members().contains(node.id()) {
+                        return node.is_vacant();
+                    }
                     node.leader() == Some(leader.id())
                         && node.epoch() == leader.epoch()
                         && node.applied() == leader.log().last()

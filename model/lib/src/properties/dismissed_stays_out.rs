@@ -1,0 +1,65 @@
+use super::queries::{MemNode, nodes};
+use super::steps::StepProperty;
+use crate::transitions::step::Step;
+use katakv_core::{Log, Message, Role};
+
+pub(super) const PROPERTY: StepProperty = StepProperty {
+    name: "a dismissed replica neither wins nor disturbs",
+    description: "Once a group without a replica is committed, that replica wins no election in that entry's epoch or a later \
+        one, and its questions bring no voter that knows of it into another epoch. A replica removes its data only if such \
+        a group is committed.",
+    source: "Ongaro's thesis, §4.2.3: disruptive servers",
+    violation: "a dismissed replica has won an election or has ended an epoch, or a member has removed its data",
+    holds: |system, step| system.scope.moves == 0 || !(wins(step) || disturbs(step) || leaves_unasked(step)),
+};
+
+/// Whether `voter` knows that `other` is no member: it has committed a group without it, which `other` has not heard of.
+pub(super) fn has_dismissed(voter: &MemNode, other: &MemNode) -> bool {
+    let is_news = |group: &katakv_core::Group| {
+        let own = other.group().filter(|own| own.members.contains(other.id()));
+        !group.members.contains(other.id()) && own.is_none_or(|own| own.at < group.at)
+    };
+    voter.membership().is_voter() && voter.committed_group().is_some_and(is_news)
+}
+
+fn wins(step: &Step<'_>) -> bool {
+    let Some((before, after)) = step
+        .replica()
+        .map(|(before, after)| (before.node(), after.node()))
+    else {
+        return false;
+    };
+    let is_too_late = |voter: &MemNode| {
+        let epoch = voter
+            .committed_group()
+            .and_then(|group| voter.log().epoch_at(group.at));
+        has_dismissed(voter, after) && epoch <= Some(after.epoch())
+    };
+    let leads = |node: &MemNode| matches!(node.role(), Role::Leader(_));
+    leads(after) && !leads(before) && nodes(step.before).any(is_too_late)
+}
+
+fn disturbs(step: &Step<'_>) -> bool {
+    let Some((from, to, Message::PreVote { .. } | Message::RequestVote { .. } | Message::Restarted { .. })) =
+        step.delivered()
+    else {
+        return false;
+    };
+    let [voter, other] = [to, from].map(|node| step.before.replica(node).node());
+    // While it has a later group that is not committed, it does not know who is a member.
+    let knows = has_dismissed(voter, other) && voter.group() == voter.committed_group();
+    knows && step.transition.state.replica(to).node().epoch() > voter.epoch()
+}
+
+/// A voter is dismissed, although the last committed group has it, and its own log shows that.
+fn leaves_unasked(step: &Step<'_>) -> bool {
+    let Some((_, to, Message::Dismissed { .. })) = step.delivered() else {
+        return false;
+    };
+    let own = step.before.replica(to).node();
+    let last = nodes(step.before)
+        .filter_map(MemNode::committed_group)
+        .max_by_key(|group| group.at);
+    let is_member = last.is_none_or(|group| group.members.counts(to) && own.log().last().index >= group.at);
+    step.becomes_learner() && is_member
+}
