@@ -11,7 +11,7 @@
 //! # Ok::<(), katakv::AddressError>(())
 //! ```
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize, Serializer};
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -51,7 +51,8 @@ impl Address {
     }
 
     /// Whether the system chooses the port, so that any number of servers may have this address.
-    pub(crate) fn is_any_port(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_any_port(&self) -> bool {
         match self {
             Address::Ip(address) => address.port() == 0,
             Address::Name(_, port) => *port == 0,
@@ -63,6 +64,12 @@ impl Address {
 impl From<SocketAddr> for Address {
     fn from(address: SocketAddr) -> Address {
         Address::Ip(address)
+    }
+}
+
+impl Serialize for Address {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.to_string())
     }
 }
 

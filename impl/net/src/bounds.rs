@@ -22,7 +22,7 @@ pub const MEMORY_KEPT_FOR: Duration = Duration::from_millis(250);
 /// How long a new connection may take to send its hello.
 pub const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a program of an unknown version has to read the greeting, before its connection is closed.
-pub(crate) const LAST_WORDS_TIMEOUT: Duration = Duration::from_millis(200);
+pub const LAST_WORDS_TIMEOUT: Duration = Duration::from_millis(200);
 /// How long a client may take to complete a request that it has begun to send.
 pub const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a connection may take to accept what is sent to it.

@@ -35,8 +35,8 @@ pub enum ConnectionError {
     /// It says that it is a node, and its certificate is that of somebody else.
     #[error("it says that it is {from}, but its certificate is that of {holder}")]
     Impostor { from: NodeId, holder: Holder },
-    /// It says that it is a node, but that node shares no partition with this one. Correct the configuration
-    /// of one of them.
+    /// It says that it is a node, but that node was removed, or shares no partition with this one. Stop it, or correct
+    /// the configuration of one of them.
     #[error("{0} is not a peer")]
     NotAPeer(NodeId),
     /// Too many connections of its kind are open.

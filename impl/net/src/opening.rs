@@ -7,7 +7,7 @@ use crate::error::ConnectionError;
 use katakv_client::security::{Credentials, Holder};
 use katakv_client::stream::{self, Socket, WriteHalf};
 use katakv_client::wire::frame::{self, FrameError};
-use katakv_client::wire::greeting::{FIRST, Greeting, OPENING_BYTES_MAX, UPGRADES};
+use katakv_client::wire::greeting::{FIRST, Greeting, OPENING_BYTES_MAX, REQUEST_BYTES_MAX, UPGRADES};
 use katakv_client::wire::{Hello, UpgradeFrame, UpgradeReply};
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::time::timeout;
@@ -82,7 +82,7 @@ async fn read(
         decoded => decoded?,
     };
     Greeting::OWN.agree(greeting)?;
-    let Some(second) = frame::read_any(reader, OPENING_BYTES_MAX).await? else {
+    let Some(second) = frame::read_any(reader, REQUEST_BYTES_MAX).await? else {
         return Ok(None);
     };
     let purpose = match second.version {

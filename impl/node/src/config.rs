@@ -1,13 +1,14 @@
 //! The configuration of one node.
 
 use super::driver::DriverConfig;
+use super::driver::layout_file::{self, Saved};
 use super::error::ServeError;
 use super::event_log::EventLogConfig;
 use katakv_client::Address;
-use katakv_client::placement::Nodes;
+use katakv_client::placement::{Layout, Nodes};
 use katakv_client::security::{Credentials, Holder, SecuritySettings};
 use katakv_client::wire::ClusterId;
-use katakv_core::{Limits, NodeId, PARTITIONS, Partition};
+use katakv_core::{Limits, NodeId, PARTITIONS, Partition, REPLICAS};
 use katakv_net::capacity::ConnectionBounds;
 use katakv_platform as platform;
 use katakv_storage::store::MEMTABLE_BYTES_MAX;
@@ -46,7 +47,7 @@ pub struct ServerConfig {
     pub cluster: ClusterId,
     /// Which of `nodes` it is.
     pub id: NodeId,
-    /// The nodes of the cluster, as they reach each other.
+    /// The nodes of the cluster, as they reach each other, and the placement with which it has begun.
     pub nodes: Nodes,
     /// Where it listens for peers and clients. If this is empty, at its own address in `nodes`.
     pub listen: Vec<Address>,
@@ -146,7 +147,9 @@ impl ServerConfig {
         self.driver().check()?;
         let is_on_network = |address: &Address| !matches!(address, Address::Unix(_));
         let count = self.redis_nodes.len();
-        if count != 0 && (count != self.nodes.addresses.len() || !self.redis_nodes.iter().all(is_on_network))
+        if count != 0
+            && (!(self.redis_nodes_min()..=self.nodes.addresses.len()).contains(&count)
+                || !self.redis_nodes.iter().all(is_on_network))
         {
             return Err(ServeError::RedisNodes);
         }
@@ -173,6 +176,44 @@ impl ServerConfig {
             return Err(ServeError::ReserveTooSmall { reserve_bytes, min });
         }
         Ok(())
+    }
+
+    /// For how many nodes `redis_nodes` must have addresses. Those that were added have their own.
+    fn redis_nodes_min(&self) -> usize {
+        match layout_file::read(&self.data) {
+            Ok(Some(_)) => REPLICAS,
+            _ => self.nodes.addresses.len(),
+        }
+    }
+
+    /// What the node knows of its cluster when it starts. If its directory says under which placement it was initialized, that
+    /// replaces the one in `nodes`, and addresses that `nodes` lacks are added.
+    ///
+    /// # Errors
+    /// The file `layout` cannot be read.
+    #[doc(hidden)]
+    pub fn read_layout(&mut self) -> Result<Layout, ServeError> {
+        let Some(Saved {
+            initialized_under,
+            layout,
+        }) = layout_file::read(&self.data)?
+        else {
+            return Ok(Layout::of(&self.nodes));
+        };
+        let saved = layout.to_nodes().addresses.into_iter().zip(0..);
+        let address = |(saved, id): (Address, u8)| {
+            let configured = self
+                .nodes
+                .addresses
+                .get(usize::from(id))
+                .filter(|_| !layout.is_removed(NodeId(id)));
+            configured.cloned().unwrap_or(saved)
+        };
+        self.nodes = Nodes {
+            addresses: saved.map(address).collect(),
+            placement: initialized_under,
+        };
+        Ok(layout)
     }
 
     /// Each quarter of the reserve has room for what the node may write before it looks at the disk again:
@@ -207,7 +248,7 @@ impl ServerConfig {
         })
     }
 
-    /// Whether this node holds `partition`.
+    /// Whether this node held `partition` when it was initialized.
     #[doc(hidden)]
     pub fn holds(&self, partition: Partition) -> bool {
         self.nodes.placement.holds(self.id, partition)

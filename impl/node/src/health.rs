@@ -4,7 +4,7 @@
 use super::bounds;
 use super::disk_space::DiskSpace;
 use super::metrics::Metrics;
-use super::peer_connection::PeerConnection;
+use super::peers::Peers;
 use katakv_client::clock::Clock;
 use katakv_client::wire::health::{HealthAnswer, HealthQuestion};
 use katakv_core::{Ailment, Diagnosis, NodeId, Vitals};
@@ -29,7 +29,7 @@ pub enum PeerHealth {
 
 #[derive(Debug, Default)]
 pub struct Health {
-    peers: Vec<Arc<PeerConnection>>,
+    peers: Peers,
     disk_space: Arc<DiskSpace>,
     pub clock: Arc<Clock>,
     /// Of the log and the store, once they are open.
@@ -41,7 +41,7 @@ pub struct Health {
 }
 
 impl Health {
-    pub fn new(peers: Vec<Arc<PeerConnection>>, disk_space: Arc<DiskSpace>) -> Health {
+    pub fn new(peers: Peers, disk_space: Arc<DiskSpace>) -> Health {
         Health {
             peers,
             disk_space,
@@ -78,29 +78,31 @@ impl Health {
     }
 
     pub fn of(&self, peer: NodeId) -> PeerHealth {
-        let connection = self.peers.iter().find(|connection| connection.peer == peer);
+        let connection = self.peers.get(peer);
         connection.map_or(PeerHealth::Silent, |connection| connection.health())
     }
 
-    /// Each node that shares a partition with this one.
+    /// Each node to which this one connects.
     pub fn peers(&self) -> impl Iterator<Item = (NodeId, PeerHealth)> {
         self.peers
-            .iter()
+            .all()
+            .into_iter()
             .map(|connection| (connection.peer, connection.health()))
     }
 
     /// Whether one of these replicas is a fit peer.
-    fn has_fit_peer(&self, replicas: &[NodeId]) -> bool {
-        replicas.iter().any(|peer| self.of(*peer) == PeerHealth::Fit)
+    fn has_fit_peer(&self, replicas: impl IntoIterator<Item = NodeId>) -> bool {
+        replicas.into_iter().any(|peer| self.of(peer) == PeerHealth::Fit)
     }
 
     /// The same, or none of them answers: then this node is the one that is cut off, and they may well be fit.
     pub(crate) fn may_have_fit_peer(&self, replicas: &[NodeId]) -> bool {
-        self.has_fit_peer(replicas) || replicas.iter().all(|peer| self.of(*peer) == PeerHealth::Silent)
+        self.has_fit_peer(replicas.iter().copied())
+            || replicas.iter().all(|peer| self.of(*peer) == PeerHealth::Silent)
     }
 
     /// Whether this node is sick, and another one of these replicas can do its work.
-    pub(crate) fn leaves_work_to(&self, replicas: &[NodeId]) -> bool {
+    pub(crate) fn leaves_work_to(&self, replicas: impl IntoIterator<Item = NodeId>) -> bool {
         self.ailment().is_some() && self.has_fit_peer(replicas)
     }
 
@@ -142,7 +144,10 @@ impl Health {
         let mut had_wrong_clock = false;
         loop {
             ticks.tick().await;
-            self.peers.iter().for_each(|peer| peer.ask(self.question()));
+            self.peers
+                .all()
+                .into_iter()
+                .for_each(|peer| peer.ask(self.question()));
             self.examine();
             let error_ms = self.clock.error_ms();
             let has_wrong_clock = error_ms.unsigned_abs() > CLOCK_ERROR_MAX_MS;
@@ -167,7 +172,8 @@ impl Health {
     pub(crate) fn examine(&self) {
         let peers = self
             .peers
-            .iter()
+            .all()
+            .into_iter()
             .filter_map(|peer| Some(peer.last_answer()?.vitals));
         let symptom = self.vitals().symptom(&peers.collect::<Vec<_>>());
         let before = self.ailment();

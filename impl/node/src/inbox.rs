@@ -5,7 +5,9 @@
 
 use super::gather::Gather;
 use super::reply_slot::{ReplySlot, Responder};
-use katakv_client::wire::{ClientReply, ClientRequest, DiskUsage, PartitionStatus, PeerFrame, Status};
+use katakv_client::wire::{
+    ClientReply, ClientRequest, DiskUsage, LayoutChange, PartitionStatus, PeerFrame, Status, UpgradeReply,
+};
 use katakv_core::{NodeId, Partition, Reply, RequestId};
 use katakv_net::handle::ConnectionHandle;
 use katakv_storage::wal::{GroupResult, Synced};
@@ -31,6 +33,8 @@ pub enum Event {
         request: ClientRequest,
         reply_slot: ReplySlot,
     },
+    /// An operator wants a change that the leader of this partition makes.
+    ChangeLayout(Partition, LayoutChange, oneshot::Sender<ChangeResult>),
     /// Add the state of the worker's partitions.
     Gather(Arc<Gather>),
     /// The page of a scan was read.
@@ -45,6 +49,9 @@ pub enum Event {
     /// The worker has to end.
     Stop,
 }
+
+/// The reply to an operator, if the worker does not make a change.
+pub type ChangeResult = Result<(), UpgradeReply>;
 
 /// Sends events to the workers. It never blocks. Once the workers have ended, it does nothing.
 #[derive(Clone, Debug)]
@@ -96,6 +103,19 @@ impl Inbox {
             .partition()
             .map_or(0, |partition| self.worker_of(partition));
         self.send(worker, Event::Client { request, reply_slot });
+    }
+
+    pub(crate) fn change_layout(
+        &self,
+        partition: Partition,
+        change: LayoutChange,
+    ) -> oneshot::Receiver<ChangeResult> {
+        let (sender, result) = oneshot::channel();
+        self.send(
+            self.worker_of(partition),
+            Event::ChangeLayout(partition, change, sender),
+        );
+        result
     }
 
     /// Replies with the node's status, once every worker has added its partitions.

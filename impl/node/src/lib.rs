@@ -7,6 +7,7 @@
 //! - `snapshots` sends and receives snapshots page by page.
 //! - `event_log` records what the node does; `metrics`, `worker_progress` and `gather` are for operators.
 //! - `health` knows whether this node and its peers can do their duty.
+//! - `peers` follows the layout of the cluster, and `rates` limits how fast a partition moves.
 //! - `upgrade` has the version that the node uses.
 //! - `config`, `bounds` and `disk_space` are its limits, `error` says why it ends.
 
@@ -26,6 +27,8 @@ pub mod inbox;
 pub mod lockstep;
 pub mod metrics;
 pub mod peer_connection;
+pub mod peers;
+pub(crate) mod rates;
 pub(crate) mod reply_slot;
 pub mod service;
 pub mod snapshots;

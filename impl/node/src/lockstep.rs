@@ -1,6 +1,6 @@
 //! A node that does nothing until it is told: the driver, its log and its stores, without sockets and clocks.
 //!
-//! The conformance suite steps three of them beside the model. It calls [`Lockstep`] in its own process, or sends
+//! The conformance suite steps three or four of them beside the model. It calls [`Lockstep`] in its own process, or sends
 //! [`Command`]s to `katakv lockstep`. `specs/conformance.md` has that protocol.
 
 use crate::driver::{Driver, DriverConfig, HandleError, OpenError, OutgoingSnapshot, Output, Replica};
@@ -42,7 +42,7 @@ pub enum Command {
     Sync,
 }
 
-/// One of three nodes.
+/// One of three nodes, or with a higher id a newcomer. That one takes the place of the last in its placement.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Setup {
     pub dir: PathBuf,
@@ -111,7 +111,10 @@ impl Setup {
         DriverConfig {
             cluster: ClusterId(1),
             id: self.id,
-            placement: Placement::THREE_NODES,
+            placement: match self.id {
+                NodeId(0..=2) => Placement::THREE_NODES,
+                newcomer => Placement::all_on([NodeId(0), NodeId(1), newcomer]),
+            },
             limits: self.limits,
             wal: WalConfig {
                 segment_bytes: SEGMENT_BYTES,

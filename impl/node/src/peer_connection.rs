@@ -9,11 +9,14 @@ use super::inbox::Inbox;
 use super::upgrade::Upgrade;
 use crate::service::peer::message_bytes;
 use katakv_client::Address;
+use katakv_client::placement::{KnownLayout, Layout};
 use katakv_client::security::{Credentials, Holder};
 use katakv_client::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
 use katakv_client::wire::greeting::{FIRST, Greeting, UPGRADES};
 use katakv_client::wire::health::{self, HealthAnswer, HealthQuestion};
-use katakv_client::wire::{ClusterId, Hello, NodeFrame, PeerFrame, SnapshotFrame, frame};
+use katakv_client::wire::{
+    ClusterId, Hello, LAYOUT_FOLLOWS, NodeFrame, PeerFrame, PeerNote, SnapshotFrame, frame,
+};
 use katakv_core::{Ailment, NodeId, WireVersion};
 use katakv_net as net;
 use katakv_net::error::ConnectionError;
@@ -41,6 +44,8 @@ pub struct PeerConnection {
     queue: Mutex<Queue>,
     /// The peer has said that its disk is nearly full.
     has_low_disk: AtomicBool,
+    /// The latest layout as a frame, once that has changed. Each connection begins with it.
+    layout: Mutex<Vec<u8>>,
     wake: Notify,
     reachable: Notify,
 }
@@ -61,7 +66,7 @@ struct Queue {
 }
 
 /// A part of a snapshot as it is sent. A page has many rows, so the thread that has read them encodes it.
-pub(crate) struct EncodedPart(Vec<u8>);
+pub(crate) struct EncodedPart(pub(crate) Vec<u8>);
 
 impl EncodedPart {
     pub(crate) fn new(part: SnapshotFrame) -> EncodedPart {
@@ -77,6 +82,7 @@ impl PeerConnection {
             peer,
             queue: Mutex::default(),
             has_low_disk: AtomicBool::new(false),
+            layout: Mutex::default(),
             wake: Notify::new(),
             reachable: Notify::new(),
         }
@@ -123,12 +129,29 @@ impl PeerConnection {
     pub(crate) fn ask(&self, question: HealthQuestion) {
         let mut queue = self.queue.lock();
         if queue.version >= Some(UPGRADES) && queue.frames.len() < bounds::PEER_QUEUE_BYTES_MAX {
-            frame::encode_as(UPGRADES, &mut queue.frames, &question);
+            frame::encode_as(UPGRADES, &mut queue.frames, &PeerNote::Health(question));
             self.wake.notify_one();
         }
     }
 
-    /// The peer's answer to that, if it has answered lately.
+    /// Tells the peer the layout: now, and on each later connection.
+    pub(crate) fn tell(&self, layout: &Layout) {
+        let mut frame = Vec::new();
+        frame::encode_as(UPGRADES, &mut frame, &PeerNote::Layout(layout.clone().into()));
+        *self.layout.lock() = frame;
+        self.send_layout();
+    }
+
+    /// It goes before the messages that wait: the peer may need it to know what they are about.
+    fn send_layout(&self) {
+        let mut queue = self.queue.lock();
+        if queue.version >= Some(UPGRADES) {
+            queue.frames.splice(..0, self.layout.lock().iter().copied());
+            self.wake.notify_one();
+        }
+    }
+
+    /// The peer's answer about its health, if it has answered lately.
     pub(crate) fn last_answer(&self) -> Option<HealthAnswer> {
         let (at, answer) = self.queue.lock().answer?;
         (at.elapsed() < bounds::HEALTH_KNOWN_FOR).then_some(answer)
@@ -153,7 +176,7 @@ impl PeerConnection {
         addr: Address,
         (cluster, own): (ClusterId, NodeId),
         credentials: Option<Credentials>,
-        (upgrade, health): (Arc<Upgrade>, Arc<Health>),
+        (upgrade, health, layout): (Arc<Upgrade>, Arc<Health>, KnownLayout),
         inbox: Inbox,
     ) {
         let security = credentials.map(|credentials| (credentials, Holder::Node(self.peer)));
@@ -175,7 +198,7 @@ impl PeerConnection {
                     let ended = self
                         .serve(
                             open(socket, connect, security.as_ref(), &upgrade),
-                            (&upgrade, &health),
+                            (&upgrade, &health, &layout),
                             &hello,
                         )
                         .await;
@@ -209,17 +232,18 @@ impl PeerConnection {
     async fn serve(
         &self,
         open: impl Future<Output = Result<Opened, ConnectionError>>,
-        (upgrade, health): (&Upgrade, &Health),
+        (upgrade, health, layout): (&Upgrade, &Health, &KnownLayout),
         hello: &Hello,
     ) -> Result<(), ConnectionError> {
         let (reader, writer, version) = open.await?;
         tracing::debug!(peer = %self.peer, %version, "agreed on a version");
         self.queue.lock().version = Some(version);
+        self.send_layout();
         self.ask(health.question());
         tokio::select! {
             biased;
             written = self.write(writer, hello) => written,
-            read = seldom(self.read(reader, health)) => read,
+            read = seldom(self.read(reader, health, layout)) => read,
             () = seldom(self.peer_restarted()) => Err(ConnectionError::Replaced),
             () = seldom(upgrade.outgrows(version)) => Ok(()),
         }
@@ -235,11 +259,20 @@ impl PeerConnection {
         self.reachable.notified().await;
     }
 
-    /// All that the peer says on this connection is how it is. Resolves when the peer closes.
-    async fn read(&self, reader: ReadHalf, health: &Health) -> Result<(), ConnectionError> {
+    /// All that the peer says on this connection is how it is, or that this node is removed. Resolves when the peer closes.
+    async fn read(
+        &self,
+        reader: ReadHalf,
+        health: &Health,
+        layout: &KnownLayout,
+    ) -> Result<(), ConnectionError> {
         let (mut reader, mut byte) = (BufReader::with_capacity(health::BYTES_MAX, reader), [0]);
         while reader.read(&mut byte).await? > 0 {
-            if byte != [health::ANSWER_FOLLOWS] {
+            if byte == [LAYOUT_FOLLOWS] {
+                if let Some(frame) = frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
+                    layout.merge(&frame.decode_as(UPGRADES)?);
+                }
+            } else if byte != [health::ANSWER_FOLLOWS] {
                 self.has_low_disk.store(byte != [0], Ordering::Relaxed);
             } else if let Some(frame) = frame::read_any(&mut reader, health::BYTES_MAX).await? {
                 let answer: HealthAnswer = frame.decode_as(UPGRADES)?;

@@ -90,8 +90,11 @@ impl Upgrade {
             self.until(is_waiting).await;
             let mut pause = ASK_PAUSE_MIN;
             while is_waiting(&self.state()) {
-                let nodes = cluster.versions().await.nodes.into_iter();
-                let nodes: Vec<_> = nodes.map(|node| Some(node.ok()?.state)).collect();
+                let versions = cluster.versions().await;
+                let nodes: Vec<_> = versions
+                    .asked()
+                    .map(|(_, node)| Some(node.as_ref().ok()?.state))
+                    .collect();
                 if let Err(error) = self.change(move |state| state.hear(&nodes)).await {
                     tracing::warn!(%error, "cannot use the new version yet");
                 }

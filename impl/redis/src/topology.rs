@@ -44,6 +44,7 @@ impl RedisNodes {
     /// Where to send commands for `partition`, if another node leads it.
     fn elsewhere(&self, cluster: &Cluster, partition: Partition) -> Option<Server> {
         self.server(
+            cluster,
             cluster
                 .leaders
                 .get(partition)
@@ -56,8 +57,13 @@ impl RedisNodes {
         format!("{:040x}", u64::from(node.0) + 1)
     }
 
-    fn server(&self, node: NodeId, is_up: bool) -> Option<Server> {
-        let (host, port) = match self.addresses.get(usize::from(node.0))? {
+    fn server(&self, cluster: &Cluster, node: NodeId, is_up: bool) -> Option<Server> {
+        let layout = cluster.known.now();
+        let (host, port) = match self
+            .addresses
+            .get(usize::from(node.0))
+            .or_else(|| layout.redis_address(node))?
+        {
             Address::Ip(address) => (address.ip().to_string(), address.port()),
             Address::Name(name, port) => (name.clone(), *port),
             // The configuration rules it out.
@@ -148,7 +154,7 @@ impl Connection {
             }];
         };
         let shard = |partition: Partition| {
-            let mut replicas = gateway.cluster.placement().replicas(partition);
+            let mut replicas = gateway.cluster.known.now().replicas(partition);
             let serving = status.iter().flatten().filter_map(|node| {
                 let replica = node
                     .partitions
@@ -166,7 +172,7 @@ impl Connection {
                 slots: partition.slots(),
                 servers: replicas
                     .into_iter()
-                    .filter_map(|node| nodes.server(node, is_up(node)))
+                    .filter_map(|node| nodes.server(&gateway.cluster, node, is_up(node)))
                     .collect(),
             }
         };

@@ -36,6 +36,10 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
 
 /// Checks what `serve` and `router` check when they start: for the node that the file names, or for all.
 fn check(file: &ConfigFile) -> Result<(), CliError> {
+    if file.nodes().addresses.is_empty() {
+        // The rest depends on what a running node says.
+        return Ok(());
+    }
     let ids: Vec<NodeId> = match file.node.id {
         Some(id) => vec![NodeId(id)],
         None => file.nodes().placement.nodes().collect(),

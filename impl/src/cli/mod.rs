@@ -29,7 +29,7 @@ mod transfer;
 
 pub use exit::Code;
 
-use admin::{backup, check_data, quarantine, status, transfer_leadership, upgrade};
+use admin::{backup, check_data, layout, quarantine, status, transfer_leadership, upgrade};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use data::{await_level, batch, fate, get, scan, session, write};
 use exit::CliError;
@@ -102,6 +102,10 @@ enum Command {
     Session(session::Command),
     Status(status::Args),
     TransferLeadership(transfer_leadership::Args),
+    #[command(subcommand)]
+    Node(layout::NodeCommand),
+    Move(layout::MoveArgs),
+    Balance(layout::BalanceArgs),
     #[command(subcommand)]
     Quarantine(quarantine::Command),
     #[command(subcommand)]
@@ -200,6 +204,9 @@ fn run(command: Command) -> Result<Code, CliError> {
         Command::Session(command) => session::run(command),
         Command::Status(args) => block_on(1, status::run(args)),
         Command::TransferLeadership(args) => block_on(1, transfer_leadership::run(args)),
+        Command::Node(command) => block_on(1, layout::run_node(command)),
+        Command::Move(args) => block_on(1, layout::run_move(args)),
+        Command::Balance(args) => block_on(1, layout::run_balance(args)),
         Command::Quarantine(command) => block_on(1, quarantine::run(command)),
         Command::Upgrade(command) => block_on(1, upgrade::run(command)),
         Command::Backup(args) => block_on(1, backup::backup(args)),

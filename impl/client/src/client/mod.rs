@@ -50,7 +50,9 @@ pub use crate::client::operations::write::{WriteResponse, put_with_ttl};
 pub use crate::client::routing::cluster::{ClientOptions, Cluster};
 pub use crate::client::routing::read_preference::{InvalidReadPreference, NoSuchNode, ReadPreference};
 pub use crate::session::Session;
-pub use crate::wire::{ClusterId, ClusterStatus, ClusterVersions, Error, NodeVersions, UpgradeStep};
+pub use crate::wire::{
+    ClusterId, ClusterStatus, ClusterVersions, Error, LayoutChange, NodeVersions, UpgradeStep,
+};
 pub use connection::{CONNECT_TIMEOUT, Connection, IN_FLIGHT_MAX};
 pub use former::*;
 pub use katakv_core::{

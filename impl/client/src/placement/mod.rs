@@ -20,13 +20,20 @@
 //! # Ok::<(), PlacementError>(())
 //! ```
 //!
-//! # Why it never changes
-//! The replicas of a partition are the voters of its elections. Replacing one needs a protocol of its own
-//! (Raft §6, joint consensus), which this store does not have. If a node began to hold a partition because a
-//! file had changed, it would vote without knowing earlier votes and entries. So log and store of a node
-//! belong to the placement under which it was initialized, and do not open under another one
-//! ([`Placement::checksum`]). For the same reason there is no default for more than three nodes: it would
-//! change with the number of nodes.
+//! # How it changes
+//! The configuration says where a cluster *begins*. From then on, nodes and placement are data of the cluster, its [`Layout`], and
+//! change by a [`Plan`] of moves. If a node began to hold a partition because a file had changed, it would vote without
+//! knowing earlier votes and entries. So log and store of a node belong to the placement under which it was initialized, and
+//! do not open under another one ([`Placement::checksum`]). For the same reason there is no default for more than three nodes:
+//! it would change with the number of nodes.
+
+mod layout;
+mod plan;
+
+pub use layout::{IDS_MAX, Layout};
+#[doc(hidden)]
+pub use layout::{KnownLayout, LISTING, ListedNode, NodeList};
+pub use plan::{Plan, PlannedMove};
 
 use crate::address::Address;
 use katakv_core::{NodeId, PARTITIONS, Partition, REPLICAS};
@@ -38,7 +45,7 @@ use std::net::SocketAddr;
 pub const NODES_MAX: usize = REPLICAS * PARTITIONS as usize;
 
 /// Which three nodes hold each partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Placement {
     nodes: u8,
     /// By partition, in the order of the configuration.
@@ -178,9 +185,20 @@ impl Placement {
         Partition::all().filter(move |partition| placement.holds(node, *partition))
     }
 
+    /// All partitions on these three nodes, in a cluster that may have others.
+    #[doc(hidden)]
+    pub fn all_on(replicas: [NodeId; REPLICAS]) -> Placement {
+        Placement {
+            nodes: replicas
+                .iter()
+                .fold(0, |nodes, node| node.0.saturating_add(1).max(nodes)),
+            replicas: [replicas; PARTITIONS as usize],
+        }
+    }
+
     /// Who should lead each partition, so that all nodes lead about as many.
     pub fn leaders(&self) -> [NodeId; PARTITIONS as usize] {
-        let mut led = [0; NODES_MAX];
+        let mut led = [0; IDS_MAX + 1];
         self.replicas.map(|replicas| {
             let least = replicas.into_iter().min_by_key(|node| led[usize::from(node.0)]);
             let leader = least.expect("each partition has replicas");

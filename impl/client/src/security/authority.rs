@@ -12,7 +12,7 @@
 use super::files::{self, CA, CERTIFICATE, CredentialsError, KEY, TOKEN, TOKENS};
 use super::holder::Holder;
 use super::tokens::{TokenLine, Tokens};
-use crate::placement::NODES_MAX;
+use crate::placement::IDS_MAX;
 use crate::text;
 use crate::wire::{AccessToken, Role};
 use katakv_core::NodeId;
@@ -155,7 +155,7 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
         changed.extend(is_new.then(|| name.clone()));
     }
     // Also of nodes that are not asked for this time.
-    let nodes = (0..NODES_MAX).map(|id| dir.join(format!("node{id}")));
+    let nodes = (0..IDS_MAX).map(|id| dir.join(format!("node{id}")));
     for own in nodes.filter(|own| own.exists()).chain([dir.to_owned()]) {
         let file = own.join(TOKENS);
         // A node reads its files again when one of them has changed.

@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 /// The version of 0.1.0. Every later program speaks it.
 pub const FIRST: WireVersion = WireVersion(frame::VERSION);
 
-/// The version that has introduced greetings, and `katakv upgrade finish`.
+/// The version that has introduced greetings, `katakv upgrade finish`, and changes of the layout.
 pub const UPGRADES: WireVersion = WireVersion(13);
 
 /// What this program speaks. A new message, entry or file format gets a new version: see `specs/upgrades.md`.
@@ -21,9 +21,13 @@ pub const SPOKEN: WireVersions = WireVersions {
     newest: UPGRADES,
 };
 
-/// How long a greeting may be, and the frame after it.
+/// How long a greeting may be, or a hello.
 #[doc(hidden)]
 pub const OPENING_BYTES_MAX: usize = 64;
+
+/// How long the frame after a greeting may be. An operator's request has up to two addresses.
+#[doc(hidden)]
+pub const REQUEST_BYTES_MAX: usize = 1024;
 
 /// A release of KataKV: major, minor and patch number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -9,6 +9,7 @@
 //! can give (`access_token.rs`). `error.rs` says why an operation failed, `status.rs` how a node is.
 //! [`Items`] are the rows of a snapshot. `limits.rs` bounds messages and records, `frame.rs` the frames.
 //! [`greeting`] says how two programs agree on a version, and `upgrade.rs` what an operator asks about that.
+//! `layout.rs` has what is said about nodes and placement.
 
 mod access_token;
 mod cluster_id;
@@ -18,6 +19,7 @@ pub mod greeting;
 #[doc(hidden)]
 pub mod health;
 mod hello;
+mod layout;
 pub mod limits;
 mod peer;
 mod reply;
@@ -32,6 +34,9 @@ pub use error::Error;
 pub use hello::Hello;
 #[doc(inline)]
 pub use katakv_codec::Items;
+pub use layout::LayoutChange;
+#[doc(hidden)]
+pub use layout::{LAYOUT_FOLLOWS, LAYOUT_WAIT, PeerNote};
 pub use peer::{NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 pub use reply::{ClientReply, Elections, QuarantinePage, Response, ServerFrame};
 pub use request::{ClientFrame, ClientRequest};

@@ -1,12 +1,13 @@
-//! What is asked and answered about upgrades. A connection carries one such request after its greetings, and the
+//! What is asked and answered about upgrades and about the layout. A connection carries one such request after its greetings, and the
 //! reply.
 
 use super::greeting::Greeting;
-use super::{AccessToken, ClusterId, Error};
-use katakv_core::{Ailment, NodeId, PARTITIONS, UpgradeState, WireVersion};
+use super::{AccessToken, ClusterId, Error, LayoutChange};
+use crate::placement::Layout;
+use katakv_core::{Ailment, NodeId, PARTITIONS, Refusal, UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct UpgradeFrame {
     /// The cluster that the request is for, if the client knows.
@@ -15,7 +16,7 @@ pub struct UpgradeFrame {
     pub request: UpgradeRequest,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub enum UpgradeRequest {
     /// A node answers for itself, a router for all nodes.
@@ -24,6 +25,14 @@ pub enum UpgradeRequest {
     Promise(WireVersion),
     /// Finish the upgrade. Routers only.
     Finish,
+    /// The same, although this node may not answer.
+    FinishWithout(NodeId),
+    /// Use a version that every node has promised, except one that is about to leave. Nodes only; it needs the role `admin`.
+    Use(WireVersion),
+    /// The layout. A node waits until its version is later than this one, but not for long.
+    Layout { later_than: Option<u64> },
+    /// To the leader that makes the change, or to a router. It needs the role `admin`.
+    Change(LayoutChange),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +41,9 @@ pub enum UpgradeReply {
     Node(NodeVersions),
     Cluster(ClusterVersions),
     Failed(Error),
+    Layout(ClusterId, Box<Layout>),
+    /// Ask another node.
+    Refused(Refusal),
 }
 
 /// Which program a node runs, and which version it uses. With them comes what a [`Status`](super::Status) of 0.1.0 has
@@ -86,6 +98,8 @@ pub struct ClusterVersions {
     pub router: Option<Greeting>,
     /// By node id: what the node has said, or why it did not answer.
     pub nodes: Vec<Result<NodeVersions, String>>,
+    /// Those of them that were removed. They were not asked, and nothing waits for them.
+    pub removed: Vec<NodeId>,
 }
 
 /// What an upgrade waits for.
@@ -101,6 +115,13 @@ pub enum UpgradeStep {
 }
 
 impl ClusterVersions {
+    /// The nodes that are not removed, each with its answer.
+    #[doc(hidden)]
+    pub fn asked(&self) -> impl Iterator<Item = (NodeId, &Result<NodeVersions, String>)> {
+        let nodes = (0..u8::MAX).map(NodeId).zip(&self.nodes);
+        nodes.filter(|(id, _)| !self.removed.contains(id))
+    }
+
     /// What is missing until every node uses the newest version that one of them speaks. `None` if no node has answered.
     pub fn next_step(&self) -> Option<UpgradeStep> {
         let mut known = self.nodes.iter().flatten();
@@ -109,8 +130,9 @@ impl ClusterVersions {
             return Some(UpgradeStep::Done(newest));
         }
         let speaks_it = |node: &NodeVersions| node.program.speaks.newest == newest;
-        let nodes = (0..).map(NodeId).zip(&self.nodes);
-        let missing = nodes.filter(|(_, node)| !node.as_ref().is_ok_and(speaks_it));
+        let missing = self
+            .asked()
+            .filter(|(_, node)| !node.as_ref().is_ok_and(speaks_it));
         let missing: Vec<NodeId> = missing.map(|(id, _)| id).collect();
         Some(match missing.is_empty() {
             true => UpgradeStep::Operator(newest),

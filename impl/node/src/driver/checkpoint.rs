@@ -8,7 +8,7 @@
 use super::{Driver, Replica};
 use katakv_client::wire::limits::APPEND_BYTES_MAX;
 use katakv_codec as codec;
-use katakv_core::{Index, Log, Partition, Role};
+use katakv_core::{Index, Log, Partition};
 use katakv_storage::store::SyncTicket;
 
 /// In the WAL a record's tag is its partition. This bit is set in records of checkpoints.
@@ -20,6 +20,8 @@ pub struct Compaction {
     ticket: SyncTicket,
     /// What each replica had applied when the sync was requested.
     applied: Vec<Index>,
+    /// As in the driver, then.
+    replicas_changed: u64,
 }
 
 impl Driver {
@@ -28,6 +30,7 @@ impl Driver {
         Compaction {
             applied: self.nodes.values().map(|node| node.applied().index).collect(),
             ticket: self.stores.request_sync(),
+            replicas_changed: self.replicas_changed,
         }
     }
 
@@ -45,6 +48,7 @@ impl Driver {
             (*partition, needed(*partition).map_or(to, |needed| needed.min(to)))
         };
         let replicas = self.nodes.iter().zip(&compaction.applied);
+        let replicas = replicas.filter(|_| compaction.replicas_changed == self.replicas_changed);
         self.stores
             .synced(compaction.ticket)
             .then(|| replicas.map(up_to).collect())
@@ -54,21 +58,29 @@ impl Driver {
     /// follower that misses heartbeats does not count, because nobody knows when it will return.
     pub fn needed_by_followers(&self, partition: Partition) -> Option<Index> {
         let node = self.node(partition);
-        let Role::Leader(leadership) = node.role() else {
-            return None;
-        };
         let allowed = node.config().limits.quorum_heartbeats.max(1);
-        let progress = leadership.progress.iter();
+        let progress = node.followers().map(|(_, progress)| progress);
         let catching_up =
             progress.filter(|progress| !progress.probing && progress.missed_heartbeats < allowed);
-        catching_up.map(|progress| progress.matched).min()
+        let newcomer = node
+            .members()
+            .moving
+            .and_then(|moving| node.progress_of(moving.to));
+        // A newcomer begins as a learner, whose answers are not counted: it needs what follows its oldest append in flight.
+        let newcomer = newcomer
+            .filter(|progress| !progress.probing)
+            .and_then(|progress| progress.in_flight.front());
+        catching_up
+            .map(|progress| progress.matched)
+            .chain(newcomer.copied())
+            .min()
     }
 
     /// Records for the WAL that replace all earlier ones of this driver's partitions. `None` if a leader's
-    /// snapshot has arrived since `compaction` began: the store may not be synced up to it. Then begin
+    /// snapshot has arrived since `compaction` began, or a replica has come or gone: the store may not be synced up to it. Then begin
     /// another compaction.
     pub fn checkpoint(&self, compaction: Compaction) -> Option<Vec<(u8, Vec<u8>)>> {
-        let mut records = Vec::new();
+        let mut records = (compaction.replicas_changed == self.replicas_changed).then(Vec::new)?;
         for ((partition, node), applied) in self.nodes.iter().zip(&compaction.applied) {
             if node.log().compacted().index > *applied {
                 return None;

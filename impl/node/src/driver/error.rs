@@ -19,8 +19,8 @@ pub enum OpenError {
     /// The node was initialized under another placement. Correct the configuration: the node's votes and
     /// acknowledgements are for the partitions that it held then.
     #[error(
-        "the node in {} was initialized under another placement. A cluster keeps its placement for ever: \
-         correct the configuration, or restore a backup into a new cluster",
+        "the node in {} was initialized under another placement. The configuration says where a cluster \
+         has begun: correct it. To change the placement, use `katakv node` and `katakv move`",
         dir.display()
     )]
     PlacementChanged { dir: PathBuf },

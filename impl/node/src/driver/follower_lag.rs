@@ -2,7 +2,7 @@
 
 use super::Replica;
 use katakv_client::wire::FollowerLag;
-use katakv_core::{AckLevel, Index, Log, Role};
+use katakv_core::{AckLevel, Index, Log};
 
 /// From how many entries their average size is estimated. It keeps a status cheap when a follower is far
 /// behind: anybody may ask for one, again and again.
@@ -10,11 +10,7 @@ const SAMPLED_ENTRIES_MAX: u64 = 32;
 
 /// How far each follower is behind; none if the replica does not lead.
 pub(super) fn followers(node: &Replica) -> Vec<FollowerLag> {
-    let Role::Leader(leadership) = node.role() else {
-        return Vec::new();
-    };
-    let followers = node.config().peers.into_iter().zip(&leadership.progress);
-    followers
+    node.followers()
         .map(|(follower, progress)| FollowerLag {
             node: follower,
             entries: node.log().last().index.0 - progress.matched.0,

@@ -60,6 +60,8 @@ pub(crate) mod error;
 pub(crate) mod follower_lag;
 pub(crate) mod initialize;
 pub(crate) mod inspect;
+#[doc(hidden)]
+pub mod layout_file;
 pub(crate) mod open;
 #[doc(hidden)]
 pub mod origin;
@@ -78,10 +80,11 @@ pub use open::{DriverConfig, owner_of};
 pub use output::{OutgoingSnapshot, Output};
 pub use stopped::StoppedNode;
 
-use katakv_client::wire::{ClusterId, PartitionStatus, QuarantinePage};
+use katakv_client::wire::{PartitionStatus, QuarantinePage};
 use katakv_core::{
-    Effect, EntryId, Input, Message, Node, NodeId, PARTITIONS, Partition, SnapshotData, Sound, step,
+    Effect, EntryId, Input, Message, Node, NodeId, PARTITIONS, Partition, SnapshotData, Sound, recover, step,
 };
+use katakv_platform::Mechanism;
 use katakv_storage::store::{PartitionStore, Stores};
 use replica_log::ReplicaLog;
 use std::collections::BTreeMap;
@@ -93,9 +96,12 @@ pub type Replica = Node<ReplicaLog, PartitionStore>;
 /// The replicas of one node, or some of them: see [`Driver::split`].
 #[derive(Debug)]
 pub struct Driver {
-    cluster: ClusterId,
-    id: NodeId,
+    config: DriverConfig,
     nodes: BTreeMap<Partition, Replica>,
+    /// The empty stores of the partitions that have never been on this node.
+    unused: BTreeMap<Partition, PartitionStore>,
+    /// How often a replica was added, or has removed its data. A compaction that has begun before knows nothing of that.
+    replicas_changed: u64,
     /// Of all partitions, shared with the other drivers of the node.
     stores: Arc<Stores>,
     /// By partition: the names of snapshots that came in and may be garbage soon.
@@ -145,7 +151,13 @@ impl Driver {
                 return Err(error);
             }
         }
+        let applied = node.applied().index;
         step(node, input, &mut self.effects);
+        if node.applied().index < applied {
+            Mechanism::Dismissed.reached();
+            tracing::info!(%partition, "the partition has left this node: removing its data");
+            self.replicas_changed += 1;
+        }
         self.discard_snapshots(partition);
         // To the protocol a failed read looks like a missing key. So no effect of this step may leave.
         if let Some(failure) = self.stores.failure() {
@@ -195,6 +207,28 @@ impl Driver {
         self.nodes.get(&partition).expect(OWN)
     }
 
+    /// Its node.
+    pub fn id(&self) -> NodeId {
+        self.config.id
+    }
+
+    /// Whether it has a replica of `partition`.
+    pub fn has(&self, partition: Partition) -> bool {
+        self.nodes.contains_key(&partition)
+    }
+
+    /// Adds a replica of a partition that has never been on this node, if `partition` is one. The replica has no record. Its first
+    /// input must be `Regroup::Join`, and it has no timer until it hears a leader.
+    pub fn add(&mut self, partition: Partition) -> bool {
+        let config = self.config.replica(partition);
+        let new = |store| recover(config, [], ReplicaLog::default(), store, &mut Vec::new()).ok();
+        let Some(node) = self.unused.remove(&partition).and_then(new) else {
+            return false;
+        };
+        self.replicas_changed += 1;
+        self.nodes.insert(partition, node).is_none()
+    }
+
     /// The partitions of its replicas, in order.
     pub fn partitions(&self) -> impl Iterator<Item = Partition> + use<> {
         let mut is_held = [false; PARTITIONS as usize];
@@ -209,6 +243,7 @@ impl Driver {
     pub fn split(self, count: usize, worker: impl Fn(Partition) -> usize) -> Vec<Driver> {
         let part = |_| Driver {
             nodes: BTreeMap::new(),
+            unused: BTreeMap::new(),
             stores: Arc::clone(&self.stores),
             received: self.received.clone(),
             effects: Vec::new(),
@@ -217,6 +252,9 @@ impl Driver {
         let mut drivers: Vec<Driver> = (0..count).map(part).collect();
         for (partition, node) in self.nodes {
             drivers[worker(partition)].nodes.insert(partition, node);
+        }
+        for (partition, store) in self.unused {
+            drivers[worker(partition)].unused.insert(partition, store);
         }
         drivers
     }
@@ -229,8 +267,8 @@ impl Driver {
         );
         let (entries, next) = self.node(partition).quarantine(from, count_max, bytes_max);
         QuarantinePage {
-            cluster: self.cluster,
-            node: self.id,
+            cluster: self.config.cluster,
+            node: self.config.id,
             entries,
             next,
         }

@@ -2,12 +2,14 @@
 
 use super::checkpoint::decode_tag;
 use super::replica_log::ReplicaLog;
-use super::{Driver, OpenError, Output, RecordError, version_file};
+use super::{Driver, OpenError, Output, RecordError, Replica, version_file};
 use katakv_client::placement::Placement;
 use katakv_client::wire::ClusterId;
 use katakv_client::wire::limits::check_limits;
 use katakv_codec as codec;
-use katakv_core::{Config, Effect, Limits, NodeId, PARTITIONS, Partition, Record, Recovery, Store};
+use katakv_core::{
+    Config, Effect, HardState, Limits, NodeId, PARTITIONS, Partition, REPLICAS, Record, Recovery, Store,
+};
 use katakv_storage::disk::directory;
 use katakv_storage::store::Stores;
 use katakv_storage::wal::{Identity, Lsn, Wal, WalConfig, WalError};
@@ -22,7 +24,7 @@ pub struct DriverConfig {
     pub cluster: ClusterId,
     /// Which node it is.
     pub id: NodeId,
-    /// Which nodes hold which partition.
+    /// Which nodes held which partition when the node was initialized.
     pub placement: Placement,
     /// The bounds of each replica.
     pub limits: Limits,
@@ -32,13 +34,23 @@ pub struct DriverConfig {
 
 impl DriverConfig {
     pub(crate) fn check(&self) -> Result<(), OpenError> {
-        if self.partitions().next().is_none() {
+        if self.placement.nodes().all(|node| node != self.id) {
             return Err(OpenError::NoSuchNode(self.id));
         }
         Ok(check_limits(&self.limits)?)
     }
 
-    /// The partitions that the node holds, in order.
+    /// The configuration of its replica of `partition`. If the node is no founder of it, it takes the place of the last one: its log
+    /// will say who the members are before it counts.
+    pub(super) fn replica(&self, partition: Partition) -> Config {
+        let mut members = self.placement.replicas(partition);
+        if !members.contains(&self.id) {
+            members[REPLICAS - 1] = self.id;
+        }
+        Config::new(self.id, members, self.limits)
+    }
+
+    /// The partitions that the node holds at first, in order.
     pub fn partitions(&self) -> impl Iterator<Item = Partition> + use<> {
         self.placement.partitions_of(self.id)
     }
@@ -86,8 +98,11 @@ impl Driver {
             error => error.into(),
         })?;
         let (stores, partitions) = Stores::open(&dir.join("store"), config.identity())?;
-        let mut replicas: Vec<_> = Partition::all().zip(log.finish()).zip(partitions).collect();
-        replicas.retain(|((partition, _), _)| config.placement.holds(config.id, *partition));
+        let all = Partition::all().zip(log.finish()).zip(partitions);
+        let (replicas, unused): (Vec<_>, Vec<_>) = all.partition(|((partition, recovery), _)| {
+            // The first record of a partition that has come later says that its replica is a learner.
+            config.placement.holds(config.id, *partition) || recovery.state().0 != HardState::default()
+        });
         let contradiction = |partition| {
             move |source| OpenError::Recover {
                 dir: dir.to_owned(),
@@ -102,23 +117,29 @@ impl Driver {
         // Cuts a torn tail only now: the store may have shown that the torn records had been synced. And before the
         // store installs a snapshot: the record that names it must be on the disk.
         let (wal, report) = scanned.repair()?;
-        let (mut nodes, mut effects) = (BTreeMap::new(), Vec::<Effect>::new());
+        let (mut nodes, mut effects) = (BTreeMap::<_, Replica>::new(), Vec::<Effect>::new());
         for ((partition, recovery), store) in replicas {
-            let members = config.placement.replicas(partition);
-            let config = Config::new(config.id, members, config.limits);
-            let node = recovery.finish(config, store, &mut effects);
+            let node = recovery.finish(config.replica(partition), store, &mut effects);
             let node = node.map_err(contradiction(partition))?;
             let effects = effects.drain(..);
             outputs.extend(effects.map(|effect| Output::new(partition, effect, &stores)));
             nodes.insert(partition, node);
         }
         // By now every snapshot that the log names is installed.
-        stores.clean(|partition, name| nodes[&partition].store().generation() == name)?;
+        stores.clean(|partition, name| {
+            nodes
+                .get(&partition)
+                .is_some_and(|node| node.store().generation() == name)
+        })?;
         tracing::info!(node = %config.id, records = report.last_lsn.0, dir = %dir.display(), "opened");
         let driver = Driver {
-            cluster: config.cluster,
-            id: config.id,
+            config,
             nodes,
+            unused: unused
+                .into_iter()
+                .map(|((partition, _), store)| (partition, store))
+                .collect(),
+            replicas_changed: 0,
             stores: Arc::new(stores),
             received: Default::default(),
             effects,

@@ -3,7 +3,7 @@
 use super::event::{Checksum, Event};
 use super::file::{EventLogError, EventLogWriter, files};
 use super::shared::SharedLog;
-use crate::driver::{Driver, DriverConfig, OutgoingSnapshot};
+use crate::driver::{Driver, DriverConfig, OutgoingSnapshot, Replica};
 use crate::error::ServeError;
 use katakv_client::wire::PeerFrame;
 use katakv_codec as codec;
@@ -89,6 +89,12 @@ impl Recorder {
             recorder.put(&Event::<Input, _>::Recovered { partition, replica });
         }
         Ok(recorder)
+    }
+
+    /// The driver has added a replica, which has nothing yet.
+    pub(crate) fn added(&mut self, partition: Partition, replica: &Replica) {
+        let replica = replica.to_mem(MemStore::default(), SnapshotData::clone);
+        self.put(&Event::<Input, _>::Recovered { partition, replica });
     }
 
     /// The driver is about to get an input.

@@ -3,6 +3,10 @@ use katakv_core::{Entries, Entry, EntryId, Epoch, Index, Message, Op, Partition,
 use std::task::{Context, Poll, Waker};
 use tokio::net::UnixStream;
 
+fn three_nodes() -> KnownLayout {
+    KnownLayout::new(&[std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3].into())
+}
+
 impl PeerConnection {
     /// Takes the messages that wait to be sent.
     pub(crate) fn take_messages(&self) -> Vec<PeerFrame> {
@@ -95,7 +99,7 @@ async fn a_follower_with_a_nearly_full_disk_takes_no_write_that_needs_room() {
     let followers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
     let hears = async |follower: usize, bytes: &'static [u8]| {
         followers[follower]
-            .read(Box::new(bytes), &Health::default())
+            .read(Box::new(bytes), &Health::default(), &three_nodes())
             .await
             .unwrap();
         have_room(followers.iter())
@@ -130,8 +134,12 @@ async fn an_old_connection_ends_when_the_peer_connects_again() {
     let serving = async {
         let (reader, writer) = stream::connect(Socket::Unix(socket), None).await.unwrap();
         let upgrade = Upgrade::fixed_at(FIRST);
-        let health = Health::default();
-        let serving = connection.serve(async { Ok((reader, writer, FIRST)) }, (&upgrade, &health), &hello);
+        let (health, layout) = (Health::default(), three_nodes());
+        let serving = connection.serve(
+            async { Ok((reader, writer, FIRST)) },
+            (&upgrade, &health, &layout),
+            &hello,
+        );
         (timeout(2 * OLD, serving).await, started.elapsed())
     };
     let ((served, after), ()) = tokio::join!(serving, peer);

@@ -109,11 +109,12 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
         let why = format!("this is {id}, not {node}: the addresses are out of order");
         return Some(ClientReply::Failed(Error::Invalid(why)));
     }
+    let layout = || shared.layout.now();
     let other = request
         .partition()
-        .filter(|partition| !shared.config.holds(*partition));
+        .filter(|partition| !layout().holds(id, *partition));
     if let Some(partition) = other {
-        let replicas = shared.config.nodes.placement.replicas(partition);
+        let replicas = layout().replicas(partition);
         return Some(shared.responder().response(Refusal::WrongNode { replicas }));
     }
     if let ClientRequest::Partition { partition, body, .. } = request
@@ -122,7 +123,7 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
         Mechanism::DiskFull.reached();
         shared.capacity.counters.reached(Bound::DiskSpace);
         // Then another node leads, or is about to. `DiskFull` would make the client give up.
-        let replicas = shared.config.nodes.placement.replicas(*partition);
+        let replicas = layout().replicas(*partition);
         let refusal = match shared.disk_space.is_low() && shared.health.may_have_fit_peer(&replicas) {
             true => Refusal::Busy,
             false => Refusal::DiskFull,
@@ -134,8 +135,10 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
 
 /// Whether a follower takes what a request writes. One that does not would not take any delete after it, either.
 pub fn followers_have_room(shared: &Shared, partition: Partition, body: &RequestBody) -> bool {
-    let replicas = shared.config.nodes.placement.replicas(partition);
-    let connections = shared.peer_connections.iter();
-    !need_room(body.ops(), body.transaction())
-        || have_room(connections.filter(|connection| replicas.contains(&connection.peer)))
+    let followers = shared
+        .layout
+        .now()
+        .replicas(partition)
+        .map(|replica| shared.peer_connections.get(replica));
+    !need_room(body.ops(), body.transaction()) || have_room(followers.iter().flatten())
 }

@@ -2,17 +2,19 @@
 
 use super::client::NodeService;
 use super::peer::{self, InboundPeers};
-use super::upgrade;
+use super::{layout, upgrade};
 use crate::config::ServerConfig;
 use crate::disk_space::DiskSpace;
 use crate::health::Health;
 use crate::inbox::Inbox;
-use crate::peer_connection::PeerConnection;
+use crate::peers::Peers;
 use crate::reply_slot::Responder;
 use crate::snapshots::SnapshotChannels;
 use crate::upgrade::Upgrade;
+use katakv_client::placement::KnownLayout;
 use katakv_client::security::{Credentials, Holder};
 use katakv_client::stream::Socket;
+use katakv_client::wire::greeting::UPGRADES;
 use katakv_client::wire::{Hello, UpgradeReply};
 use katakv_net::admission::{Admission, try_acquire};
 use katakv_net::capacity::{Capacity, Place};
@@ -40,7 +42,9 @@ pub struct Shared {
     /// The newest connection of each peer.
     pub peers: InboundPeers,
     /// The outgoing connections to peers.
-    pub peer_connections: Vec<Arc<PeerConnection>>,
+    pub peer_connections: Peers,
+    /// What the node knows of its cluster.
+    pub layout: KnownLayout,
     /// The version that the node uses.
     pub upgrade: Arc<Upgrade>,
     /// Given when the node stops.
@@ -79,15 +83,23 @@ pub async fn serve(
     else {
         return Ok(());
     };
+    // The credentials of a removed node no longer count.
+    let sender = match (holder, &purpose) {
+        (Some(Holder::Node(node)), _) | (None, &Purpose::Hello(Hello::Peer { from: node, .. })) => Some(node),
+        _ => None,
+    };
+    if let Some(removed) = sender.filter(|node| shared.layout.now().is_removed(*node)) {
+        if matches!(purpose, Purpose::Hello(Hello::Peer { cluster, .. }) if cluster == shared.config.cluster)
+        {
+            layout::tell_removed((reader, writer), &shared).await;
+        }
+        return Err(ConnectionError::NotAPeer(removed));
+    }
     let hello = match purpose {
         Purpose::Hello(hello) => hello,
         Purpose::Upgrade(frame) => {
             let executed = upgrade::execute(&shared, holder, frame);
-            let reply = async {
-                executed
-                    .await
-                    .map_or_else(UpgradeReply::Failed, UpgradeReply::Node)
-            };
+            let reply = async { executed.await.unwrap_or_else(UpgradeReply::Failed) };
             return opening::answer(writer, &connection, reply).await;
         }
     };
@@ -107,17 +119,17 @@ pub async fn serve(
             if let Some(holder) = holder.filter(|holder| *holder != Holder::Node(from)) {
                 return Err(ConnectionError::Impostor { from, holder });
             }
-            let peer_connection = shared
-                .peer_connections
-                .iter()
-                .find(|peer_connection| peer_connection.peer == from);
-            let peer_connection = peer_connection.ok_or(ConnectionError::NotAPeer(from))?;
+            let peer_connection = shared.peer_connections.get(from);
+            // It may have been added while this node was away. Then its first frame says so.
+            if peer_connection.is_none() && (greeting.speaks.newest < UPGRADES || from == shared.config.id) {
+                return Err(ConnectionError::NotAPeer(from));
+            }
             let version = shared.upgrade.greeting().agree(greeting)?;
             // A peer offers nothing older than what it uses.
             let used = greeting.speaks.oldest;
             let adopted = shared.upgrade.change(move |state| state.adopt(used)).await;
             adopted.map_err(std::io::Error::other)?;
-            peer_connection.notify_reachable();
+            peer_connection.inspect(|peer| peer.notify_reachable());
             let _permit =
                 try_acquire(&shared.admission.peers, 1).ok_or(ConnectionError::TooManyConnections)?;
             // Clients cannot take the places of peers.
@@ -127,6 +139,7 @@ pub async fn serve(
                 closed = seldom(connection.closing()) => Err(closed),
                 read = peer::read((reader, writer), from, &connection, &shared) => read,
                 () = seldom(shared.closing.begun()) => Ok(()),
+                () = seldom(shared.layout.until(|layout| layout.is_removed(from))) => Ok(()),
                 () = seldom(shared.upgrade.outgrows(version)) => Ok(()),
             }
         }

@@ -1,12 +1,13 @@
 //! A peer's connection to this node: its messages go to the partition worker.
 
 use super::connection::Shared;
+use crate::peers::peers_of;
 use crate::snapshots::IncomingPart;
 use katakv_client::stream::WriteHalf;
 use katakv_client::wire::greeting::{FIRST, UPGRADES};
 use katakv_client::wire::health::ANSWER_FOLLOWS;
 use katakv_client::wire::limits::{self, LimitError, kib};
-use katakv_client::wire::{NodeFrame, SnapshotPart, frame};
+use katakv_client::wire::{NodeFrame, PeerNote, SnapshotPart, frame};
 use katakv_core::{Entry, EntryId, Message, NodeId, PARTITIONS};
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;
@@ -43,24 +44,30 @@ pub(crate) async fn read(
     // After the older connection is closed: what the peer had sent there must not follow its questions here.
     shared.inbox.connected(from);
     let mut was_low = false;
+    let mut is_peer = false;
     while !reader.fill_buf().await?.is_empty() {
         let frame: NodeFrame = match frame::decode_buffered(&mut reader, frame::FRAME_BYTES_MAX) {
             Some(frame) => frame.map_err(frame::FrameError::from)?,
             None => match frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
                 Some(frame) if frame.version == UPGRADES => {
-                    let mut bytes = vec![ANSWER_FOLLOWS];
-                    frame::encode_as(
-                        UPGRADES,
-                        &mut bytes,
-                        &shared.health.answer(frame.decode_as(UPGRADES)?),
-                    );
-                    writer.write_all(&bytes).await?;
+                    match frame.decode_as(UPGRADES)? {
+                        PeerNote::Health(question) => {
+                            let mut bytes = vec![ANSWER_FOLLOWS];
+                            frame::encode_as(UPGRADES, &mut bytes, &shared.health.answer(question));
+                            writer.write_all(&bytes).await?;
+                        }
+                        PeerNote::Layout(layout) => shared.layout.merge(&layout),
+                    }
                     continue;
                 }
                 Some(frame) => frame.decode_as(FIRST)?,
                 None => break,
             },
         };
+        is_peer = is_peer || peers_of(&shared.config, &shared.layout.now()).contains(&from);
+        if !is_peer {
+            return Err(ConnectionError::NotAPeer(from));
+        }
         let is_low = shared.disk_space.is_low();
         if is_low != was_low {
             writer.write_all(&[u8::from(is_low)]).await?;
@@ -84,7 +91,8 @@ pub(crate) async fn read(
         if partition.0 >= PARTITIONS {
             return Err(ConnectionError::NoSuchPartition(partition));
         }
-        if !shared.config.holds(partition) {
+        // Where partitions can move, the message may be faster than the news of that. The worker drops it then.
+        if !shared.config.holds(partition) && shared.upgrade.state().active < UPGRADES {
             return Err(ConnectionError::PartitionNotHeld(partition));
         }
         // While the worker is behind, the connection is not read. The peer drops what it cannot send.

@@ -1,23 +1,25 @@
-//! A request about upgrades to this node.
+//! A request about upgrades or the layout to this node.
 
 use super::client::{deny, wrong_cluster};
 use super::connection::Shared;
+use super::layout;
 use katakv_client::security::Holder;
 use katakv_client::wire::greeting::{Release, SPOKEN};
-use katakv_client::wire::{Error, NodeVersions, Role, UpgradeFrame, UpgradeRequest};
+use katakv_client::wire::{Error, NodeVersions, Role, UpgradeFrame, UpgradeReply, UpgradeRequest};
 use std::sync::atomic::Ordering;
 
-/// Executes the request, and returns the node's versions after it.
+/// Executes the request. After one about upgrades, the reply has the node's versions.
 pub(super) async fn execute(
     shared: &Shared,
     holder: Option<Holder>,
     frame: UpgradeFrame,
-) -> Result<NodeVersions, Error> {
+) -> Result<UpgradeReply, Error> {
     wrong_cluster(shared, frame.cluster).map_or(Ok(()), Err)?;
+    let as_admin = || deny(shared, holder, frame.token, Role::Admin).map_or(Ok(()), Err);
     match frame.request {
         UpgradeRequest::Versions => {}
         UpgradeRequest::Promise(version) => {
-            deny(shared, holder, frame.token, Role::Admin).map_or(Ok(()), Err)?;
+            as_admin()?;
             if version > SPOKEN.newest {
                 let why = format!("katakv {} speaks version {SPOKEN}, not {version}", Release::OWN);
                 return Err(Error::Invalid(why));
@@ -25,13 +27,26 @@ pub(super) async fn execute(
             let promised = shared.upgrade.change(move |state| state.promise(version)).await;
             promised.map_err(|error| Error::unanswered(error, true))?;
         }
-        UpgradeRequest::Finish => {
+        UpgradeRequest::Use(version) => {
+            as_admin()?;
+            let used = shared
+                .upgrade
+                .change(move |state| state.adopt(version.min(state.promised)))
+                .await;
+            used.map_err(|error| Error::unanswered(error, true))?;
+        }
+        UpgradeRequest::Layout { later_than } => return Ok(layout::layout(shared, later_than).await),
+        UpgradeRequest::Change(change) => {
+            as_admin()?;
+            return layout::change(shared, change).await;
+        }
+        UpgradeRequest::Finish | UpgradeRequest::FinishWithout(_) => {
             let why = "this is a node, not a router: name all nodes, or a router";
             return Err(Error::Invalid(why.to_owned()));
         }
     }
     let config = &shared.config;
-    Ok(NodeVersions::own(
+    Ok(UpgradeReply::Node(NodeVersions::own(
         config.cluster,
         config.id,
         shared.upgrade.state(),
@@ -41,5 +56,5 @@ pub(super) async fn execute(
             .ttl_keys
             .each_ref()
             .map(|count| count.load(Ordering::Relaxed)),
-    ))
+    )))
 }

@@ -31,10 +31,10 @@ pub(crate) use send::ActiveTransfers;
 
 use super::driver::OutgoingSnapshot;
 use super::inbox::Inbox;
-use super::peer_connection::PeerConnection;
+use super::peers::Peers;
+use super::rates::Rates;
 use super::reply_slot::ReplySlot;
 use katakv_client::wire::SnapshotPart;
-use katakv_core::NodeId;
 use katakv_storage::store::Staging;
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,24 +112,17 @@ impl SnapshotQueues {
     pub(crate) fn serve(
         self,
         tasks: &mut JoinSet<()>,
-        peer_connections: &[Arc<PeerConnection>],
-        active_transfers: Arc<ActiveTransfers>,
+        peer_connections: &Peers,
+        (active_transfers, rates): (Arc<ActiveTransfers>, Arc<Rates>),
         staging: Staging,
         inbox: &Inbox,
     ) {
-        let sender = send::SnapshotSender::new(peer_connections.to_vec(), active_transfers);
+        let sender = send::SnapshotSender::new(peer_connections.clone(), active_transfers, rates);
         tasks.spawn(sender.run(self.send));
         for parts in self.receive {
             let (staging, inbox) = (staging.clone(), inbox.clone());
-            let receiver = receive::SnapshotReceiver::new(peer_connections.to_vec(), staging, inbox);
+            let receiver = receive::SnapshotReceiver::new(peer_connections.clone(), staging, inbox);
             tasks.spawn(receiver.run(parts));
         }
     }
-}
-
-/// The connection to a peer, if this node is one.
-fn connection_to(peer_connections: &[Arc<PeerConnection>], peer: NodeId) -> Option<&Arc<PeerConnection>> {
-    peer_connections
-        .iter()
-        .find(|peer_connection| peer_connection.peer == peer)
 }

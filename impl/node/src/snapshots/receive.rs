@@ -1,9 +1,10 @@
 //! A receiving task: stages the pages in the store. When all of them are on the disk, the replica gets the
 //! snapshot.
 
-use super::{CHECK_INTERVAL, connection_to};
+use super::CHECK_INTERVAL;
 use crate::inbox::Inbox;
-use crate::peer_connection::{EncodedPart, PeerConnection};
+use crate::peer_connection::EncodedPart;
+use crate::peers::Peers;
 use katakv_client::wire::{Items, PeerFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, EpochHistory, Message, NodeId, Partition, Snapshot, SnapshotData};
 use katakv_net::handle::{CloseReason, ConnectionHandle};
@@ -28,7 +29,7 @@ pub(crate) struct IncomingPart {
 }
 
 pub(super) struct SnapshotReceiver {
-    peer_connections: Vec<Arc<PeerConnection>>,
+    peer_connections: Peers,
     staging: Staging,
     inbox: Inbox,
     /// A peer sends one snapshot of a partition at a time.
@@ -47,11 +48,7 @@ struct Transfer {
 }
 
 impl SnapshotReceiver {
-    pub(super) fn new(
-        peer_connections: Vec<Arc<PeerConnection>>,
-        staging: Staging,
-        inbox: Inbox,
-    ) -> SnapshotReceiver {
+    pub(super) fn new(peer_connections: Peers, staging: Staging, inbox: Inbox) -> SnapshotReceiver {
         SnapshotReceiver {
             peer_connections,
             staging,
@@ -115,7 +112,7 @@ impl SnapshotReceiver {
             }
             Err(error) => return self.staging.fail(error),
         };
-        if let Some(peer_connection) = connection_to(&self.peer_connections, from) {
+        if let Some(peer_connection) = self.peer_connections.get(from) {
             peer_connection.send_snapshot_part(&EncodedPart::new(SnapshotFrame {
                 partition,
                 transfer,
@@ -224,7 +221,7 @@ mod tests {
 
     /// One that nobody hears.
     fn receiver(stores: &Stores) -> SnapshotReceiver {
-        SnapshotReceiver::new(Vec::new(), stores.staging().clone(), Inbox::new(1).0)
+        SnapshotReceiver::new(Peers::default(), stores.staging().clone(), Inbox::new(1).0)
     }
 
     #[tokio::test]

@@ -3,9 +3,11 @@
 
 use super::client_reads::{ClientSnapshots, PageRequest};
 use super::pages::Pages;
-use super::{CHECK_INTERVAL, PAGES_IN_FLIGHT_MAX, TRANSFERS_MAX, connection_to};
+use super::{CHECK_INTERVAL, PAGES_IN_FLIGHT_MAX, TRANSFERS_MAX};
 use crate::driver::OutgoingSnapshot;
 use crate::peer_connection::{EncodedPart, PeerConnection};
+use crate::peers::Peers;
+use crate::rates::Rates;
 use crate::reply_slot::ReplySlot;
 use katakv_client::wire::{SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, Index, NodeId, Partition};
@@ -15,7 +17,7 @@ use rand::Rng;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 
 pub(crate) enum Event {
     Start(OutgoingSnapshot),
@@ -43,8 +45,9 @@ impl ActiveTransfers {
 }
 
 pub(super) struct SnapshotSender {
-    peer_connections: Vec<Arc<PeerConnection>>,
+    peer_connections: Peers,
     active_transfers: Arc<ActiveTransfers>,
+    rates: Arc<Rates>,
     client_snapshots: ClientSnapshots,
     transfers: Vec<Transfer>,
     last_transfer: u64,
@@ -69,16 +72,20 @@ struct Transfer {
     /// sent before it had the snapshot may still arrive, and ask for another one.
     is_complete: bool,
     last_heard: Instant,
+    /// The rate limit of a move holds the next page back.
+    paused_until: Option<Instant>,
 }
 
 impl SnapshotSender {
     pub(super) fn new(
-        peer_connections: Vec<Arc<PeerConnection>>,
+        peer_connections: Peers,
         active_transfers: Arc<ActiveTransfers>,
+        rates: Arc<Rates>,
     ) -> SnapshotSender {
         SnapshotSender {
             peer_connections,
             active_transfers,
+            rates,
             client_snapshots: ClientSnapshots::default(),
             transfers: Vec::new(),
             // A random start, so that an earlier process has not used the same ids.
@@ -88,7 +95,9 @@ impl SnapshotSender {
 
     pub(super) async fn run(mut self, mut events: UnboundedReceiver<Event>) {
         loop {
-            match timeout(CHECK_INTERVAL, events.recv()).await {
+            let paused = self.transfers.iter().filter_map(|transfer| transfer.paused_until);
+            let deadline = paused.fold(Instant::now() + CHECK_INTERVAL, Instant::min);
+            match timeout_at(deadline, events.recv()).await {
                 Ok(Some(Event::Start(outgoing))) => self.start(outgoing).await,
                 Ok(Some(Event::Acknowledged {
                     from,
@@ -100,6 +109,11 @@ impl SnapshotSender {
                 }
                 Ok(None) => return,
                 Err(_) => {}
+            }
+            let is_due =
+                |transfer: &Transfer| transfer.paused_until.is_some_and(|until| until <= Instant::now());
+            while let Some(index) = self.transfers.iter().position(is_due) {
+                self.send_more(index).await;
             }
             self.transfers.retain(Transfer::is_active);
             self.client_snapshots.drop_unused();
@@ -118,7 +132,7 @@ impl SnapshotSender {
             epoch_history,
             snapshot,
         } = outgoing;
-        let Some(peer) = connection_to(&self.peer_connections, to).cloned() else {
+        let Some(peer) = self.peer_connections.get(to) else {
             return;
         };
         self.transfers.retain(Transfer::is_active);
@@ -147,6 +161,7 @@ impl SnapshotSender {
             is_sent: false,
             is_complete: false,
             last_heard: Instant::now(),
+            paused_until: None,
         };
         let begin = EncodedPart::new(SnapshotFrame {
             partition,
@@ -182,8 +197,13 @@ impl SnapshotSender {
     /// Sends as many pages as may be in flight. Ends the transfer if it cannot continue.
     async fn send_more(&mut self, index: usize) {
         let transfer = &mut self.transfers[index];
+        transfer.paused_until = None;
         while !transfer.is_sent && transfer.pages.taken() - transfer.stored < PAGES_IN_FLIGHT_MAX {
-            if !transfer.send_page().await {
+            transfer.paused_until = self.rates.waits_until(transfer.partition, transfer.to());
+            if transfer.paused_until.is_some() {
+                break;
+            }
+            if !transfer.send_page(&self.rates).await {
                 self.transfers.swap_remove(index);
                 return;
             }
@@ -219,10 +239,11 @@ impl Transfer {
     }
 
     /// Returns `false` if the page cannot be read or sent.
-    async fn send_page(&mut self) -> bool {
+    async fn send_page(&mut self, rates: &Rates) -> bool {
         match self.pages.next().await {
             Ok((page, is_last)) => {
                 self.is_sent = is_last;
+                rates.sent(self.partition, self.to(), page.0.len());
                 self.peer.send_snapshot_part(&page)
             }
             Err(error) => {
@@ -249,7 +270,7 @@ mod tests {
         let (stores, _partitions) = store::test_support::open(data_dir.path());
         let peers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
         peers.iter().for_each(|peer| peer.set_connected(true));
-        let mut sender = SnapshotSender::new(peers.to_vec(), Arc::default());
+        let mut sender = SnapshotSender::new(peers.iter().cloned().collect(), Arc::default(), Arc::default());
         for (place, (to, partition, epoch)) in requests.iter().chain(later).enumerate() {
             if place == requests.len() {
                 peers.iter().for_each(|peer| peer.set_connected(false));
@@ -307,7 +328,7 @@ mod tests {
         let (to, partition) = (NodeId(1), Partition(3));
         let peer = Arc::new(PeerConnection::new(to));
         peer.set_connected(true);
-        let mut sender = SnapshotSender::new(vec![peer], Arc::default());
+        let mut sender = SnapshotSender::new(Peers::from_iter([peer]), Arc::default(), Arc::default());
         let outgoing = OutgoingSnapshot {
             to,
             partition,

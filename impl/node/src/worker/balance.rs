@@ -1,7 +1,7 @@
 //! Spreads leaders evenly over the nodes. After failovers a node may lead most partitions, and have most of the
 //! work.
 //!
-//! The placement says who should lead each partition ([`Placement::leaders`]), so nodes need not agree on it. Any
+//! The placement says who should lead each partition (`Placement::leaders`), so nodes need not agree on it. Any
 //! other leader transfers its leadership once it has led for a while. Clients wait for a moment, as for every
 //! leadership transfer.
 
@@ -9,8 +9,8 @@ use super::leaders::Leaders;
 use super::transfer_leadership::cannot_lead;
 use crate::driver::{Driver, Replica};
 use crate::health::{Health, PeerHealth};
-use katakv_client::placement::Placement;
-use katakv_core::{Log, NodeId, PARTITIONS, Partition, Role};
+use katakv_client::placement::KnownLayout;
+use katakv_core::{Log, NodeId, Partition};
 use katakv_platform::Mechanism;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,16 +26,15 @@ pub(super) const ENTRIES_BEHIND_MAX: u64 = 100;
 pub(super) struct Balance {
     /// How long it has led before. `None` is never.
     after: Option<Duration>,
-    /// Who should lead each partition.
-    leaders: [NodeId; PARTITIONS as usize],
+    layout: KnownLayout,
     next: Instant,
 }
 
 impl Balance {
-    pub(super) fn new(after: Option<Duration>, placement: &Placement) -> Balance {
+    pub(super) fn new(after: Option<Duration>, layout: KnownLayout) -> Balance {
         Balance {
             after,
-            leaders: placement.leaders(),
+            layout,
             next: Instant::now(),
         }
     }
@@ -50,8 +49,9 @@ impl Balance {
         let now = Instant::now();
         let after = self.after.filter(|_| self.next <= now)?;
         self.next = now + PAUSE.min(after);
+        let wanted = self.layout.now().placement().leaders();
         let (partition, to) = driver.partitions().find_map(|partition| {
-            let to = self.leaders[usize::from(partition.0)];
+            let to = wanted[usize::from(partition.0)];
             let is_settled = leaders.since(partition) + after <= now;
             (is_settled && health.of(to) == PeerHealth::Fit && can_transfer(driver.node(partition), to))
                 .then_some((partition, to))
@@ -66,15 +66,10 @@ impl Balance {
 
 /// Whether `node` leads, and `to` could go on at once.
 pub(super) fn can_transfer(node: &Replica, to: NodeId) -> bool {
-    let Role::Leader(leadership) = node.role() else {
-        return false;
-    };
-    let peers = node.config().peers.iter().zip(&leadership.progress);
-    let mut matched = peers
-        .filter(|(peer, _)| **peer == to)
-        .map(|(_, progress)| progress.matched);
+    let matched = node.progress_of(to).map(|progress| progress.matched);
     node.serving()
+        && node.members().moving.is_none()
         && node.transfer_target().is_none()
         && cannot_lead(node, to).is_none()
-        && matched.any(|matched| matched.0 + ENTRIES_BEHIND_MAX >= node.log().last().index.0)
+        && matched.is_some_and(|matched| matched.0 + ENTRIES_BEHIND_MAX >= node.log().last().index.0)
 }

@@ -8,7 +8,8 @@ use crate::driver::Output;
 use crate::error::ServeError;
 use crate::metrics::Kind;
 use katakv_client::wire::PeerFrame;
-use katakv_core::{Refusal, Reply, RequestId};
+use katakv_core::{NodeId, Refusal, Reply, RequestId};
+use std::collections::BTreeMap;
 use std::mem;
 use tokio::time::Instant;
 
@@ -22,16 +23,12 @@ impl Worker {
         self.backpressure.replies_sent();
         let now = Instant::now();
         let (mut records, mut snapshots) = (Vec::new(), Vec::new());
-        let mut frames: Vec<Vec<PeerFrame>> = self.peer_connections.iter().map(|_| Vec::new()).collect();
+        let mut frames = BTreeMap::<NodeId, Vec<PeerFrame>>::new();
         let mut outputs = mem::take(&mut self.outputs);
         for output in outputs.drain(..) {
             match output {
                 Output::Append { partition, record } => records.push((partition.0, record)),
-                Output::Send { to, frame } => {
-                    let mut connections = self.peer_connections.iter();
-                    let index = connections.position(|connection| connection.peer == to);
-                    frames[index.expect("there is a connection to each peer")].push(frame);
-                }
+                Output::Send { to, frame } => frames.entry(to).or_default().push(frame),
                 Output::SendSnapshot(outgoing) => {
                     self.recorder.snapshot_sent(&outgoing);
                     snapshots.push(outgoing);
@@ -58,14 +55,16 @@ impl Worker {
         self.compaction.appended(&records);
         self.recorder.appended(&records);
         self.wal.append(records)?;
-        for (connection, frames) in self.peer_connections.iter().zip(&frames) {
-            self.recorder.sent(connection.peer, frames);
+        for (to, frames) in &frames {
+            self.recorder.sent(*to, frames);
         }
         // Before any peer can react to a message of this iteration.
         self.recorder.effects_executed();
-        for (connection, mut frames) in self.peer_connections.iter().zip(frames) {
+        for (to, mut frames) in frames {
             frames.retain(|frame| self.repeated_acks.must_send(frame.partition, &frame.message, now));
-            if !frames.is_empty() {
+            let frames = self.hold_limited(to, frames);
+            // A member may be a node that was removed, or of which this one has yet to hear.
+            if let Some(connection) = self.peer_connections.get(to).filter(|_| !frames.is_empty()) {
                 connection.send(frames.into_iter());
             }
         }

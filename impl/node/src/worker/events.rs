@@ -13,13 +13,19 @@ use crate::worker::deferred::DeferredRequest;
 use katakv_client::wire::health::ONLY_IF_CURRENT;
 use katakv_client::wire::{ClientReply, ClientRequest, PeerFrame};
 use katakv_core::{
-    Bytes, Input, Log, Message, NodeId, Partition, Refusal, Request, RequestBody, RequestId, SnapshotData,
+    Bytes, EntryId, Input, Log, Message, NodeId, Partition, Refusal, Request, RequestBody, RequestId,
+    SnapshotData, Violation,
 };
 use katakv_net::handle::{CloseReason, ConnectionHandle};
 use katakv_platform::Mechanism;
 use katakv_storage::wal::WalError;
 use std::time::Duration;
 use tokio::time::Instant;
+
+fn refuse(from: NodeId, partition: Partition, error: HandleError, connection: &ConnectionHandle) {
+    tracing::warn!(peer = %connection.addr, node = %from, %partition, %error, "refusing a message");
+    connection.close(CloseReason::Refused);
+}
 
 impl Worker {
     /// Handles one event. Requests only join their batch.
@@ -41,12 +47,18 @@ impl Worker {
                     .try_for_each(|partition| self.handle(partition, Input::Connected { peer }))
             }
             Event::Client { request, reply_slot } => self.handle_request(request, reply_slot),
+            Event::ChangeLayout(partition, change, result) => {
+                // The operator may have gone.
+                let _ = result.send(self.change_layout(partition, change)?);
+                Ok(())
+            }
             Event::Synced(synced) => synced.into_iter().try_for_each(|synced| {
                 self.log_spans.synced(Partition(synced.partition), synced.records);
                 self.handle(Partition(synced.partition), Input::Synced(synced.records))
             }),
             Event::Gather(gather) => {
                 let mut partitions = self.driver.status();
+                partitions.retain(|status| !self.has_left(status.partition));
                 for status in &mut partitions {
                     status.leader_for_ms = self.leaders.since(status.partition).elapsed().as_millis() as u64;
                 }
@@ -78,6 +90,15 @@ impl Worker {
         frame: PeerFrame,
         connection: &ConnectionHandle,
     ) -> Result<(), ServeError> {
+        if !self.take_up(frame.partition)? {
+            self.discard_snapshot(&frame);
+            return Ok(());
+        }
+        if self.is_misplaced(from, frame.partition) {
+            refuse(from, frame.partition, Violation::NotAPeer.into(), connection);
+            self.discard_snapshot(&frame);
+            return Ok(());
+        }
         let applied = self.driver.node(frame.partition).applied().index;
         self.leaders.lags[usize::from(frame.partition.0)].hear(&frame.message, applied);
         let must_drop = |frame: &PeerFrame| {
@@ -102,9 +123,7 @@ impl Worker {
             }
             Err(HandleError::Store(error)) => Err(ServeError::Store(error)),
             Err(error @ (HandleError::Violation(_) | HandleError::Limit(_))) => {
-                let addr = connection.addr;
-                tracing::warn!(peer = %addr, node = %from, %partition, %error, "refusing a message");
-                connection.close(CloseReason::Refused);
+                refuse(from, partition, error, connection);
                 Ok(())
             }
         }
@@ -121,6 +140,16 @@ impl Worker {
     }
 
     fn handle_request(&mut self, request: ClientRequest, reply_slot: ReplySlot) -> Result<(), ServeError> {
+        if request
+            .partition()
+            .is_some_and(|partition| !self.driver.has(partition))
+        {
+            // It comes to this node, and nothing of it has arrived.
+            reply_slot.reply(Refusal::NotCaughtUp {
+                applied: EntryId::ZERO,
+            });
+            return Ok(());
+        }
         match request {
             ClientRequest::Partition {
                 partition,
@@ -198,7 +227,7 @@ impl Worker {
         let node = self.driver.node(partition);
         let is_in_touch = node.leader().is_some() || self.leaders.had_one_lately(partition);
         let lags = self.leaders.lags[usize::from(partition.0)].is_far(node.applied().index);
-        is_in_touch && (node.serving() || !lags) && !self.health.leaves_work_to(&node.config().peers)
+        is_in_touch && (node.serving() || !lags) && !self.health.leaves_work_to(node.peers())
     }
 
     /// Takes a new snapshot here, because its epoch history is in the log. Its pages are read elsewhere.
@@ -215,7 +244,7 @@ impl Worker {
                 let snapshot = self.driver.stores().snapshot(partition);
                 let log = self.driver.node(partition).log();
                 PageRequest::First {
-                    epoch_history: log.epoch_history(snapshot.applied().index),
+                    epoch_history: log.epoch_history(snapshot.applied().index).with_group(None),
                     snapshot,
                 }
             }

@@ -37,8 +37,7 @@ impl FirstStart {
         if !replica.is_new() {
             return None;
         }
-        let peers = replica.config().peers.into_iter();
-        let missing: Vec<NodeId> = peers.filter(|peer| replica.asks(*peer)).collect();
+        let missing: Vec<NodeId> = replica.unanswered().collect();
         let is_patient = now < self.started + PATIENCE;
         if !is_patient && !std::mem::replace(&mut self.has_said_that_it_waits, true) {
             let missing = Vec::from_iter(missing.iter().map(NodeId::to_string)).join(" and ");

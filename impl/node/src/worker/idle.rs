@@ -13,7 +13,7 @@
 use super::timers::{Pace, Timers};
 use crate::driver::{Driver, Replica};
 use crate::health::Health;
-use katakv_core::{EntryId, Index, Leadership, Log, PARTITIONS, Partition, Progress, Role, Timer};
+use katakv_core::{EntryId, Leadership, Log, PARTITIONS, Partition, Progress, Role, Timer};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -41,7 +41,7 @@ impl Activity {
     /// Notes what `node` does now, and returns the pace of its timer.
     fn pace(&mut self, node: &Replica, now: Instant) -> Pace {
         let last = node.log().last();
-        let is_busy = matches!(node.role(), Role::Leader(leadership) if !is_at_rest(leadership, last.index));
+        let is_busy = matches!(node.role(), Role::Leader(leadership) if !is_at_rest(node, leadership));
         if last != self.last || is_busy {
             *self = Activity { at: now, last };
         }
@@ -55,11 +55,12 @@ impl Activity {
     }
 }
 
-/// Whether a leader whose log ends at `last` has nothing to repeat or to count with its heartbeats.
-fn is_at_rest(leadership: &Leadership, last: Index) -> bool {
+/// Whether a leader has nothing to repeat or to count with its heartbeats.
+fn is_at_rest(node: &Replica, leadership: &Leadership) -> bool {
+    let last = node.log().last().index;
     // The newest heartbeat counts as missed until it is answered.
     let is_in_step = |follower: &Progress| follower.matched == last && follower.missed_heartbeats <= 1;
-    leadership.progress.iter().all(is_in_step)
+    node.followers().all(|(_, follower)| is_in_step(follower))
         && leadership.transfer.is_none()
         && leadership.reads.waiting.is_empty()
 }
@@ -87,9 +88,7 @@ impl PacedTimers {
         now: Instant,
     ) {
         let pace = match self.pace(driver, partition, now) {
-            _ if timer == Timer::Election
-                && health.leaves_work_to(&driver.node(partition).config().peers) =>
-            {
+            _ if timer == Timer::Election && health.leaves_work_to(driver.node(partition).peers()) => {
                 Pace::Sick
             }
             pace => pace,

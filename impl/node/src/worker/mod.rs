@@ -16,6 +16,7 @@
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
 //! `lag.rs` knows whether a follower is far behind. `first_start.rs` lets new replicas wait for their peers.
+//! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
 //! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
 //! partitions, and `backpressure.rs` slows down clients that the node cannot keep up with.
@@ -28,9 +29,11 @@ pub(crate) mod deferred;
 mod effects;
 mod events;
 mod first_start;
+mod held_appends;
 mod idle;
 mod lag;
 mod leaders;
+mod moves;
 mod repeated_acks;
 mod scans;
 mod spans;
@@ -51,7 +54,8 @@ use super::event_log::Recorder;
 use super::health::Health;
 use super::inbox::Event;
 use super::metrics::{Kind, Metrics};
-use super::peer_connection::PeerConnection;
+use super::peers::Peers;
+use super::rates::Rates;
 use super::reply_slot::ReplySlot;
 use super::snapshots::{ActiveTransfers, SnapshotChannels};
 use backpressure::Backpressure;
@@ -89,8 +93,10 @@ struct Worker {
     driver: Driver,
     wal: Arc<WalHandle>,
     events: UnboundedReceiver<Event>,
-    /// One for each peer.
-    peer_connections: Vec<Arc<PeerConnection>>,
+    peer_connections: Peers,
+    moves: moves::Moves,
+    rates: Arc<Rates>,
+    held_appends: held_appends::HeldAppends,
     repeated_acks: RepeatedAcks,
     timers: PacedTimers,
     first_start: FirstStart,
@@ -138,6 +144,7 @@ impl Worker {
         let (index, metrics) = (self.index, Arc::clone(&self.metrics));
         // Empty between two iterations; it keeps its memory.
         let mut events = Vec::new();
+        self.allow_moves()?;
         loop {
             let received = self.wait_for_events(&mut events);
             metrics.progress.wait(index, received).await;
@@ -172,6 +179,8 @@ impl Worker {
         self.hand_over_if_sick()?;
         self.balance_leaders()?;
         self.execute_effects()?;
+        self.send_held_appends();
+        self.publish_groups();
         self.timers.end_idleness(&self.driver);
         self.backpressure.release_applied(&self.driver);
 
@@ -193,6 +202,7 @@ impl Worker {
             self.deferred.next_deadline(),
             self.next_clock_check(),
             self.leaders.next_deadline(),
+            self.next_held_append(),
         ];
         let deadline = deadlines.into_iter().flatten().min();
         let deadline = deadline.unwrap_or_else(|| Instant::now() + bounds::ITERATION_TIMEOUT);

@@ -3,6 +3,7 @@
 use super::compaction::{CompactionProgress, WalUsage};
 use super::first_start::FirstStart;
 use super::leaders::{Leaders, Watchers};
+use super::moves::Moves;
 use super::timers::{Pace, Timers};
 use super::{
     Backpressure, Balance, Batches, DeferredRequests, LogSpans, PacedTimers, RepeatedAcks, Worker, scans,
@@ -15,8 +16,10 @@ use crate::event_log::Recorder;
 use crate::health::Health;
 use crate::inbox::{Event, Inbox};
 use crate::metrics::Metrics;
-use crate::peer_connection::PeerConnection;
+use crate::peers::Peers;
+use crate::rates::Rates;
 use crate::snapshots::{ActiveTransfers, SnapshotChannels, SnapshotQueues};
+use katakv_client::placement::KnownLayout;
 use katakv_core::{PARTITIONS, Partition, RequestId};
 use katakv_platform::{self as platform, blocking};
 use katakv_storage::store::Staging;
@@ -31,8 +34,8 @@ use tokio::time::{Instant, sleep_until};
 
 /// What the workers share with the rest of the server.
 pub struct WorkerContext {
-    /// One for each peer.
-    pub peer_connections: Vec<Arc<PeerConnection>>,
+    pub peer_connections: Peers,
+    pub layout: KnownLayout,
     pub metrics: Arc<Metrics>,
     pub snapshots: SnapshotChannels,
     pub disk_space: Arc<DiskSpace>,
@@ -45,6 +48,7 @@ pub(super) struct Opened {
     wal: Arc<WalHandle>,
     staging: Staging,
     active_transfers: Arc<ActiveTransfers>,
+    rates: Arc<Rates>,
     pub(super) scan_pages: UnboundedReceiver<scans::Page>,
 }
 
@@ -68,11 +72,10 @@ pub async fn run(
     // Dropping the set ends these. They use the store, as the workers do.
     let mut helpers = JoinSet::new();
     helpers.spawn(scans::read(opened.scan_pages, inbox.clone()));
-    let active_transfers = opened.active_transfers;
     snapshots.serve(
         &mut helpers,
         &peer_connections,
-        active_transfers,
+        (opened.active_transfers, opened.rates),
         opened.staging,
         &inbox,
     );
@@ -128,6 +131,7 @@ pub(super) fn open(
 ) -> Result<Opened, ServeError> {
     let WorkerContext {
         peer_connections,
+        layout,
         metrics,
         snapshots,
         disk_space,
@@ -167,6 +171,7 @@ pub(super) fn open(
     health.watch(wal.stopwatch(), driver.stores().stopwatch());
     let staging = driver.stores().staging().clone();
     let (active_transfers, watchers) = (Arc::<ActiveTransfers>::default(), Arc::<Watchers>::default());
+    let rates = Arc::<Rates>::default();
     let (scans, scan_pages) = unbounded_channel();
     let drivers = driver.split(count, |partition| inbox.worker_of(partition));
     let parts = drivers
@@ -186,6 +191,9 @@ pub(super) fn open(
         wal: Arc::clone(&wal),
         events,
         peer_connections: peer_connections.clone(),
+        moves: Moves::new(layout.clone(), config.id),
+        rates: Arc::clone(&rates),
+        held_appends: BTreeMap::new(),
         repeated_acks: RepeatedAcks::new(config.timing.heartbeat),
         timers: PacedTimers::new(timers),
         alarm: Box::pin(sleep_until(now)),
@@ -193,7 +201,7 @@ pub(super) fn open(
         log_spans: LogSpans::default(),
         deferred: DeferredRequests::default(),
         leaders: Leaders::new(Arc::clone(&watchers), index == 0),
-        balance: Balance::new(config.balance_after, &config.nodes.placement),
+        balance: Balance::new(config.balance_after, layout.clone()),
         compaction: CompactionProgress::new(Arc::clone(&usage)),
         disk_space: Arc::clone(&disk_space),
         health: Arc::clone(&health),
@@ -212,6 +220,7 @@ pub(super) fn open(
         wal,
         staging,
         active_transfers,
+        rates,
         scan_pages,
     })
 }

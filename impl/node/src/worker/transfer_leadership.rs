@@ -5,7 +5,7 @@ use crate::error::ServeError;
 use crate::health::PeerHealth;
 use crate::reply_slot::ReplySlot;
 use katakv_client::wire::{ClientReply, Elections, Error};
-use katakv_core::{Input, Node, NodeId, Partition, Refusal, Role};
+use katakv_core::{Input, Node, NodeId, Partition, Refusal};
 use katakv_platform::Mechanism;
 
 /// How many heartbeats the next leader may have missed.
@@ -57,15 +57,7 @@ impl Worker {
     /// If this node leads: of the fit followers that can lead, the one with most of the log.
     fn successor(&self, partition: Partition) -> Option<NodeId> {
         let node = self.driver.node(partition);
-        let Role::Leader(leadership) = node.role() else {
-            return None;
-        };
-        let mut followers: Vec<_> = node
-            .config()
-            .peers
-            .into_iter()
-            .zip(&leadership.progress)
-            .collect();
+        let mut followers: Vec<_> = node.followers().collect();
         followers.retain(|(peer, _)| {
             self.health.of(*peer) == PeerHealth::Fit && cannot_lead(node, *peer).is_none()
         });
@@ -134,13 +126,12 @@ impl Worker {
 /// Why `to` cannot lead now. During a transfer the leader accepts no writes, so it should not start one in
 /// vain.
 pub(super) fn cannot_lead<L, S>(node: &Node<L, S>, to: NodeId) -> Option<&'static str> {
-    let Role::Leader(leadership) = node.role() else {
+    if node.leader() != Some(node.id()) {
         return None;
-    };
-    let Some(index) = node.config().peers.into_iter().position(|peer| peer == to) else {
+    }
+    let Some(progress) = node.progress_of(to).filter(|_| node.members().counts(to)) else {
         return Some("does not hold it");
     };
-    let progress = &leadership.progress[index];
     if progress.matched < progress.promoted_at {
         return Some("is being rebuilt, and is not a voter yet");
     }

@@ -25,7 +25,7 @@ mod values;
 use crate::server::{ConnectionBounds, RedisSettings, ServerConfig};
 use katakv_client::Address;
 use katakv_client::client::ReadPreference;
-use katakv_client::placement::{Nodes, PlacementError};
+use katakv_client::placement::{Nodes, Placement, PlacementError};
 use katakv_client::security::SecuritySettings;
 use katakv_client::text;
 use katakv_client::wire::ClusterId;
@@ -76,7 +76,10 @@ pub struct ConfigFile {
     #[serde(deserialize_with = "from_text")]
     #[doc(hidden)]
     pub cluster: ClusterId,
-    nodes: Vec<Address>,
+    nodes: Option<Vec<Address>>,
+    /// Nodes of a running cluster, to ask for the others.
+    #[serde(default, deserialize_with = "one_or_more")]
+    pub join: Vec<Address>,
     placement: Option<Vec<Vec<u8>>>,
     #[serde(default)]
     redis_nodes: Vec<Address>,
@@ -184,13 +187,19 @@ impl ConfigFile {
         }
     }
 
-    /// The nodes, and which partitions they hold.
+    /// The nodes, and which partitions they hold at first. A file that has only `join` has no addresses: see [`Nodes::find`].
     pub fn nodes(&self) -> Nodes {
         self.parse_nodes().expect("parsing has checked the nodes")
     }
 
     fn parse_nodes(&self) -> Result<Nodes, PlacementError> {
-        Nodes::new(self.nodes.clone(), self.placement.as_deref())
+        match &self.nodes {
+            None => Ok(Nodes {
+                addresses: Vec::new(),
+                placement: Placement::THREE_NODES,
+            }),
+            Some(nodes) => Nodes::new(nodes.clone(), self.placement.as_deref()),
+        }
     }
 
     /// The configuration of the node `id`, with its data in `data`.
@@ -265,6 +274,12 @@ impl FromStr for ConfigFile {
         let mut file: ConfigFile = toml::from_str(text)?;
         for path in [&mut file.node.data, &mut file.security.credentials] {
             *path = path.take().map(typed::path).transpose().map_err(wrong)?;
+        }
+        if file.nodes.is_none() && file.join.is_empty() {
+            return Err(wrong(
+                "missing field `nodes`. For a cluster that runs already, `join` is enough".to_owned(),
+            )
+            .into());
         }
         file.parse_nodes()?;
         Ok(ConfigFile { former_keys, ..file })

@@ -1,7 +1,8 @@
 //! The state of a cluster, partition by partition, and as JSON: for `katakv status` and the status page.
 
+use katakv_client::placement::Layout;
 use katakv_client::wire::{ClusterStatus, FollowerLag, PartitionStatus, Status};
-use katakv_core::{Epoch, NodeId, Partition};
+use katakv_core::{Epoch, Move, NodeId, Partition};
 use serde_json::{Value, json};
 
 /// What the nodes report about one partition.
@@ -65,6 +66,24 @@ pub fn json(status: &ClusterStatus) -> Value {
         "partitions": partitions(status).map(of_partition).collect::<Vec<_>>(),
         "failures": status.failures,
     })
+}
+
+/// Adds to the JSON of a status where the nodes are, which were removed, and what moves. What is not known is `null`.
+pub fn add_layout(status: &mut Value, layout: Option<&Layout>) {
+    for (node, json) in (0..)
+        .map(NodeId)
+        .zip(status["nodes"].as_array_mut().into_iter().flatten())
+    {
+        json["address"] = layout
+            .and_then(|layout| layout.address(node))
+            .map(ToString::to_string)
+            .into();
+        json["removed"] = layout.map(|layout| layout.is_removed(node)).into();
+    }
+    let of_move = |(partition, Move { from, to, is_joint }): (Partition, Move)| json!({ "partition": partition.to_string(), "from": from.to_string(), "to": to.to_string(), "joint": is_joint });
+    status["moves"] = layout
+        .map(|layout| layout.moves().map(of_move).collect::<Value>())
+        .into();
 }
 
 fn of_node(node: NodeId, status: Option<&Status>) -> Value {

@@ -48,11 +48,7 @@ pub(super) async fn serve(
                 nodes.expect(frame.cluster).await?;
                 nodes.answer_upgrade(frame.request).await
             };
-            let reply = async {
-                reply
-                    .await
-                    .map_or_else(UpgradeReply::Failed, UpgradeReply::Cluster)
-            };
+            let reply = async { reply.await.unwrap_or_else(UpgradeReply::Failed) };
             opening::answer(writer, &connection, reply).await
         }
         Purpose::Hello(Hello::Peer { .. }) => Err(ConnectionError::NotAClient),

@@ -170,10 +170,13 @@ impl Router {
         let cluster = Arc::new(cluster.for_client(None));
         // Dropping the set at the end ends every task.
         let mut tasks = JoinSet::new();
-        for node in cluster.placement().nodes() {
-            let cluster = Arc::clone(&cluster);
-            tasks.spawn(async move { cluster.watch(node).await });
-        }
+        let (watching, following) = (Arc::clone(&cluster), Arc::clone(&cluster));
+        tasks.spawn(async move {
+            watching
+                .for_each_node(|cluster, node| async move { cluster.watch(node).await })
+                .await
+        });
+        tasks.spawn(async move { following.follow_layout().await });
         for address in config.own_addresses() {
             tasks.spawn(security::warn_if_open(address.clone(), credentials.clone()));
         }
@@ -187,10 +190,12 @@ impl Router {
         let capacity = Arc::new(Capacity::new(connections, bounds));
         for listener in redis {
             let clock = Arc::<Clock>::default();
-            for node in cluster.placement().nodes() {
-                let (cluster, clock) = (Arc::clone(&cluster), Arc::clone(&clock));
-                tasks.spawn(async move { cluster.watch_clock(node, &clock).await });
-            }
+            let (watching, told) = (Arc::clone(&cluster), Arc::clone(&clock));
+            let watch = move |cluster: Cluster, node| {
+                let clock = Arc::clone(&told);
+                async move { cluster.watch_clock(node, &clock).await }
+            };
+            tasks.spawn(async move { watching.for_each_node(watch).await });
             let (cluster, credentials) = (Cluster::clone(&cluster), credentials.clone());
             // When the router stops, it drops its connections.
             let gateway = Gateway::new(

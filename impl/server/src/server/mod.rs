@@ -55,6 +55,7 @@ use katakv_node::health::Health;
 use katakv_node::inbox::Inbox;
 use katakv_node::metrics::Metrics;
 use katakv_node::peer_connection::PeerConnection;
+use katakv_node::peers::{self, Peers};
 use katakv_node::service::connection::{self, Shared};
 use katakv_node::service::peer::InboundPeers;
 use katakv_node::upgrade::Upgrade;
@@ -69,7 +70,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// Runs a node until `stop` resolves. It listens where the configuration says.
+/// Runs a node until `stop` resolves, or until it is removed from its cluster. It listens where the configuration says.
 ///
 /// After `stop` the node transfers its leadership to other nodes, answers the requests in flight, sends
 /// `GoAway` to its clients, and syncs all records. Each step has a time limit, so the node also stops if its
@@ -87,6 +88,8 @@ pub async fn serve_with(
     redis: RedisSettings,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
+    let mut config = config;
+    config.read_layout()?;
     let listeners = Listener::bind_all(config.listen()?).await?;
     run(config, redis, listeners, stop).await
 }
@@ -107,18 +110,17 @@ pub async fn serve_on(
 }
 
 async fn run(
-    config: ServerConfig,
+    mut config: ServerConfig,
     redis_settings: RedisSettings,
     listeners: Vec<Listener>,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
+    let layout = config.read_layout()?;
     config.check()?;
     let credentials = config.credentials()?;
     let (inbox, events) = Inbox::new(config.workers.get());
-    let peers = config
-        .peers()
-        .map(|(peer, _)| Arc::new(PeerConnection::new(peer)));
-    let peer_connections: Vec<Arc<PeerConnection>> = peers.collect();
+    let peers = peers::peers_of(&config, &layout).into_iter();
+    let peer_connections: Peers = peers.map(|peer| Arc::new(PeerConnection::new(peer))).collect();
     let metrics = Arc::<Metrics>::default();
     let options = ClientOptions {
         // Its own answer needs no other machine.
@@ -128,6 +130,7 @@ async fn run(
     let cluster = Cluster::new(config.nodes.clone(), options);
     // For the status page, and for clients of Redis. What the node asks on its own account needs no role.
     let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
+    cluster.known.merge(&layout);
     let disk_space = DiskSpace::of(&config.data, config.disk_reserve_bytes);
     let health = Arc::new(Health::new(peer_connections.clone(), Arc::clone(&disk_space)));
     let probe = NodeProbe {
@@ -158,6 +161,7 @@ async fn run(
     let capacity = Arc::new(Capacity::new(connections, metrics.bounds.clone()));
     let context = WorkerContext {
         peer_connections: peer_connections.clone(),
+        layout: cluster.known.clone(),
         metrics: Arc::clone(&metrics),
         health: Arc::clone(&health),
         snapshots: snapshots.clone(),
@@ -185,16 +189,29 @@ async fn run(
     let state = version_file::read(&config.data)?;
     let upgrade = Upgrade::new(config.data.clone(), config.driver().identity(), state);
     tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
-    for (connection, (_, address)) in peer_connections.iter().zip(config.peers()) {
-        let connection = Arc::clone(connection);
-        tasks.spawn(connection.run(
-            address.clone(),
-            (config.cluster, config.id),
-            credentials.clone(),
-            (Arc::clone(&upgrade), Arc::clone(&health)),
-            inbox.clone(),
-        ));
-    }
+    let connect = {
+        let (own, credentials, inbox) = ((config.cluster, config.id), credentials.clone(), inbox.clone());
+        let node = (Arc::clone(&upgrade), Arc::clone(&health), cluster.known.clone());
+        move |peer: Arc<PeerConnection>, address| {
+            peer.run(address, own, credentials.clone(), node.clone(), inbox.clone())
+        }
+    };
+    let followed = peer_connections
+        .clone()
+        .follow(config.clone(), cluster.clone(), connect);
+    let (is_removed, removed) = oneshot::channel();
+    tasks.spawn(async move {
+        followed.await;
+        // Nobody waits if the node stops anyway.
+        let _ = is_removed.send(());
+    });
+    let stop = async {
+        tokio::select! {
+            biased;
+            () = stop => {}
+            Ok(()) = removed => {}
+        }
+    };
     for address in config.own_addresses()? {
         tasks.spawn(security::warn_if_open(address.clone(), credentials.clone()));
     }
@@ -208,10 +225,12 @@ async fn run(
             addresses: config.redis_nodes.clone(),
         });
         if nodes.is_some() {
-            for node in cluster.placement().nodes() {
-                let cluster = cluster.clone();
-                tasks.spawn(async move { cluster.watch(node).await });
-            }
+            let cluster = cluster.clone();
+            tasks.spawn(async move {
+                cluster
+                    .for_each_node(|cluster, node| async move { cluster.watch(node).await })
+                    .await
+            });
         }
         let (cluster, capacity) = (cluster.clone(), Arc::clone(&capacity));
         let gateway = Gateway::new(
@@ -235,6 +254,7 @@ async fn run(
         admission: Admission::default(),
         peers: InboundPeers::default(),
         peer_connections,
+        layout: cluster.known.clone(),
         upgrade,
         closing: closing.clone(),
     });

@@ -1,6 +1,7 @@
 //! `backup`, `recover` and `restore`.
 
 use crate::cli::args::config_file::ConfigFileArg;
+use crate::cli::args::join::JoinArg;
 use crate::cli::args::security::CredentialsArgs;
 use crate::cli::args::target::nodes_of;
 use crate::cli::exit::{CliError, Code};
@@ -29,8 +30,10 @@ pub(crate) struct BackupArgs {
     #[arg(value_name = "DIR")]
     dir: PathBuf,
     /// A node's address; repeat it for all nodes, in order of their ids
-    #[arg(long, value_name = "ADDR", required_unless_present = "config")]
+    #[arg(long, value_name = "ADDR", required_unless_present_any = ["config", "join"])]
     node: Vec<Address>,
+    #[command(flatten)]
+    join: JoinArg,
     #[command(flatten)]
     config: ConfigFileArg,
     #[command(flatten)]
@@ -87,8 +90,9 @@ pub(crate) struct RestoreArgs {
 
 pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
     let file = args.config.load()?;
-    let cluster = Cluster::new(nodes_of(&args.node, file.as_ref())?, ClientOptions::default());
-    let cluster = cluster.with_credentials(args.credentials.open(file.as_ref())?);
+    let credentials = args.credentials.open(file.as_ref())?;
+    let nodes = nodes_of(&args.node, &args.join, file.as_ref(), || Ok(credentials.clone()))?;
+    let cluster = Cluster::new(nodes, ClientOptions::default()).with_credentials(credentials);
     print_manifest(backup::create(&cluster, &args.dir).await)
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Args {
 }
 
 /// Parses `2`, or `n2` as `status` prints it.
-fn node(text: &str) -> Result<NodeId, &'static str> {
+pub(super) fn node(text: &str) -> Result<NodeId, &'static str> {
     let number: Result<u8, _> = text.strip_prefix('n').unwrap_or(text).parse();
     number.map(NodeId).map_err(|_| "a node looks like 2 or n2")
 }

@@ -13,6 +13,7 @@
 pub(crate) mod config_file;
 pub(crate) mod entry;
 pub(crate) mod input;
+pub(crate) mod join;
 pub(crate) mod level;
 pub(crate) mod node;
 pub(crate) mod security;

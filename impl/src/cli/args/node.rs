@@ -1,10 +1,14 @@
 //! Which node a process is, and where its data is: for `serve`, `init` and `rebuild`.
 
 use super::config_file::ConfigFileArg;
+use super::join::{self, JoinArg};
+use super::security::CredentialsArgs;
 use crate::cli::exit::CliError;
 use crate::cli::print;
+use katakv_client::placement::Layout;
 use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
+use katakv_server::config::ConfigFile;
 use katakv_server::server::ServerConfig;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -13,7 +17,9 @@ use std::path::{Path, PathBuf};
 pub(crate) struct NodeArgs {
     #[command(flatten)]
     pub(crate) config: ConfigFileArg,
-    /// This node's id: its place in the list of nodes, from 0
+    #[command(flatten)]
+    pub(crate) join: JoinArg,
+    /// This node's id: its place in the list of nodes, from 0, or what `katakv node add` has given it
     #[arg(long, value_name = "N", required_unless_present = "config")]
     id: Option<u8>,
     /// This node's data directory
@@ -26,17 +32,41 @@ pub(crate) struct NodeArgs {
 }
 
 impl NodeArgs {
-    /// The node's configuration. Without a file, its nodes have no addresses yet: `init` and `rebuild` need
-    /// none.
-    pub(crate) fn server_config(&self) -> Result<ServerConfig, CliError> {
-        self.server_config_of(self.config.load()?.as_ref())
+    /// Asks a running node for the nodes, if `config` does not name this one. Returns whether it has.
+    pub(crate) fn find_nodes(
+        &self,
+        config: &mut ServerConfig,
+        file: Option<&ConfigFile>,
+        credentials: &CredentialsArgs,
+    ) -> Result<bool, CliError> {
+        let is_named = usize::from(config.id.0) < config.nodes.addresses.len();
+        let of_file = file
+            .into_iter()
+            .flat_map(|file| file.join.iter().cloned().chain(file.nodes().addresses));
+        let running = Vec::from_iter(self.join.join.iter().cloned().chain(of_file));
+        if is_named || running.is_empty() {
+            return Ok(false);
+        }
+        let (id, no_node) = (config.id, "is not one of the nodes that the configuration names");
+        let found = join::find(&running, Some(config.cluster), credentials.open(file)?);
+        config.nodes = found.map_err(|error| match config.nodes.addresses.is_empty() {
+            true => error,
+            false => CliError::failed(format_args!(
+                "{id} {no_node}. Correct it. If it was added later: {}",
+                error.message
+            )),
+        })?;
+        match Layout::of(&config.nodes).address(id) {
+            Some(_) => Ok(true),
+            None => Err(CliError::failed(format_args!(
+                "{id} {no_node}, or that the cluster has. `katakv node add` gives a new node its id"
+            ))),
+        }
     }
 
-    /// The same, from a file that is read already.
-    pub(crate) fn server_config_of(
-        &self,
-        file: Option<&katakv_server::config::ConfigFile>,
-    ) -> Result<ServerConfig, CliError> {
+    /// The node's configuration. Without a file, its nodes have no addresses yet: `init` and `rebuild` need none. With `--join`
+    /// it has no nodes yet.
+    pub(crate) fn server_config_of(&self, file: Option<&ConfigFile>) -> Result<ServerConfig, CliError> {
         let section = file.map(|file| file.node.clone()).unwrap_or_default();
         let missing = |name: &str| {
             let message = format!("give --{name}, or set `{name}` in the file's [node] section");
@@ -66,6 +96,9 @@ impl NodeArgs {
                 ServerConfig::new(ClusterId(1), NodeId(id), [no_address; REPLICAS], data)
             }
         };
+        if !self.join.join.is_empty() {
+            config.nodes.addresses.clear();
+        }
         config.cluster = self.cluster.unwrap_or(config.cluster);
         Ok(config)
     }
@@ -95,7 +128,8 @@ mod tests {
         let path = dir.path().join("cluster.toml");
         let config = |options: &[&str]| {
             let line = [&["katakv", "--config", path.to_str().unwrap()], options].concat();
-            Line::try_parse_from(line).unwrap().node.server_config()
+            let node = Line::try_parse_from(line).unwrap().node;
+            node.server_config_of(node.config.load()?.as_ref())
         };
         std::fs::write(&path, EXAMPLE).unwrap();
         assert_eq!(config(&[]).unwrap().id, NodeId(0));

@@ -24,7 +24,7 @@ impl CredentialsArgs {
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct ServerSecurityArgs {
     #[command(flatten)]
-    credentials: CredentialsArgs,
+    pub(crate) credentials: CredentialsArgs,
     /// Serve other machines without credentials: anyone who can connect may read and delete everything
     #[arg(long)]
     insecure: bool,

@@ -1,12 +1,14 @@
-//! The cluster that a client command talks to: `--router`, `--node` or `--config`.
+//! The cluster that a client command talks to: `--router`, `--node`, `--join` or `--config`.
 
 use super::config_file::ConfigFileArg;
+use super::join::{self, JoinArg};
 use super::security::CredentialsArgs;
 use crate::cli::args::typed;
 use crate::cli::exit::CliError;
 use katakv_client::Address;
 use katakv_client::client::{Client, ClientOptions, ReadPreference};
 use katakv_client::placement::{Nodes, Placement};
+use katakv_client::security::Credentials;
 use katakv_core::REPLICAS;
 use katakv_server::config::ConfigFile;
 use std::net::Ipv4Addr;
@@ -19,13 +21,15 @@ pub(crate) const DEV_PORT: u16 = 7100;
 #[command(next_help_heading = "Cluster")]
 pub(crate) struct Target {
     /// The router's address [default: that of the file, or else 127.0.0.1:7100]
-    #[arg(long, value_name = "ADDR", conflicts_with = "node")]
+    #[arg(long, value_name = "ADDR", conflicts_with_all = ["node", "join"])]
     router: Option<Address>,
 
     /// A node's address, to talk to the nodes without a router; repeat it for all nodes, in order of their ids
     #[arg(long, value_name = "ADDR")]
     node: Vec<Address>,
 
+    #[command(flatten)]
+    join: JoinArg,
     #[command(flatten)]
     config: ConfigFileArg,
 
@@ -48,7 +52,7 @@ impl Target {
         let file = self.config.load()?;
         let router = match (&self.router, &file) {
             (Some(router), _) => Some(router.clone()),
-            (None, _) if !self.node.is_empty() => None,
+            (None, _) if !(self.node.is_empty() && self.join.join.is_empty()) => None,
             (None, Some(file)) => file.router.listen.first().cloned(),
             (None, None) => Some(Address::Ip((Ipv4Addr::LOCALHOST, DEV_PORT).into())),
         };
@@ -59,7 +63,7 @@ impl Target {
             )),
             Some(router) => Ok(Client::with_router(router, options).with_credentials(credentials)),
             None => {
-                let nodes = nodes_of(&self.node, file.as_ref())?;
+                let nodes = nodes_of(&self.node, &self.join, file.as_ref(), || Ok(credentials.clone()))?;
                 options.prefer.check(&nodes.placement).map_err(CliError::usage)?;
                 Ok(Client::with_nodes(nodes, options).with_credentials(credentials))
             }
@@ -67,8 +71,16 @@ impl Target {
     }
 }
 
-/// The nodes in `addresses`, from the command line, or else those of the file.
-pub(crate) fn nodes_of(addresses: &[Address], file: Option<&ConfigFile>) -> Result<Nodes, CliError> {
+/// The nodes in `addresses`, from the command line, or those that a running node names, or else those of the file.
+pub(crate) fn nodes_of(
+    addresses: &[Address],
+    join: &JoinArg,
+    file: Option<&ConfigFile>,
+    credentials: impl FnOnce() -> Result<Option<Credentials>, CliError>,
+) -> Result<Nodes, CliError> {
+    if let Some(running) = join.addresses(file).filter(|_| addresses.is_empty()) {
+        return join::find(running, file.map(|file| file.cluster), credentials()?);
+    }
     match file.map(ConfigFile::nodes) {
         Some(nodes) if addresses.is_empty() => Ok(nodes),
         Some(nodes) => with_addresses(nodes.placement, addresses),
@@ -82,7 +94,8 @@ pub(crate) fn with_addresses(placement: Placement, addresses: &[Address]) -> Res
     if found != expected {
         return Err(CliError::usage(format!(
             "--node was given {found} times: give it {expected} times, in order of the nodes' ids. For more \
-             than {REPLICAS} nodes use --config: the file says which nodes hold which partition"
+             than {REPLICAS} nodes use --config: the file says which nodes hold which partition. Or name any running node with \
+             --join"
         )));
     }
     let addresses = addresses.to_vec();

@@ -4,7 +4,7 @@ use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::value_parser;
-use katakv_client::placement::NODES_MAX;
+use katakv_client::placement::IDS_MAX;
 use katakv_client::security::authority::{self, Wanted};
 use katakv_client::wire::Role;
 use rustls::pki_types::ServerName;
@@ -33,8 +33,8 @@ pub(crate) struct Args {
     /// The directory for all of them
     #[arg(value_name = "DIR")]
     dir: PathBuf,
-    /// How many nodes the cluster has
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u8).range(3..=NODES_MAX as i64))]
+    /// How many nodes the cluster has, with those that were added, and those that were removed
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u8).range(3..=IDS_MAX as i64))]
     nodes: u8,
     /// One more client, with an access token of its own; may be repeated
     #[arg(long, value_name = "NAME=ROLE", value_parser = client)]

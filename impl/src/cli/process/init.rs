@@ -1,16 +1,20 @@
 //! `init` and `rebuild`: the data directory of a new node, and of one that has lost its data.
 
 use crate::cli::args::node::NodeArgs;
+use crate::cli::args::security::CredentialsArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_node::driver::Driver;
+use katakv_client::placement::Layout;
+use katakv_node::driver::{Driver, layout_file};
+use katakv_server::server::ServerConfig;
 use katakv_storage::disk::directory;
 
 /// Create the data directory of a new node
 ///
 /// Run this once per node, before the first `serve`. `serve` never creates a directory itself: an empty one
 /// could be a lost disk, and a node that has lost its data must not vote. A new node asks the others first. If
-/// their cluster has begun, it is rebuilt from them, as after `katakv rebuild`.
+/// their cluster has begun, it is rebuilt from them, as after `katakv rebuild`. A node from `katakv node add` asks a
+/// running one for the others: one that the configuration names, or that of --join.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -19,6 +23,8 @@ Example:
 pub(crate) struct InitArgs {
     #[command(flatten)]
     node: NodeArgs,
+    #[command(flatten)]
+    credentials: CredentialsArgs,
     /// Begin a new cluster only when all other replicas have said that they are new, too
     ///
     /// Without this, two new nodes begin after five seconds without the third, which may have the data of two lost disks.
@@ -41,25 +47,46 @@ Example:
 pub(crate) struct RebuildArgs {
     #[command(flatten)]
     node: NodeArgs,
+    #[command(flatten)]
+    credentials: CredentialsArgs,
+}
+
+/// The node's configuration, and whether its nodes are what a running node has said.
+fn config_of(node: &NodeArgs, credentials: &CredentialsArgs) -> Result<(ServerConfig, bool), CliError> {
+    let file = node.config.load()?;
+    let mut config = node.server_config_of(file.as_ref())?;
+    let has_joined = node.find_nodes(&mut config, file.as_ref(), credentials)?;
+    Ok((config, has_joined))
+}
+
+/// So that the node can start while the one that was asked is away.
+fn keep_nodes(config: &ServerConfig, has_joined: bool) -> Result<(), CliError> {
+    match has_joined {
+        true => layout_file::write(&config.data, config.nodes.placement, Layout::of(&config.nodes))
+            .map_err(CliError::failed),
+        false => Ok(()),
+    }
 }
 
 pub(crate) fn init(args: InitArgs) -> Result<Code, CliError> {
-    let config = args.node.server_config()?;
+    let (config, has_joined) = config_of(&args.node, &args.credentials)?;
     let init = match args.wait_for_all {
         true => Driver::init_waiting_for_all,
         false => Driver::init,
     };
     init(&config.data, config.driver()).map_err(CliError::failed)?;
+    keep_nodes(&config, has_joined)?;
     print::note(format_args!("created {} in {}", config.id, config.data.display()));
     Ok(Code::Ok)
 }
 
 pub(crate) fn rebuild(args: RebuildArgs) -> Result<Code, CliError> {
-    let config = args.node.server_config()?;
+    let (config, has_joined) = config_of(&args.node, &args.credentials)?;
     // 0 means that a replica was never rebuilt.
     let rebuild_id = rand::random::<u64>().max(1);
     let data = directory::resolved(&config.data);
     let old_data = Driver::rebuild(&data, config.driver(), rebuild_id).map_err(CliError::failed)?;
+    keep_nodes(&config, has_joined)?;
     if let Some(old_data) = old_data {
         print::note(format_args!("the old data is in {}", old_data.display()));
     }

@@ -82,9 +82,9 @@ fn answer(node: &mut Option<Lockstep>, line: &[u8]) -> Result<Value, Box<dyn Err
 fn check(command: &Command) -> Result<(), Box<dyn Error>> {
     match command {
         Command::Open(setup) | Command::Rebuild(setup, _) | Command::Recover(setup)
-            if usize::from(setup.id.0) >= REPLICAS =>
+            if !matches!(setup.id.0, 0..=2 | 4) =>
         {
-            Err(format!("there are {REPLICAS} nodes, counted from 0").into())
+            Err(format!("there are {REPLICAS} nodes, counted from 0, and the newcomer 4").into())
         }
         Command::Handle(partition, _)
         | Command::Refusal(partition, ..)

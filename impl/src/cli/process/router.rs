@@ -1,6 +1,7 @@
 //! `router`: runs a router.
 
 use crate::cli::args::config_file::ConfigFileArg;
+use crate::cli::args::join::JoinArg;
 use crate::cli::args::security::ServerSecurityArgs;
 use crate::cli::args::target::nodes_of;
 use crate::cli::args::typed;
@@ -34,8 +35,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "ADDR")]
     http: Option<Address>,
     /// A node's address; repeat it for all nodes, in order of their ids
-    #[arg(long, value_name = "ADDR", required_unless_present = "config")]
+    #[arg(long, value_name = "ADDR", required_unless_present_any = ["config", "join"])]
     node: Vec<Address>,
+    #[command(flatten)]
+    join: JoinArg,
     /// How long to try to get a node's answer, in milliseconds [default: 5000]
     #[arg(long, value_name = "MS", value_parser = typed::ms)]
     timeout_ms: Option<u32>,
@@ -66,7 +69,9 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
 impl Args {
     /// The router's configuration: that of the file, unless the options say otherwise.
     pub(crate) fn router_config(&self, file: Option<&ConfigFile>) -> Result<RouterConfig, CliError> {
-        let nodes = nodes_of(&self.node, file)?;
+        let nodes = nodes_of(&self.node, &self.join, file, || {
+            self.security.credentials.open(file)
+        })?;
         let connections = file.map(|file| file.connections).unwrap_or_default();
         let section = file.map(|file| file.router.clone()).unwrap_or_default();
         let security = file.map(|file| file.security.clone()).unwrap_or_default();

@@ -34,7 +34,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     node_args: NodeArgs,
     /// A node's address; repeat it for all nodes, in order of their ids
-    #[arg(long, value_name = "ADDR", required_unless_present = "config")]
+    #[arg(long, value_name = "ADDR", required_unless_present_any = ["config", "join"], conflicts_with = "join")]
     node: Vec<Address>,
     /// Listen here for peers and clients, and not at this node's own address in the list of nodes; repeat it for
     /// several addresses
@@ -84,9 +84,22 @@ pub(crate) struct Args {
 pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     let file = args.node_args.config.load()?;
     let mut config = args.node_args.server_config_of(file.as_ref())?;
-    let redis = file.map(|file| file.redis).unwrap_or_default();
+    let redis = file.as_ref().map(|file| file.redis).unwrap_or_default();
     if !args.node.is_empty() {
         config.nodes = with_addresses(config.nodes.placement, &args.node)?;
+    }
+    // A damaged file is reported below, with the rest of the directory.
+    if let Ok(layout) = config.read_layout() {
+        if layout.is_removed(config.id) {
+            let (id, data) = (config.id, config.data.display());
+            return Err(CliError::failed(format_args!(
+                "{id} was removed from its cluster, and never runs again. Delete {data}"
+            )));
+        }
+        if config.nodes.addresses.is_empty() {
+            args.node_args
+                .find_nodes(&mut config, file.as_ref(), &args.security.credentials)?;
+        }
     }
     if !args.listen.is_empty() {
         config.listen = args.listen;
@@ -112,11 +125,12 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     raise_small_reserve(&mut config);
     config.security = args.security.settings(config.security);
     let rebuild = format!(
-        "katakv rebuild --id {} --data {} --cluster {}{}",
+        "katakv rebuild --id {} --data {} --cluster {}{}{}",
         config.id.0,
         config.data.display(),
         config.cluster,
         args.node_args.config.repeated(),
+        args.node_args.join.repeated(),
     );
     block_on(config.workers.get().min(PARTITIONS.into()), async {
         let stop = shutdown::requested(args.exit_with_parent)?;

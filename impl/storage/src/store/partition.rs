@@ -164,14 +164,19 @@ impl Store for PartitionStore {
         SnapshotData::Stored(self.shared.pending.put_snapshot(snapshot))
     }
 
-    /// The snapshot was staged as this generation, and is synced.
+    /// The snapshot was staged as this generation, and is synced. That of a dismissed replica is a generation without rows.
     fn install(&mut self, applied: EntryId, state: &SnapshotData) {
-        assert!(
-            applied.index > self.position.applied.index,
-            "a store never goes back"
-        );
-        let SnapshotData::Stored(generation) = *state else {
-            unreachable!("this store gets its snapshots by staging");
+        let staging = Staging(Arc::clone(&self.shared));
+        let generation = match *state {
+            SnapshotData::Inline(_) if applied == EntryId::ZERO => staging.begin(),
+            SnapshotData::Inline(_) => unreachable!("this store gets its snapshots by staging"),
+            SnapshotData::Stored(generation) => {
+                assert!(
+                    applied.index > self.position.applied.index,
+                    "a store never goes back"
+                );
+                generation
+            }
         };
         // If the snapshot has no rows, nothing else shows after a crash that its number is taken.
         self.shared
@@ -185,7 +190,7 @@ impl Store for PartitionStore {
             self.shared.memtable.fail(error);
         }
         self.shared.memtable.install(self.partition, self.position);
-        Staging(Arc::clone(&self.shared)).discard(self.partition, former);
+        staging.discard(self.partition, former);
     }
 
     fn quarantine(&mut self, entries: Vec<Entry>) {

@@ -1,5 +1,6 @@
 //! What an operator asks of a cluster: status, rolled-back writes, leadership transfer.
 
+mod layout;
 pub(crate) mod quarantine;
 pub(crate) mod status;
 pub(crate) mod transfer_leadership;

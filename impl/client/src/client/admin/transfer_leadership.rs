@@ -20,7 +20,11 @@ impl Cluster {
         partition: Partition,
         to: NodeId,
     ) -> Result<Elections, Error> {
-        let replicas = self.placement().replicas(partition);
+        if !self.known.now().holds(to, partition) {
+            // If no node answers, what is known has to do.
+            drop(Box::pin(self.refresh_layout()).await);
+        }
+        let replicas = self.known.now().replicas(partition);
         if !replicas.contains(&to) {
             let [first, second, third] = replicas;
             return Err(Error::Invalid(format!(
@@ -56,6 +60,8 @@ impl Cluster {
                 Ok(_) => AttemptError::UnexpectedReply,
                 Err(error) => error,
             };
+            self.follow_refusal(node, partition, &error).await;
+            search.regroup(self.known.now().holders(partition));
             attempts.record(node, error);
         }
         Err(Error::unanswered(&attempts, false))

@@ -10,7 +10,6 @@ use crate::wire::greeting::{FIRST, Greeting};
 use crate::wire::{ClusterVersions, Error, NodeVersions, UpgradeReply, UpgradeRequest, UpgradeStep};
 use katakv_core::{NodeId, UpgradeState};
 use std::time::Duration;
-use tokio::task::JoinSet;
 
 /// How long a node may take to say its versions.
 const VERSIONS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -18,37 +17,42 @@ const VERSIONS_TIMEOUT: Duration = Duration::from_secs(1);
 const CLOCK_READ_EVERY: Duration = Duration::from_secs(10);
 
 impl Cluster {
-    /// Answers a client's request about upgrades.
+    /// Answers a client's request about upgrades or the layout.
     #[doc(hidden)]
-    pub async fn answer_upgrade(&self, request: UpgradeRequest) -> Result<ClusterVersions, Error> {
-        match request {
-            UpgradeRequest::Versions => Ok(self.versions().await),
-            UpgradeRequest::Finish => self.finish_upgrade().await,
-            UpgradeRequest::Promise(_) => Err(Error::Invalid(
-                "a router cannot answer this: ask a node".to_owned(),
-            )),
-        }
+    pub async fn answer_upgrade(&self, request: UpgradeRequest) -> Result<UpgradeReply, Error> {
+        let layout = match request {
+            UpgradeRequest::Versions => return Ok(UpgradeReply::Cluster(self.versions().await)),
+            UpgradeRequest::Finish => return self.finish_upgrade(None).await.map(UpgradeReply::Cluster),
+            UpgradeRequest::FinishWithout(node) => {
+                return self.finish_upgrade(Some(node)).await.map(UpgradeReply::Cluster);
+            }
+            UpgradeRequest::Layout { .. } => self.refresh_layout().await?,
+            UpgradeRequest::Change(change) => self.change_layout(change).await?,
+            UpgradeRequest::Promise(_) | UpgradeRequest::Use(_) => {
+                return Err(Error::Invalid(
+                    "a router cannot answer this: ask a node".to_owned(),
+                ));
+            }
+        };
+        Ok(UpgradeReply::Layout(self.identify().await?, layout.into()))
     }
 
     /// What each node says of its versions.
     #[doc(hidden)]
     pub async fn versions(&self) -> ClusterVersions {
-        let mut asked = JoinSet::new();
-        for node in self.placement().nodes() {
-            let (cluster, within) = (self.clone(), self.options.timeout.min(VERSIONS_TIMEOUT));
-            asked.spawn(async move {
-                (
-                    node,
-                    cluster.ask_node(node, UpgradeRequest::Versions, within).await,
-                )
-            });
-        }
-        let mut answers = asked.join_all().await;
-        answers.sort_unstable_by_key(|(node, _)| *node);
-        let nodes = answers.into_iter().map(|(_, answer)| answer);
+        let within = self.options.timeout.min(VERSIONS_TIMEOUT);
+        let ask = |cluster: Cluster, node| async move {
+            cluster.ask_node(node, UpgradeRequest::Versions, within).await
+        };
+        let answers = self.ask_each(ask).await;
+        let removed = answers.iter().filter(|(_, answer)| answer.is_none());
+        let text = |answer: Option<Result<_, AttemptError>>| {
+            answer.ok_or("it was removed")?.map_err(|why| why.to_string())
+        };
         ClusterVersions {
             router: None,
-            nodes: nodes.map(|node| node.map_err(|why| why.to_string())).collect(),
+            removed: removed.map(|(node, _)| *node).collect(),
+            nodes: answers.into_iter().map(|(_, answer)| text(answer)).collect(),
         }
     }
 
@@ -72,12 +76,23 @@ impl Cluster {
         }
     }
 
-    /// Has every node promise the version that all speak, and waits until they use it.
-    async fn finish_upgrade(&self) -> Result<ClusterVersions, Error> {
+    /// Has every node promise the version that all speak, and waits until they use it. If `leaving` does not answer, the others go on
+    /// without it. Should it come back with an older program, nobody talks to it.
+    async fn finish_upgrade(&self, leaving: Option<NodeId>) -> Result<ClusterVersions, Error> {
         let mut backoff = Backoff::new(self.options.timeout);
         let mut versions = self.versions().await;
+        let is_silent = |node: &NodeId| {
+            versions
+                .asked()
+                .any(|(id, answer)| id == *node && answer.is_err())
+        };
+        let left_out = leaving.filter(is_silent);
+        versions.removed.extend(left_out);
+        let nodes = Vec::from_iter(versions.asked().map(|(node, _)| node));
         let version = match versions.next_step() {
-            Some(UpgradeStep::Done(_)) if versions.nodes.iter().all(Result::is_ok) => return Ok(versions),
+            Some(UpgradeStep::Done(_)) if versions.asked().all(|(_, node)| node.is_ok()) => {
+                return Ok(versions);
+            }
             Some(UpgradeStep::Operator(version)) => version,
             step => return Err(not_ready(&versions, step)),
         };
@@ -85,12 +100,16 @@ impl Cluster {
             let attempts = format!("{why}. Some nodes may no longer go back. Finish the upgrade again");
             Error::unanswered(attempts, true)
         };
-        for node in self.placement().nodes() {
-            let promise = UpgradeRequest::Promise(version);
-            match self.ask_node(node, promise, self.options.timeout).await {
+        // The nodes wait for each other, so only the operator can say that one does not count.
+        let requests = [UpgradeRequest::Promise(version)]
+            .into_iter()
+            .chain(left_out.map(|_| UpgradeRequest::Use(version)));
+        let requests = requests.flat_map(|request| nodes.iter().map(move |node| (*node, request.clone())));
+        for (number, (node, request)) in Vec::from_iter(requests).into_iter().enumerate() {
+            match self.ask_node(node, request, self.options.timeout).await {
                 Ok(_) => {}
                 // No node has promised anything.
-                Err(AttemptError::Rejected(error)) if node == NodeId(0) => return Err(error),
+                Err(AttemptError::Rejected(error)) if number == 0 => return Err(error),
                 Err(why) => return Err(unfinished(format!("{node}: {why}"))),
             }
         }
@@ -98,14 +117,27 @@ impl Cluster {
             |node: &Result<NodeVersions, _>| node.as_ref().is_ok_and(|node| node.state.active >= version);
         loop {
             versions = self.versions().await;
-            let Some(node) = versions.nodes.iter().position(|node| !uses_it(node)) else {
+            let is_missing = |(id, node): &(NodeId, &_)| nodes.contains(id) && !uses_it(node);
+            let Some((node, _)) = versions.asked().find(is_missing) else {
                 return Ok(versions);
             };
             if backoff.remaining().is_none() {
-                return Err(unfinished(format!("n{node} does not use version {version} yet")));
+                return Err(unfinished(format!("{node} does not use version {version} yet")));
             }
             backoff.wait().await;
         }
+    }
+
+    /// Sends a request about upgrades or the layout to `node`.
+    pub(crate) async fn ask_once(
+        &self,
+        node: NodeId,
+        request: UpgradeRequest,
+        within: Duration,
+    ) -> Result<Answer, AttemptError> {
+        let endpoint = self.endpoint(node)?;
+        let answer = endpoint.ask_about_upgrades((self.id(), self.token(endpoint)), request, within);
+        answer.await.map_err(AttemptError::Failed)
     }
 
     async fn ask_node(
@@ -114,9 +146,7 @@ impl Cluster {
         request: UpgradeRequest,
         within: Duration,
     ) -> Result<NodeVersions, AttemptError> {
-        let endpoint = self.endpoint(node)?;
-        let answer = endpoint.ask_about_upgrades((self.id(), self.token(endpoint)), request, within);
-        let found = match answer.await.map_err(AttemptError::Failed)? {
+        let found = match self.ask_once(node, request.clone(), within).await? {
             Answer::Reply(_, UpgradeReply::Node(found)) => found,
             Answer::Reply(_, UpgradeReply::Failed(error)) => return Err(AttemptError::Rejected(error)),
             // If it answers what 0.1.0 can be asked, it was not about to end.
@@ -145,8 +175,8 @@ impl Cluster {
 
 /// Why no node is asked for a promise.
 fn not_ready(versions: &ClusterVersions, step: Option<UpgradeStep>) -> Error {
-    let nodes = (0..).map(NodeId).zip(&versions.nodes);
-    let silent: Vec<NodeId> = nodes
+    let silent: Vec<NodeId> = versions
+        .asked()
         .filter(|(_, node)| node.is_err())
         .map(|(id, _)| id)
         .collect();
@@ -163,6 +193,13 @@ fn not_ready(versions: &ClusterVersions, step: Option<UpgradeStep>) -> Error {
 }
 
 impl Client {
+    pub(super) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<ClusterVersions, Error> {
+        match self.ask_operators_question(request).await? {
+            UpgradeReply::Cluster(versions) => Ok(versions),
+            _ => Err(Client::unexpected_reply()),
+        }
+    }
+
     /// Which program each node runs, and which version it uses. It fails only if the router does not answer, or runs
     /// 0.1.0.
     pub async fn versions(&self) -> Result<ClusterVersions, Error> {

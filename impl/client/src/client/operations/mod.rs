@@ -22,7 +22,7 @@ use crate::client::routing::via_router::RouterClient;
 use crate::placement::Nodes;
 use crate::security::Credentials;
 use crate::wire::AccessToken;
-use crate::wire::{ClientReply, ClientRequest, ClusterId, ClusterVersions, Error, Response, UpgradeRequest};
+use crate::wire::{ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest};
 use katakv_core::{AckLevel, Partition, Reply, RequestBody};
 use std::sync::Arc;
 use std::time::Duration;
@@ -138,8 +138,11 @@ impl Client {
         }
     }
 
-    /// Has the nodes, or the router, answer a request about upgrades.
-    pub(super) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<ClusterVersions, Error> {
+    /// Has the nodes, or the router, answer a request about upgrades or the layout.
+    pub(super) async fn ask_operators_question(
+        &self,
+        request: UpgradeRequest,
+    ) -> Result<UpgradeReply, Error> {
         match &self.route {
             Route::Nodes(nodes) => nodes.answer_upgrade(request).await,
             Route::Router(router) => router.ask_about_upgrades(request).await,

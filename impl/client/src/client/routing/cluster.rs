@@ -1,6 +1,6 @@
 //! The nodes of a cluster, as a client or a router sees them.
 //!
-//! Beside the configuration it holds only caches, which may be lost at any time: connections, leaders, and
+//! Beside the configuration it holds only caches, which may be lost at any time: connections, leaders, the layout, and
 //! the cluster's id.
 
 use super::answers::answers;
@@ -8,19 +8,21 @@ use super::avoided::Avoided;
 use super::leader_cache::LeaderCache;
 use super::nearest::Nearest;
 use super::read_preference::ReadPreference;
+use crate::address::Address;
 use crate::client::connection::attempts::{AttemptError, Attempts};
 use crate::client::connection::backoff::Backoff;
 use crate::client::connection::endpoint::CONNECTIONS_MAX;
 use crate::client::connection::endpoint::Endpoint;
-use crate::placement::{Nodes, Placement};
+use crate::placement::{IDS_MAX, KnownLayout, Nodes, Placement};
 use crate::security::{Credentials, Holder};
 use crate::wire::{
-    AccessToken, ClientReply, ClientRequest, ClusterId, ClusterStatus, Error, Response, Status, WrongCluster,
+    AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, Status, WrongCluster,
 };
 use katakv_core::{NodeId, Partition, RequestBody};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::task::JoinSet;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 /// How long operations may take, and which replica reads go to first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +52,14 @@ const REPLY_GRACE: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug)]
 pub struct Cluster {
     endpoints: Arc<[Arc<Endpoint>]>,
+    /// For nodes that the configuration does not name, by id, once they are asked.
+    later_endpoints: Arc<[OnceLock<Arc<Endpoint>>]>,
+    credentials: Option<Credentials>,
     placement: Placement,
+    #[doc(hidden)]
+    pub known: KnownLayout,
+    /// When a reply has last made it ask for the layout.
+    pub(super) last_look: Arc<Mutex<Option<Instant>>>,
     #[doc(hidden)]
     pub leaders: Arc<LeaderCache>,
     id: Arc<OnceLock<ClusterId>>,
@@ -73,7 +82,9 @@ enum Caller {
 impl Cluster {
     /// The cluster of these nodes. It connects to a node when it first asks it.
     pub fn new(nodes: impl Into<Nodes>, options: ClientOptions) -> Cluster {
-        let Nodes { addresses, placement } = nodes.into();
+        let nodes = nodes.into();
+        let known = KnownLayout::new(&nodes);
+        let Nodes { addresses, placement } = nodes;
         let nearest = (options.prefer == ReadPreference::Nearest)
             .then(|| Arc::new(Nearest::new(placement.nodes().count())));
         Cluster {
@@ -81,8 +92,12 @@ impl Cluster {
                 .into_iter()
                 .map(|address| Arc::new(Endpoint::new(address, None)))
                 .collect(),
+            later_endpoints: no_endpoints(),
+            credentials: None,
             placement,
-            leaders: Arc::new(LeaderCache::new(placement)),
+            leaders: Arc::new(LeaderCache::new(known.clone())),
+            known,
+            last_look: Arc::default(),
             id: Arc::default(),
             options,
             caller: Caller::Own,
@@ -106,7 +121,12 @@ impl Cluster {
             .zip(self.endpoints.iter())
             .map(secured)
             .collect();
-        Cluster { endpoints, ..self }
+        Cluster {
+            endpoints,
+            later_endpoints: no_endpoints(),
+            credentials,
+            ..self
+        }
     }
 
     /// The same cluster, for the requests of a router's client. They have the client's access token, and
@@ -128,13 +148,13 @@ impl Cluster {
         }
     }
 
-    /// How many connections it opens at most. One to each node is for news of elections.
+    /// How many connections it opens at most. One to each node is for news of elections, and one for those of the layout.
     #[doc(hidden)]
     pub fn connections_max(&self) -> usize {
-        self.endpoints.len() * (CONNECTIONS_MAX + 1)
+        self.endpoints.len() * (CONNECTIONS_MAX + 1) + 1
     }
 
-    /// Which nodes hold which partition.
+    /// Which nodes hold which partition, by the configuration. [`Cluster::layout`] has what is known of today.
     pub fn placement(&self) -> &Placement {
         &self.placement
     }
@@ -145,10 +165,39 @@ impl Cluster {
         self.id.get().copied()
     }
 
+    /// The nodes that are not removed, as far as it knows.
+    #[doc(hidden)]
+    pub fn nodes(&self) -> Vec<NodeId> {
+        self.known.now().nodes().collect()
+    }
+
+    /// An address in the configuration counts more than that in the layout: this process may reach the node another way.
     pub(crate) fn endpoint(&self, node: NodeId) -> Result<&Arc<Endpoint>, AttemptError> {
-        self.endpoints
-            .get(usize::from(node.0))
-            .ok_or(AttemptError::NoSuchNode)
+        let place = usize::from(node.0);
+        if let Some(endpoint) = self
+            .endpoints
+            .get(place)
+            .or_else(|| self.later_endpoints.get(place)?.get())
+        {
+            return Ok(endpoint);
+        }
+        let address = self
+            .known
+            .now()
+            .address(node)
+            .cloned()
+            .ok_or(AttemptError::NoSuchNode)?;
+        let security = self
+            .credentials
+            .clone()
+            .map(|credentials| (credentials, Holder::Node(node)));
+        Ok(self.later_endpoints[place].get_or_init(|| Arc::new(Endpoint::new(address, security))))
+    }
+
+    /// Where this process reaches `node`.
+    #[doc(hidden)]
+    pub fn address_of(&self, node: NodeId) -> Option<Address> {
+        Some(self.endpoint(node).ok()?.address().clone())
     }
 
     /// Has the right node execute a client's request. `expected` is the cluster that the request is for, if
@@ -218,7 +267,7 @@ impl Cluster {
         let mut backoff = Backoff::new(self.options.timeout);
         let mut attempts = Attempts::default();
         loop {
-            for node in self.placement.nodes() {
+            for node in self.nodes() {
                 if let Some(id) = self.id() {
                     return Ok(id);
                 }
@@ -246,24 +295,6 @@ impl Cluster {
             ClientReply::Failed(error @ Error::Invalid(_)) => Err(AttemptError::Rejected(error)),
             _ => Err(AttemptError::UnexpectedReply),
         }
-    }
-
-    /// The status of every node that answers.
-    async fn cluster_status(&self) -> ClusterStatus {
-        let mut asked = JoinSet::new();
-        for node in self.placement.nodes() {
-            let cluster = self.clone();
-            asked.spawn(async move { (node, cluster.status(node).await) });
-        }
-        let mut answers = asked.join_all().await;
-        answers.sort_unstable_by_key(|(node, _)| *node);
-        let mut cluster = ClusterStatus::default();
-        for (node, status) in answers {
-            let failure = status.as_ref().err().map(|error| format!("{node}: {error}"));
-            cluster.failures.extend(failure);
-            cluster.nodes.push(status.ok());
-        }
-        cluster
     }
 
     /// Sends a request to `node` itself, once.
@@ -329,6 +360,10 @@ impl Cluster {
             false => Err(AttemptError::WrongCluster(cluster)),
         }
     }
+}
+
+fn no_endpoints() -> Arc<[OnceLock<Arc<Endpoint>>]> {
+    (0..IDS_MAX).map(|_| OnceLock::new()).collect()
 }
 
 /// How long to wait for the reply of a node that may itself wait for `wait`.

@@ -4,20 +4,20 @@
 //! There are two sources: the elections that nodes publish, and their replies. The core's [`Directory`]
 //! decides which one counts.
 
-use crate::placement::Placement;
+use crate::placement::KnownLayout;
 use katakv_core::{Directory, Elected, NodeId, PARTITIONS, Partition, REPLICAS, Refusal};
 use parking_lot::{Mutex, MutexGuard};
 
 #[derive(Debug)]
 pub struct LeaderCache {
-    placement: Placement,
+    layout: KnownLayout,
     directories: [Mutex<Directory>; PARTITIONS as usize],
 }
 
 impl LeaderCache {
-    pub(crate) fn new(placement: Placement) -> LeaderCache {
+    pub(crate) fn new(layout: KnownLayout) -> LeaderCache {
         LeaderCache {
-            placement,
+            layout,
             directories: Default::default(),
         }
     }
@@ -29,7 +29,7 @@ impl LeaderCache {
     /// A reply said who leads, or that it is not known. A node that does not hold the partition is ignored:
     /// the reply comes from outside.
     pub fn set(&self, partition: Partition, leader: Option<NodeId>) {
-        let leader = leader.filter(|leader| self.placement.holds(*leader, partition));
+        let leader = leader.filter(|leader| self.layout.now().holds(*leader, partition));
         self.directory(partition).correct(leader);
     }
 
@@ -47,18 +47,19 @@ impl LeaderCache {
 /// round.
 #[derive(Debug)]
 pub(crate) struct LeaderSearch {
-    replicas: [NodeId; REPLICAS],
-    asked: [bool; REPLICAS],
+    /// Three, and a newcomer during a move.
+    replicas: Vec<NodeId>,
+    asked: [bool; REPLICAS + 1],
     hint: Option<NodeId>,
     /// The leader that has refused a write because of a nearly full disk.
     full: Option<NodeId>,
 }
 
 impl LeaderSearch {
-    pub(crate) fn new(replicas: [NodeId; REPLICAS], hint: Option<NodeId>) -> LeaderSearch {
+    pub(crate) fn new(replicas: impl Into<Vec<NodeId>>, hint: Option<NodeId>) -> LeaderSearch {
         LeaderSearch {
-            replicas,
-            asked: [false; REPLICAS],
+            replicas: replicas.into(),
+            asked: [false; REPLICAS + 1],
             hint,
             full: None,
         }
@@ -75,7 +76,7 @@ impl LeaderSearch {
         let hinted = self.hint.and_then(place_of);
         let place = hinted
             .filter(|place| !self.asked[*place])
-            .or_else(|| self.asked.iter().position(|asked| !asked))?;
+            .or_else(|| (0..self.replicas.len()).find(|place| !self.asked[*place]))?;
         self.asked[place] = true;
         Some(self.replicas[place])
     }
@@ -88,7 +89,7 @@ impl LeaderSearch {
     /// begins there.
     fn wait_for(&mut self, node: NodeId) {
         self.hint = Some(node);
-        self.asked = [true; REPLICAS];
+        self.asked = [true; REPLICAS + 1];
     }
 
     /// Goes on as a refusal of `node` says. Returns the leader that it names, or `None` if it says nothing
@@ -112,15 +113,29 @@ impl LeaderSearch {
         Some(leader)
     }
 
+    /// If the partition has other replicas by now, a new round begins among these.
+    pub(crate) fn regroup(&mut self, replicas: Vec<NodeId>) {
+        if replicas.len() != self.replicas.len() || !replicas.iter().all(|node| self.replicas.contains(node))
+        {
+            self.replicas = replicas;
+            self.next_round();
+        }
+    }
+
     /// Begins a new round.
     pub(crate) fn next_round(&mut self) {
-        self.asked = [false; REPLICAS];
+        self.asked = [false; REPLICAS + 1];
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn of_three_nodes() -> LeaderCache {
+        let anywhere = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
+        LeaderCache::new(KnownLayout::new(&[anywhere; REPLICAS].into()))
+    }
 
     const REPLICAS_OF_IT: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
 
@@ -185,7 +200,7 @@ mod tests {
 
     #[test]
     fn an_older_result_changes_nothing_and_an_answer_corrects_at_once() {
-        let (leaders, partition) = (LeaderCache::new(Placement::THREE_NODES), Partition(3));
+        let (leaders, partition) = (of_three_nodes(), Partition(3));
         let elected = |epoch: u64, leader: u8| Elected {
             epoch: katakv_core::Epoch(epoch),
             leader: NodeId(leader),
@@ -204,7 +219,7 @@ mod tests {
     fn a_hint_at_a_node_that_does_not_exist_is_ignored() {
         let mut search = search(Some(NodeId(200)));
         assert_eq!(search.next(), Some(NodeId(0)));
-        let leaders = LeaderCache::new(Placement::THREE_NODES);
+        let leaders = of_three_nodes();
         leaders.set(Partition(3), Some(NodeId(200)));
         assert_eq!(leaders.get(Partition(3)), None);
     }

@@ -4,11 +4,14 @@
 //! - `to_leader.rs` and `to_replicas.rs`: the two ways to get an answer; `answers.rs` says what is one;
 //! - `leader_cache.rs` with `watch_elections.rs`: who leads; `read_preference.rs` with `nearest.rs`,
 //!   `latency.rs` and `probe.rs`: which replica to read from;
+//! - `follow.rs`: finds out when nodes and placement have changed;
 //! - `via_router.rs`: leaves all of it to a router.
 
+mod all_nodes;
 pub(crate) mod answers;
 mod avoided;
 pub(crate) mod cluster;
+mod follow;
 pub(crate) mod latency;
 pub(crate) mod leader_cache;
 pub(crate) mod nearest;

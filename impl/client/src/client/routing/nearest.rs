@@ -92,6 +92,10 @@ impl Nearest {
     ) -> Option<NodeId> {
         let place = usize::from(partition.0);
         let mut state = self.0.lock();
+        let count = replicas.iter().fold(state.nodes.len(), |count, node| {
+            count.max(usize::from(node.0) + 1)
+        });
+        state.nodes.resize(count, NodeLatency::default());
         let candidates = replicas.map(|node| {
             let measured = &state.nodes[usize::from(node.0)];
             Candidate {

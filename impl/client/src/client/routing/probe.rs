@@ -40,7 +40,9 @@ impl Cluster {
     fn measure(&self, nearest: &Arc<Nearest>) -> Measurements {
         let mut measuring = Measurements(JoinSet::new());
         for node in nearest.nodes_to_probe() {
-            let Ok(endpoint) = self.endpoint(node).map(Arc::clone) else {
+            let is_removed = self.known.now().is_removed(node);
+            let (Ok(endpoint), false) = (self.endpoint(node).map(Arc::clone), is_removed) else {
+                nearest.record_probe(node, None);
                 continue;
             };
             let (nearest, cluster) = (Arc::clone(nearest), self.id());

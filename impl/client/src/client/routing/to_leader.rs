@@ -31,12 +31,10 @@ impl Cluster {
     ) -> Result<Response, Error> {
         let (writes, repeatable) = (body.write_level().is_some(), body.is_repeatable());
         let mut backoff = Backoff::new(self.options.timeout);
-        let mut replicas = self
-            .placement()
-            .replicas(partition)
-            .map(|node| (self.standing(node), node));
-        replicas.sort_by_key(|(standing, _)| *standing);
-        let mut search = LeaderSearch::new(replicas.map(|(_, node)| node), self.leaders.get(partition));
+        let mut replicas = self.known.now().holders(partition);
+        replicas.sort_by_cached_key(|node| self.standing(*node));
+        let mut search = LeaderSearch::new(replicas, self.leaders.get(partition));
+        let mut is_heard = false;
         let mut attempts = Attempts::default();
         // What the attempts so far have left behind.
         let (mut maybe_applied, mut undecided) = (false, None::<Response>);
@@ -48,7 +46,11 @@ impl Cluster {
                 if search.is_full() && !maybe_applied {
                     break;
                 }
+                if !std::mem::take(&mut is_heard) {
+                    self.look_elsewhere(partition).await;
+                }
                 backoff.wait().await;
+                search.regroup(self.known.now().holders(partition));
                 // A router does not know how long its client wants to wait. The client asks again.
                 let reply = undecided.as_ref().map(|response| &response.reply);
                 if matches!(reply, Some(Reply::NotYet { .. })) {
@@ -98,6 +100,9 @@ impl Cluster {
             };
             match &error {
                 AttemptError::Refused(refusal) => {
+                    is_heard = true;
+                    self.follow_refusal(node, partition, &error).await;
+                    search.regroup(self.known.now().holders(partition));
                     if let Some(leader) = search.follow(node, refusal) {
                         self.leaders.set(partition, leader);
                     }

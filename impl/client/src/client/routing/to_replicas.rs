@@ -30,7 +30,7 @@ impl Cluster {
         // A replica may be slow rather than dead. So each round gives them more time.
         let mut time_factor: u32 = 1;
         loop {
-            let mut undecided: Option<Response> = None;
+            let (mut undecided, mut is_heard) = (None::<Response>, false);
             let order = self.order(partition, body.seen().unwrap_or_default()).await;
             let mut order = order.map(|node| (self.standing(node), node));
             order.sort_by_key(|(standing, _)| *standing);
@@ -69,7 +69,11 @@ impl Cluster {
                         _ => undecided = Some(response),
                     },
                     Err(AttemptError::Rejected(error)) => return Err(error),
-                    Err(error) => attempts.record(node, error),
+                    Err(error) => {
+                        is_heard |= !matches!(error, AttemptError::Failed(_));
+                        self.follow_refusal(node, partition, &error).await;
+                        attempts.record(node, error);
+                    }
                 }
             }
             if let Some(response) = undecided {
@@ -78,6 +82,9 @@ impl Cluster {
             if backoff.remaining().is_none() {
                 return Err(Error::unanswered(&attempts, false));
             }
+            if !is_heard {
+                self.look_elsewhere(partition).await;
+            }
             time_factor = time_factor.saturating_mul(2);
             backoff.wait().await;
         }
@@ -85,7 +92,7 @@ impl Cluster {
 
     /// The replicas of `partition`, in the order in which they are asked.
     async fn order(&self, partition: Partition, seen: EntryId) -> [NodeId; REPLICAS] {
-        let replicas = self.placement().replicas(partition);
+        let replicas = self.known.now().replicas(partition);
         let first = match (self.options.prefer, &self.nearest) {
             (ReadPreference::Node(node), _) => Some(node),
             (_, Some(nearest)) => Box::pin(self.nearest(nearest, (partition, replicas), seen)).await,

@@ -5,7 +5,7 @@ use crate::client::connection::attempts::AttemptError;
 use crate::client::connection::backoff::Backoff;
 use crate::client::connection::endpoint::Endpoint;
 use crate::client::connection::versions::{Answer, NEEDED};
-use crate::placement::NODES_MAX;
+use crate::placement::IDS_MAX;
 use crate::security::{Credentials, Holder};
 use crate::wire::greeting::Greeting;
 use crate::wire::{
@@ -51,21 +51,21 @@ impl RouterClient {
         self.endpoint.address()
     }
 
-    /// Has the router answer a request about upgrades. It is sent once.
-    pub(crate) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<ClusterVersions, Error> {
+    /// Has the router answer a request about upgrades or the layout. It is sent once.
+    pub(crate) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<UpgradeReply, Error> {
+        let finishes = matches!(request, UpgradeRequest::Finish | UpgradeRequest::FinishWithout(_));
         let within = self.timeout.saturating_add(ROUTER_GRACE);
         let caller = (None, self.endpoint.own_token());
         let failed = |why: &dyn Display, sent: bool| {
             let attempts = format!("router {}: {why}", self.address());
-            Error::unanswered(attempts, sent && request == UpgradeRequest::Finish)
+            Error::unanswered(attempts, sent && finishes)
         };
         match self.endpoint.ask_about_upgrades(caller, request, within).await {
-            Ok(Answer::Reply(router, UpgradeReply::Cluster(versions)))
-                if versions.nodes.len() <= NODES_MAX =>
-            {
+            Ok(Answer::Reply(router, UpgradeReply::Cluster(versions))) if versions.nodes.len() <= IDS_MAX => {
                 let router = Some(router);
-                Ok(ClusterVersions { router, ..versions })
+                Ok(UpgradeReply::Cluster(ClusterVersions { router, ..versions }))
             }
+            Ok(Answer::Reply(_, layout @ UpgradeReply::Layout(..))) => Ok(layout),
             Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => Err(error),
             Ok(Answer::Reply(..)) => Err(failed(&AttemptError::UnexpectedReply, false)),
             Ok(Answer::Silence) => {

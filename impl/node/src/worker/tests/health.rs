@@ -32,7 +32,7 @@ async fn a_sick_leader_hands_over_to_a_fit_follower_and_otherwise_stays() {
     ] {
         let mut single = SingleWorker::leading().await;
         for follower in away {
-            single.worker.peer_connections[*follower].set_connected(false);
+            single.worker.peer_connections.all()[*follower].set_connected(false);
         }
         single.fill_disk();
         assert_eq!(single.is_read_refused(P, ONLY_IF_CURRENT), target.is_some());

@@ -11,6 +11,7 @@ use super::start::{WorkerContext, open};
 use super::*;
 use crate::config::ServerConfig;
 use crate::inbox::Inbox;
+use crate::peer_connection::PeerConnection;
 use crate::snapshots;
 use katakv_client::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame};
 use katakv_core::{
@@ -53,10 +54,12 @@ impl SingleWorker {
         (config.limits.recall_attempts, config.balance_after) = (0, None);
         configure(&mut config);
         let peers = FOLLOWERS.map(|peer| Arc::new(PeerConnection::connected(peer, false)));
+        let peers = crate::peers::Peers::from_iter(peers);
         let disk_space = Arc::<DiskSpace>::default();
         let context = WorkerContext {
-            health: Arc::new(Health::new(peers.to_vec(), Arc::clone(&disk_space))),
-            peer_connections: peers.into(),
+            health: Arc::new(Health::new(peers.clone(), Arc::clone(&disk_space))),
+            peer_connections: peers,
+            layout: katakv_client::placement::KnownLayout::new(&config.nodes),
             metrics: Arc::default(),
             snapshots: snapshots::channels().0,
             disk_space,
@@ -146,7 +149,7 @@ impl SingleWorker {
 
     /// What it has sent to the first follower since the last call.
     fn sent(&self) -> Vec<PeerFrame> {
-        self.worker.peer_connections[0].take_messages()
+        self.worker.peer_connections.all()[0].take_messages()
     }
 }
 

@@ -98,7 +98,7 @@ async fn find_replicas(
     let Reply::Value { at, .. } = confirmed.reply else {
         return Err(Error::unanswered(AttemptError::UnexpectedReply, false));
     };
-    let mut nodes = cluster.placement().replicas(partition);
+    let mut nodes = cluster.layout().replicas(partition);
     nodes.sort_by_key(|node| *node != confirmed.node);
     Ok((at.index, nodes))
 }

@@ -236,7 +236,12 @@ fn write_partition(
     let mut writer = Writer::create(
         dir,
         partition,
-        winner.log.state().1.epoch_history(winner.last().index),
+        winner
+            .log
+            .state()
+            .1
+            .epoch_history(winner.last().index)
+            .with_group(None),
     )?;
     winner.log.apply_all(winner.store).expect("log and store agree");
     let snapshot = winner.stores.snapshot(partition);

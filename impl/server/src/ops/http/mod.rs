@@ -143,7 +143,10 @@ impl HttpState {
                 "alive",
             ),
             "/readyz" => {
-                let needed = self.node.as_ref().and_then(|(_, node)| node.unfit_peer());
+                let needed = self
+                    .node
+                    .as_ref()
+                    .and_then(|(own, node)| node.unfit_peer(*own, &self.cluster.layout()));
                 let ready = needed.map_or("ready".to_owned(), |why| {
                     format!("ready, and must not stop: {why}")
                 });
@@ -172,6 +175,7 @@ impl HttpState {
             Err(error) => return text(StatusCode::BAD_GATEWAY, error.to_string()),
         };
         let mut json = status::json(&status);
+        status::add_layout(&mut json, Some(&self.cluster.layout()));
         json["process"] = match &self.node {
             Some((id, _)) => id.to_string().into(),
             None => "router".into(),
@@ -192,14 +196,14 @@ impl HttpState {
     /// Why the cluster needs this process, if it does.
     async fn why_needed(&self) -> Option<String> {
         let (own, node) = self.node.as_ref()?;
-        if let Some(why) = node.unfit_peer() {
+        if let Some(why) = node.unfit_peer(*own, &self.cluster.layout()) {
             return Some(why);
         }
         // Anybody may ask, so the nodes are asked by one at a time.
         let _one_at_a_time = self.last_status.lock().await;
         match self.cluster.send(None, ClientRequest::Status).await {
             Ok(ClientReply::ClusterStatus(status)) => {
-                node::why_needed(*own, self.cluster.placement(), &status)
+                node::why_needed(*own, &self.cluster.layout().placement(), &status)
             }
             _ => Some("the other nodes cannot be asked".to_owned()),
         }

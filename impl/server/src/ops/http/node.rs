@@ -1,8 +1,8 @@
 //! What a node answers.
 
-use katakv_client::placement::Placement;
+use katakv_client::placement::{Layout, Placement};
 use katakv_client::wire::{ClusterStatus, PartitionStatus};
-use katakv_core::NodeId;
+use katakv_core::{NodeId, Partition};
 use katakv_node::bounds;
 use katakv_node::health::{Health, PeerHealth};
 use katakv_node::inbox::Inbox;
@@ -29,12 +29,18 @@ impl NodeProbe {
     }
 
     /// A peer that is not fit, if there is one. The cluster needs this node then.
-    pub(super) fn unfit_peer(&self) -> Option<String> {
-        self.health.peers().find_map(|(peer, health)| match health {
-            PeerHealth::Fit => None,
-            PeerHealth::Sick(ailment) => Some(format!("{peer} is sick: {ailment}")),
-            PeerHealth::Silent => Some(format!("{peer} does not answer")),
-        })
+    pub(super) fn unfit_peer(&self, own: NodeId, layout: &Layout) -> Option<String> {
+        let shares = |peer| {
+            Partition::all().any(|partition| layout.holds(own, partition) && layout.holds(peer, partition))
+        };
+        self.health
+            .peers()
+            .filter(|(peer, _)| shares(*peer))
+            .find_map(|(peer, health)| match health {
+                PeerHealth::Fit => None,
+                PeerHealth::Sick(ailment) => Some(format!("{peer} is sick: {ailment}")),
+                PeerHealth::Silent => Some(format!("{peer} does not answer")),
+            })
     }
 
     /// Resolves when the node has read its data, and serves.

@@ -261,7 +261,8 @@ pub(super) fn node_with(connections: ConnectionBounds, inbox: Inbox) -> Arc<Shar
         admission: Admission::default(),
         peers: InboundPeers::default(),
         health: Arc::default(),
-        peer_connections: vec![Arc::new(PeerConnection::new(NodeId(1)))],
+        peer_connections: [Arc::new(PeerConnection::new(NodeId(1)))].into_iter().collect(),
+        layout: katakv_client::placement::KnownLayout::new(&[nobody; 3].into()),
         upgrade: Upgrade::fixed_at(FIRST),
         closing: Closing::default(),
     })

@@ -51,7 +51,8 @@ pub(super) fn workers(
     let (inbox, events) = Inbox::new(count);
     let (snapshots, queues) = snapshots::channels();
     let context = WorkerContext {
-        peer_connections: Vec::new(),
+        peer_connections: Default::default(),
+        layout: katakv_client::placement::KnownLayout::new(&config.nodes),
         metrics: Arc::default(),
         health: Arc::default(),
         snapshots,
@@ -263,7 +264,8 @@ fn only_the_disks_of_a_partitions_own_replicas_matter_to_its_writes() {
     let peers = peers.map(|peer| Arc::new(PeerConnection::connected(peer, replicas.contains(&peer))));
     let node = Arc::get_mut(&mut shared).unwrap();
     node.config.nodes.placement = placement;
-    node.peer_connections = peers.into();
+    node.layout = katakv_client::placement::KnownLayout::new(&node.config.nodes);
+    node.peer_connections = peers.into_iter().collect();
     let has_room = |op| {
         let level = AckLevel::Quorum;
         followers_have_room(&shared, partition, &RequestBody::Write { op, level })

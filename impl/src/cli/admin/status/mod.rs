@@ -1,6 +1,6 @@
 //! `status`: the state of a cluster, as a table or as JSON.
 
-mod table;
+pub(super) mod table;
 pub(super) mod versions;
 
 use crate::cli::args::target::Target;
@@ -13,7 +13,7 @@ use katakv_server::ops::status;
 ///
 /// The table has four positions of each replica: the last entry in its log, the last one on disk, the last
 /// one that it knows to be committed, and the last one applied. Below are the disk use of each node, the
-/// followers that are behind, and acknowledged entries that only the leader has. Last come the program of
+/// followers that are behind, and acknowledged entries that only the leader has, and what moves. Last come the program of
 /// each node, the nodes that are sick, and what an upgrade waits for. Exit code 5 if no node answers.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -31,6 +31,8 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let client = args.target.client(None)?;
+    // Nodes of 0.1.0 do not say. It comes first, so that all nodes of today are asked.
+    let layout = client.layout().await.ok();
     let cluster = match client.status().await {
         Err(Error::Unavailable { attempts }) => return Err(no_answer(&attempts)),
         cluster => cluster?,
@@ -42,6 +44,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     if args.json {
         let mut json = status::json(&cluster);
         versions::add_json(&mut json, known.as_ref().ok());
+        status::add_layout(&mut json, layout.as_ref());
         former::add_status_keys(&mut json);
         return print::result(json);
     }
@@ -49,7 +52,11 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         |why| format!("versions are unknown: {why}"),
         |known| versions::table(&known),
     );
-    print::result(format_args!("{}\n{}", table::of(&cluster), versions.trim_end()))
+    print::result(format_args!(
+        "{}\n{}",
+        table::of(&cluster, layout.as_ref()),
+        versions.trim_end()
+    ))
 }
 
 fn no_answer(attempts: &str) -> CliError {

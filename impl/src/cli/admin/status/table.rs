@@ -1,33 +1,73 @@
 //! The state of a cluster as text.
 
+use katakv_client::placement::Layout;
 use katakv_client::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
-use katakv_core::NodeId;
+use katakv_core::{Move, NodeId, Partition};
 use katakv_server::ops::status::partitions;
 use std::fmt::Write;
 use tabular::{Row, Table, row};
 
-pub(super) fn of(status: &ClusterStatus) -> String {
+pub(super) fn of(status: &ClusterStatus, layout: Option<&Layout>) -> String {
+    let is_shown = |place: usize| !layout.is_some_and(|layout| layout.is_removed(NodeId(place as u8)));
     let mut text = String::new();
     if let Some(node) = status.nodes.iter().flatten().next() {
         let columns = "last in the log, durable, committed, applied";
         let _ = writeln!(text, "cluster {}; of each node: {columns}\n", node.cluster);
     }
     let mut heads = row!("partition", "leader", "epoch");
-    for (node, state) in status.nodes.iter().enumerate() {
+    for (node, state) in status
+        .nodes
+        .iter()
+        .enumerate()
+        .filter(|(node, _)| is_shown(*node))
+    {
         heads.add_cell(format!("n{node} {}", if state.is_some() { "up" } else { "DOWN" }));
     }
     let mut table = Table::new(&vec!["{:<}"; heads.len()].join("   ")).with_row(heads);
     for of in partitions(status) {
         let leader = of.leader.map_or("none".to_owned(), |leader| leader.to_string());
-        let replicas = of.replicas.into_iter().map(positions);
+        let replicas = of
+            .replicas
+            .into_iter()
+            .enumerate()
+            .filter(|(node, _)| is_shown(*node));
+        let replicas = replicas.map(|(_, replica)| positions(replica));
         table.add_row(replicas.fold(row!(of.partition, leader, of.epoch), Row::with_cell));
     }
     let _ = write!(text, "{table}\n{}", disk_use(status));
-    for (number, warning) in warnings(status).iter().enumerate() {
+    // Until then the configuration says it.
+    for layout in layout.iter().filter(|layout| layout.version() > 0) {
+        let _ = write!(text, "\n{}", nodes(layout));
+    }
+    let moves = layout.into_iter().flat_map(Layout::moves).map(moving);
+    for (number, warning) in moves.chain(warnings(status)).enumerate() {
         let before = if number == 0 { "\n" } else { "" };
         let _ = writeln!(text, "{before}{warning}");
     }
     text
+}
+
+fn nodes(layout: &Layout) -> Table {
+    let mut table = Table::new("{:<}  {:<}  {:<}").with_row(row!("node", "address", "holds"));
+    for (node, address) in layout
+        .nodes()
+        .filter_map(|node| Some((node, layout.address(node)?)))
+    {
+        let held = Partition::all().filter(|partition| layout.members(*partition).replicas.contains(&node));
+        table.add_row(row!(
+            node,
+            address,
+            Vec::from_iter(held.map(|held| held.to_string())).join(" ")
+        ));
+    }
+    table
+}
+
+fn moving((partition, Move { from, to, is_joint }): (Partition, Move)) -> String {
+    match is_joint {
+        true => format!("moving: {partition} from {from} to {to}, both groups decide"),
+        false => format!("moving: {partition} from {from} to {to}, which catches up"),
+    }
 }
 
 fn positions(replica: Option<&PartitionStatus>) -> String {
@@ -86,7 +126,10 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
             ));
         }
     }
-    if let stuck @ 1.. = partitions(status).filter(|of| of.learners() > 1).count() {
+    if let stuck @ 1.. = partitions(status)
+        .filter(|of| of.learners() > 1 && of.leader.is_none())
+        .count()
+    {
         warnings.push(format!(
             "stuck: in {stuck} partitions two replicas have lost their data, and the third may lack acknowledged writes. If a \
              node has the wrong directory, start it with the right one. Otherwise keep the third one's, and restore a backup"
@@ -97,7 +140,7 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
 }
 
 /// `1536` as `1.5 KiB`.
-fn size(bytes: u64) -> String {
+pub(crate) fn size(bytes: u64) -> String {
     let units = ["KiB", "MiB", "GiB", "TiB"];
     let mut size = bytes as f64 / 1024.0;
     let mut unit = 0;
@@ -146,10 +189,13 @@ mod tests {
         partitions[5].recalling = true;
         // A node can report fewer partitions than there are.
         partitions.remove(0);
-        let text = of(&ClusterStatus {
-            nodes: vec![deposed, None, rebuilt],
-            failures: vec!["n1: cannot connect: refused".to_owned()],
-        });
+        let text = of(
+            &ClusterStatus {
+                nodes: vec![deposed, None, rebuilt],
+                failures: vec!["n1: cannot connect: refused".to_owned()],
+            },
+            None,
+        );
         for expected in [
             "cluster 00000000000000a7; ",
             "n0 up               n1 DOWN   n2 up\n",
@@ -167,10 +213,13 @@ mod tests {
     #[test]
     fn warns_if_addresses_are_in_the_wrong_order() {
         let text = |nodes| {
-            of(&ClusterStatus {
-                nodes,
-                failures: Vec::new(),
-            })
+            of(
+                &ClusterStatus {
+                    nodes,
+                    failures: Vec::new(),
+                },
+                None,
+            )
         };
         let right = text(vec![node(0, 1, true), node(1, 1, false), node(2, 1, false)]);
         assert!(!right.contains("wrong order"), "{right}");

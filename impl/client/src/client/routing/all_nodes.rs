@@ -1,0 +1,55 @@
+//! Questions to all nodes at once.
+
+use super::cluster::Cluster;
+use crate::wire::ClusterStatus;
+use katakv_core::NodeId;
+use tokio::task::JoinSet;
+
+impl Cluster {
+    /// The status of every node that answers. If a leader has a follower that is not known, the layout has changed.
+    pub(super) async fn cluster_status(&self) -> ClusterStatus {
+        let status = self.status_of_known().await;
+        let led = status.nodes.iter().flatten().flat_map(|node| &node.partitions);
+        let mut followers = led.flat_map(|led| &led.followers);
+        let is_stale = followers.any(|follower| usize::from(follower.node.0) >= status.nodes.len());
+        match is_stale && Box::pin(self.refresh_layout()).await.is_ok() {
+            true => self.status_of_known().await,
+            false => status,
+        }
+    }
+
+    async fn status_of_known(&self) -> ClusterStatus {
+        let mut status = ClusterStatus::default();
+        for (node, answer) in self
+            .ask_each(|cluster, node| async move { cluster.status(node).await })
+            .await
+        {
+            let failure = answer.as_ref().and_then(|answer| answer.as_ref().err());
+            status
+                .failures
+                .extend(failure.map(|error| format!("{node}: {error}")));
+            status.nodes.push(answer.and_then(Result::ok));
+        }
+        status
+    }
+
+    /// Asks all nodes at once. Returns every id in order, with `None` for a node that is removed.
+    pub(crate) async fn ask_each<F>(
+        &self,
+        ask: impl Fn(Cluster, NodeId) -> F,
+    ) -> Vec<(NodeId, Option<F::Output>)>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let (layout, mut asked) = (self.layout(), JoinSet::new());
+        for node in layout.placement().nodes() {
+            match (!layout.is_removed(node)).then(|| ask(self.clone(), node)) {
+                Some(answer) => asked.spawn(async move { (node, Some(answer.await)) }),
+                None => asked.spawn(async move { (node, None) }),
+            };
+        }
+        let mut answers = asked.join_all().await;
+        answers.sort_unstable_by_key(|(node, _)| *node);
+        answers
+    }
+}

@@ -1,0 +1,219 @@
+//! How clients and routers follow a cluster whose nodes and placement change.
+//!
+//! A stale layout costs time, and nothing else: the replica that is asked decides. So a client asks for the layout only when a reply
+//! does not fit what it knows. A router also waits for news, or it would lose a cluster that moves away while no client asks.
+
+use super::cluster::{ClientOptions, Cluster};
+use crate::address::Address;
+use crate::client::connection::attempts::AttemptError;
+use crate::client::connection::backoff::Backoff;
+use crate::client::connection::endpoint::Endpoint;
+use crate::client::connection::versions::Answer;
+use crate::placement::{Layout, Nodes};
+use crate::security::{Credentials, Holder};
+use crate::wire::{ClusterId, Error, LAYOUT_WAIT, UpgradeReply, UpgradeRequest};
+use katakv_core::{NodeId, Partition, Refusal};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+
+/// How long a node may take to say what it knows of the layout.
+const LAYOUT_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// For so long after a look at the layout, replies that do not fit cause no other.
+const LOOK_PAUSE: Duration = Duration::from_millis(20);
+
+impl Cluster {
+    /// The latest layout of which it knows.
+    pub fn layout(&self) -> Layout {
+        self.known.now().clone()
+    }
+
+    /// Asks all nodes for the layout, and those that their answers name.
+    ///
+    /// # Errors
+    /// None has answered.
+    pub async fn refresh_layout(&self) -> Result<Layout, Error> {
+        let (mut asked, mut answers) = (Vec::new(), JoinSet::new());
+        let (mut failures, mut is_answered) = (Vec::new(), false);
+        loop {
+            for node in self.nodes() {
+                if !asked.contains(&node) {
+                    asked.push(node);
+                    let cluster = self.clone();
+                    answers.spawn(async move { (node, cluster.ask_for_layout(node, None).await) });
+                }
+            }
+            match answers.join_next().await {
+                Some(Ok((node, Err(error)))) => failures.push(format!("{node}: {error}")),
+                Some(_) => is_answered = true,
+                None if is_answered => return Ok(self.layout()),
+                None => return Err(Error::unanswered(failures.join("; "), false)),
+            }
+        }
+    }
+
+    /// Takes what `node` knows. With `later_than`, the node waits for a version after that one.
+    async fn ask_for_layout(&self, node: NodeId, later_than: Option<u64>) -> Result<(), AttemptError> {
+        let within = LAYOUT_TIMEOUT + later_than.map_or(Duration::ZERO, |_| LAYOUT_WAIT);
+        let reply = self
+            .ask_once(node, UpgradeRequest::Layout { later_than }, within)
+            .await?;
+        self.take_layout(reply)
+    }
+
+    pub(crate) fn take_layout(&self, reply: Answer) -> Result<(), AttemptError> {
+        match reply {
+            Answer::Reply(_, UpgradeReply::Layout(cluster, layout)) => {
+                self.check_cluster(cluster)?;
+                self.known.merge(&layout);
+                Ok(())
+            }
+            Answer::Reply(_, UpgradeReply::Refused(refusal)) => Err(AttemptError::Refused(refusal)),
+            Answer::Reply(_, UpgradeReply::Failed(error)) => Err(AttemptError::Rejected(error)),
+            Answer::Reply(..) | Answer::Silence => Err(AttemptError::UnexpectedReply),
+        }
+    }
+
+    /// Asks `node` for the layout, if its refusal shows that `partition` is not where this process believes.
+    pub(crate) async fn follow_refusal(&self, node: NodeId, partition: Partition, error: &AttemptError) {
+        let has_moved = match *error {
+            AttemptError::Refused(Refusal::WrongNode { .. }) => true,
+            AttemptError::Refused(
+                Refusal::NotLeader { leader: Some(named) } | Refusal::TransferringLeadership { to: named },
+            ) => !self.known.now().holds(named, partition),
+            _ => false,
+        };
+        if has_moved {
+            Box::pin(self.look(async { drop(self.ask_for_layout(node, None).await) })).await;
+        }
+    }
+
+    /// No replica of `partition` has answered at all. If there are other nodes, they may know where it is.
+    pub(crate) async fn look_elsewhere(&self, partition: Partition) {
+        let is_other = |node: NodeId| !self.known.now().holds(node, partition);
+        if self.nodes().into_iter().any(is_other) {
+            Box::pin(self.look(async { drop(self.refresh_layout().await) })).await;
+        }
+    }
+
+    /// Many requests find the same at once, and one of them looks for all.
+    async fn look(&self, look: impl Future<Output = ()>) {
+        let mut last = self.last_look.lock().await;
+        if last.is_none_or(|last| last.elapsed() > LOOK_PAUSE) {
+            look.await;
+            *last = Some(Instant::now());
+        }
+    }
+
+    /// Waits for news of the layout, at one node after the other. Never returns.
+    #[doc(hidden)]
+    pub async fn follow_layout(&self) {
+        for turn in (0..usize::MAX).cycle() {
+            let (nodes, version) = (self.nodes(), self.known.now().version());
+            let began = Instant::now();
+            let asked = match nodes.get(turn % nodes.len().max(1)) {
+                Some(node) => self.ask_for_layout(*node, Some(version)).await,
+                None => Err(AttemptError::NoSuchNode),
+            };
+            match asked {
+                // 0.1.0 logs each such question.
+                Err(AttemptError::UnexpectedReply) => sleep(LAYOUT_WAIT).await,
+                _ if self.known.now().version() == version => sleep_until(began + LAYOUT_TIMEOUT).await,
+                _ => {}
+            }
+        }
+    }
+
+    /// Runs `task` for each node from when it is known until it is removed. Never returns.
+    #[doc(hidden)]
+    pub async fn for_each_node<F>(&self, task: impl Fn(Cluster, NodeId) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let (mut changes, mut tasks, mut running) = (self.known.subscribe(), JoinSet::new(), BTreeMap::new());
+        loop {
+            let nodes = self.nodes();
+            for node in &nodes {
+                running
+                    .entry(*node)
+                    .or_insert_with(|| tasks.spawn(task(self.clone(), *node)));
+            }
+            running
+                .extract_if(.., |node, _| !nodes.contains(node))
+                .for_each(|(_, task)| task.abort());
+            tokio::select! {
+                biased;
+                _ = changes.changed() => {}
+                Some(Err(error)) = tasks.join_next() => {
+                    if let Ok(panic) = error.try_into_panic() {
+                        std::panic::resume_unwind(panic);
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl Nodes {
+    /// The nodes of a running cluster, from the first of its nodes at `addresses` that answers. `cluster` is its id, if known.
+    ///
+    /// # Errors
+    /// None has answered within `options.timeout`.
+    pub async fn find(
+        addresses: &[Address],
+        cluster: Option<ClusterId>,
+        credentials: Option<Credentials>,
+        options: ClientOptions,
+    ) -> Result<Nodes, Error> {
+        let mut backoff = Backoff::new(options.timeout);
+        loop {
+            let mut failures = Vec::new();
+            for address in addresses {
+                match ask_stranger(address, cluster, credentials.as_ref()).await {
+                    Ok(Answer::Reply(_, UpgradeReply::Layout(_, layout))) => return Ok(layout.to_nodes()),
+                    Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => return Err(error),
+                    Ok(_) => {
+                        failures.push(format!("{address}: it does not know such a question. Upgrade it"))
+                    }
+                    Err(why) => failures.push(format!("{address}: {why}")),
+                }
+            }
+            backoff.wait().await;
+            if backoff.remaining().is_none() {
+                return Err(Error::unanswered(failures.join("; "), false));
+            }
+        }
+    }
+}
+
+/// Asks a node whose id is not known for the layout. With TLS the first attempt shows whose certificate it has, and the second
+/// one checks that.
+async fn ask_stranger(
+    address: &Address,
+    cluster: Option<ClusterId>,
+    credentials: Option<&Credentials>,
+) -> Result<Answer, String> {
+    let ask = async |node| {
+        let security = credentials.map(|credentials| (credentials.clone(), Holder::Node(node)));
+        let (endpoint, request) = (
+            Endpoint::new(address.clone(), security),
+            UpgradeRequest::Layout { later_than: None },
+        );
+        let answer = endpoint
+            .ask_about_upgrades((cluster, None), request, 2 * LAYOUT_TIMEOUT)
+            .await;
+        answer.map_err(|error| error.to_string())
+    };
+    match ask(NodeId(0)).await {
+        Err(why) => match (1..u8::MAX)
+            .map(NodeId)
+            .find(|node| why.contains(&Holder::Node(*node).to_string()))
+        {
+            Some(node) => ask(node).await,
+            None => Err(why),
+        },
+        answer => answer,
+    }
+}

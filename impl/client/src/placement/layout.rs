@@ -1,0 +1,271 @@
+//! The layout of a running cluster: its nodes, their addresses, and which of them hold each partition.
+//!
+//! It is data of the cluster. Each partition has its members in its own log, and [`LISTING`] also has the list of nodes. A [`Layout`]
+//! is a copy of what is committed there. Each part has a version, so copies can be merged in any order.
+
+use super::{Nodes, Placement};
+use crate::address::Address;
+use katakv_core::{Group, Index, Members, Move, NodeId, PARTITIONS, Partition, REPLICAS, bounded_list};
+use serde::{Deserialize, Deserializer, Serialize};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// The partition that keeps the list of nodes.
+#[doc(hidden)]
+pub const LISTING: Partition = Partition(0);
+
+/// How many ids a cluster can give to nodes. An id is never given twice.
+pub const IDS_MAX: usize = u8::MAX as usize;
+
+/// See the module.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Layout {
+    list: NodeList,
+    partitions: [Held; PARTITIONS as usize],
+}
+
+/// Every node that the cluster has or had, by id.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct NodeList {
+    /// How often it was changed. At 0 it is that of a configuration.
+    pub version: u64,
+    #[serde(deserialize_with = "listed")]
+    pub nodes: Vec<ListedNode>,
+}
+
+/// A node in a [`NodeList`]. One that was removed has no address.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct ListedNode {
+    pub address: Option<Address>,
+    /// Where clients of Redis Cluster reach it, unless `redis_nodes` says that.
+    pub redis: Option<Address>,
+}
+
+fn listed<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<ListedNode>, D::Error> {
+    bounded_list(from, IDS_MAX)
+}
+
+/// Who holds a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Held {
+    /// The index of the entry that says so; 0 if the configuration does.
+    at: Index,
+    /// In the order of the configuration, until they change.
+    replicas: [NodeId; REPLICAS],
+    moving: Option<Move>,
+}
+
+impl Held {
+    fn members(self) -> Members {
+        Members::new(self.replicas).with_move(self.moving)
+    }
+
+    /// Takes `other` if it is later. It may come from outside.
+    fn merge(&mut self, other: Held) -> bool {
+        let members = other.members();
+        let is_news = other.at > self.at
+            && members.is_valid()
+            && members.all().all(|node| usize::from(node.0) < IDS_MAX);
+        if is_news {
+            *self = other;
+        }
+        is_news
+    }
+}
+
+/// In [`Nodes`], the address of a node that was removed.
+fn nowhere() -> Address {
+    SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)).into()
+}
+
+impl Layout {
+    /// What a configuration says. Everything that the cluster has decided since is later.
+    pub fn of(Nodes { addresses, placement }: &Nodes) -> Layout {
+        let listed = |(node, address): (u8, &Address)| {
+            let is_removed = *address == nowhere() && placement.partitions_of(NodeId(node)).next().is_none();
+            ListedNode {
+                address: (!is_removed).then(|| address.clone()),
+                redis: None,
+            }
+        };
+        let nodes = (0..u8::MAX).zip(addresses).map(listed).collect();
+        Layout {
+            list: NodeList { version: 0, nodes },
+            partitions: placement.replicas.map(|replicas| Held {
+                at: Index::ZERO,
+                replicas,
+                moving: None,
+            }),
+        }
+    }
+
+    /// The same as a configuration would say it. A partition that moves is with its old group.
+    pub fn to_nodes(&self) -> Nodes {
+        let placement = self.placement();
+        let address = |node| self.address(node).cloned().unwrap_or_else(nowhere);
+        Nodes {
+            addresses: placement.nodes().map(address).collect(),
+            placement,
+        }
+    }
+
+    /// It grows with each change, and is 0 until the first.
+    pub fn version(&self) -> u64 {
+        let indexes = self.partitions.iter().map(|held| held.at.0);
+        indexes.fold(self.list.version, u64::saturating_add)
+    }
+
+    /// The nodes that are not removed, in order.
+    pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        (0..self.list.nodes.len() as u8)
+            .map(NodeId)
+            .filter(|node| !self.is_removed(*node))
+    }
+
+    /// Where others reach `node`. `None` if there is no such node, or no longer.
+    pub fn address(&self, node: NodeId) -> Option<&Address> {
+        self.list.nodes.get(usize::from(node.0))?.address.as_ref()
+    }
+
+    /// Where clients of Redis Cluster reach `node`, if it was added with such an address.
+    pub fn redis_address(&self, node: NodeId) -> Option<&Address> {
+        self.list.nodes.get(usize::from(node.0))?.redis.as_ref()
+    }
+
+    /// The node that has this address.
+    pub fn node_at(&self, address: &Address) -> Option<NodeId> {
+        self.nodes().find(|node| self.address(*node) == Some(address))
+    }
+
+    /// For a plan: the node at `address`, which gets the next id if there is none. The cluster knows nothing of that.
+    #[doc(hidden)]
+    pub fn imagine_node(&mut self, address: Address) -> NodeId {
+        self.node_at(&address).unwrap_or_else(|| {
+            let (address, redis) = (Some(address), None);
+            self.list.nodes.push(ListedNode { address, redis });
+            NodeId((self.list.nodes.len() - 1) as u8)
+        })
+    }
+
+    /// Whether `node` was a node of the cluster, and is none any more.
+    pub fn is_removed(&self, node: NodeId) -> bool {
+        usize::from(node.0) < self.list.nodes.len() && self.address(node).is_none()
+    }
+
+    /// The members of `partition`, and its move if there is one.
+    pub fn members(&self, partition: Partition) -> Members {
+        self.partitions[usize::from(partition.0)].members()
+    }
+
+    /// The replicas of `partition` in the order of the placement, and then a newcomer.
+    pub(crate) fn holders(&self, partition: Partition) -> Vec<NodeId> {
+        let Held { replicas, moving, .. } = self.partitions[usize::from(partition.0)];
+        replicas
+            .into_iter()
+            .chain(moving.map(|moving| moving.to))
+            .collect()
+    }
+
+    /// The three replicas of `partition`, in the order of the placement.
+    pub fn replicas(&self, partition: Partition) -> [NodeId; REPLICAS] {
+        self.partitions[usize::from(partition.0)].replicas
+    }
+
+    /// Whether `node` holds `partition`, or is about to.
+    pub fn holds(&self, node: NodeId, partition: Partition) -> bool {
+        self.members(partition).contains(node)
+    }
+
+    /// Whether the members of `partition` are still those of the configuration.
+    #[doc(hidden)]
+    pub fn is_as_founded(&self, partition: Partition) -> bool {
+        self.partitions[usize::from(partition.0)].at == Index::ZERO
+    }
+
+    /// The moves in progress.
+    pub fn moves(&self) -> impl Iterator<Item = (Partition, Move)> {
+        Partition::all().filter_map(|partition| Some((partition, self.members(partition).moving?)))
+    }
+
+    /// Which nodes hold which partition. Its nodes include those that were removed.
+    pub fn placement(&self) -> Placement {
+        let replicas = self.partitions.map(|held| held.replicas);
+        // News of a move may come before that of its newcomer.
+        let named = replicas.iter().flatten().map(|node| node.0.saturating_add(1));
+        let nodes = named.fold(self.list.nodes.len() as u8, u8::max);
+        Placement { nodes, replicas }
+    }
+
+    #[doc(hidden)]
+    pub fn list(&self) -> &NodeList {
+        &self.list
+    }
+
+    /// Takes what is later in `other`. Returns whether anything is.
+    pub fn merge(&mut self, other: &Layout) -> bool {
+        let partitions = self.partitions.iter_mut().zip(other.partitions);
+        let later = partitions
+            .map(|(own, other)| u8::from(own.merge(other)))
+            .sum::<u8>();
+        self.merge_list(&other.list) || later > 0
+    }
+
+    fn merge_list(&mut self, other: &NodeList) -> bool {
+        let is_news = other.version > self.list.version;
+        if is_news {
+            self.list.clone_from(other);
+        }
+        is_news
+    }
+}
+
+impl NodeList {
+    /// The list that a group of [`LISTING`] has, if it was ever changed.
+    pub fn of(group: &Group) -> Option<NodeList> {
+        katakv_codec::decode(&group.note).ok()
+    }
+}
+
+/// The latest layout of which a process knows. Clones share it.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct KnownLayout(Arc<watch::Sender<Layout>>);
+
+impl KnownLayout {
+    pub fn new(nodes: &Nodes) -> KnownLayout {
+        KnownLayout(Arc::new(watch::Sender::new(Layout::of(nodes))))
+    }
+
+    /// Nobody can change it while the result is kept.
+    pub fn now(&self) -> watch::Ref<'_, Layout> {
+        self.0.borrow()
+    }
+
+    pub fn subscribe(&self) -> watch::Receiver<Layout> {
+        self.0.subscribe()
+    }
+
+    /// Resolves when `holds` is true of the layout.
+    pub async fn until(&self, holds: impl FnMut(&Layout) -> bool) {
+        // It fails only without a sender, and `self` has that.
+        let _ = self.subscribe().wait_for(holds).await;
+    }
+
+    pub fn merge(&self, other: &Layout) {
+        self.0.send_if_modified(|own| own.merge(other));
+    }
+
+    /// A replica of `partition` has committed `group`.
+    pub fn committed(&self, partition: Partition, group: &Group) {
+        let Members { replicas, moving } = group.members;
+        let list = NodeList::of(group).filter(|_| partition == LISTING);
+        self.0.send_if_modified(|own| {
+            let at = group.at;
+            let is_news = own.partitions[usize::from(partition.0)].merge(Held { at, replicas, moving });
+            list.is_some_and(|list| own.merge_list(&list)) || is_news
+        });
+    }
+}

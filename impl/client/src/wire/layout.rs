@@ -1,0 +1,73 @@
+//! What is said about the [`Layout`]. All of it needs version 13.
+
+use super::Error;
+use super::health::HealthQuestion;
+use crate::address::Address;
+use crate::placement::{LISTING, Layout};
+use katakv_core::{InvalidRequest, NodeId, PARTITIONS, Partition};
+use serde::{Deserialize, Serialize};
+use std::num::NonZeroU64;
+use std::time::Duration;
+
+/// How long a node waits for news of the layout, before it answers without.
+#[doc(hidden)]
+pub const LAYOUT_WAIT: Duration = Duration::from_secs(10);
+
+/// On the way back of a peer's connection: the layout follows, because that peer is removed.
+#[doc(hidden)]
+pub const LAYOUT_FOLLOWS: u8 = 3;
+
+/// A frame of version 13 among the messages to a peer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub enum PeerNote {
+    Health(HealthQuestion),
+    /// Sent when a connection begins and whenever the layout changes, unless it has never changed.
+    Layout(Box<Layout>),
+}
+
+/// What an operator wants. To ask twice is the same as to ask once.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum LayoutChange {
+    /// A node with the next id, unless there is one at this address. It holds nothing yet.
+    Add {
+        /// Where the others reach it.
+        address: Address,
+        /// Where clients of Redis Cluster reach it, if they ask the nodes.
+        redis: Option<Address>,
+    },
+    /// A node that holds nothing leaves for good.
+    Remove(NodeId),
+    /// One replica of a partition is replaced.
+    Move {
+        /// The partition.
+        partition: Partition,
+        /// The node that gives it up.
+        from: NodeId,
+        /// The node that gets it.
+        to: NodeId,
+        /// How fast the leader copies what the partition has, at most.
+        bytes_per_second: Option<NonZeroU64>,
+    },
+    /// The move of a partition is undone, unless it is finished.
+    Undo(Partition),
+}
+
+impl LayoutChange {
+    /// The partition whose leader makes it.
+    #[doc(hidden)]
+    pub fn partition(&self) -> Result<Partition, Error> {
+        match *self {
+            LayoutChange::Add { .. } | LayoutChange::Remove(_) => Ok(LISTING),
+            LayoutChange::Move { partition, .. } | LayoutChange::Undo(partition)
+                if partition.0 < PARTITIONS =>
+            {
+                Ok(partition)
+            }
+            LayoutChange::Move { partition, .. } | LayoutChange::Undo(partition) => {
+                Err(InvalidRequest::NoSuchPartition(partition).into())
+            }
+        }
+    }
+}

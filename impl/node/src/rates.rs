@@ -1,0 +1,93 @@
+//! How fast a partition is copied to its newcomer, if the operator has set a limit. The limit is for what the partition had when the
+//! move began, as a snapshot or as entries. Later writes go at once, or the newcomer might never catch up.
+
+use katakv_core::{NodeId, Partition};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::num::NonZeroU64;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The longest pause. After a longer one, the receiver of a snapshot would give up.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+
+/// The limits of a node's partitions. The workers and the sender of snapshots share them.
+#[derive(Debug, Default)]
+pub(crate) struct Rates(Mutex<BTreeMap<Partition, Rate>>);
+
+#[derive(Debug)]
+struct Rate {
+    newcomer: NodeId,
+    bytes_per_second: NonZeroU64,
+    /// When more may be sent.
+    next: Instant,
+}
+
+impl Rates {
+    pub(crate) fn set(&self, partition: Partition, newcomer: NodeId, bytes_per_second: Option<NonZeroU64>) {
+        let mut rates = self.0.lock();
+        let next = rates
+            .remove(&partition)
+            .map_or_else(Instant::now, |rate| rate.next);
+        let rate = |bytes_per_second| {
+            (
+                partition,
+                Rate {
+                    newcomer,
+                    bytes_per_second,
+                    next,
+                },
+            )
+        };
+        rates.extend(bytes_per_second.map(rate));
+    }
+
+    /// Ends the limits of the partitions for which `has_ended` holds.
+    pub(crate) fn end(&self, has_ended: impl Fn(Partition) -> bool) {
+        self.0.lock().retain(|partition, _| !has_ended(*partition));
+    }
+
+    /// Until when nothing more of `partition` may be sent to `to`. `None` if it may be now.
+    pub(crate) fn waits_until(&self, partition: Partition, to: NodeId) -> Option<Instant> {
+        let rates = self.0.lock();
+        let rate = rates.get(&partition).filter(|rate| rate.newcomer == to)?;
+        (rate.next > Instant::now()).then_some(rate.next)
+    }
+
+    pub(crate) fn sent(&self, partition: Partition, to: NodeId, bytes: usize) {
+        if let Some(rate) = self
+            .0
+            .lock()
+            .get_mut(&partition)
+            .filter(|rate| rate.newcomer == to)
+        {
+            let pause =
+                Duration::from_secs_f64(bytes as f64 / rate.bytes_per_second.get() as f64).min(PAUSE_MAX);
+            // A timer that fires late does not lower the rate, unless it is later than a whole pause.
+            rate.next = (rate.next + pause).max(Instant::now());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_what_goes_to_the_newcomer_waits() {
+        let (rates, partition, start) = (Rates::default(), Partition(3), Instant::now());
+        rates.set(partition, NodeId(4), NonZeroU64::new(1000));
+        rates.sent(partition, NodeId(1), 700);
+        rates.sent(partition, NodeId(4), 500);
+        // The operator asks again and again.
+        rates.set(partition, NodeId(4), NonZeroU64::new(1000));
+        assert_eq!(
+            rates.waits_until(partition, NodeId(4)),
+            Some(start + Duration::from_millis(500))
+        );
+        assert_eq!(rates.waits_until(partition, NodeId(1)), None);
+        assert_eq!(rates.waits_until(Partition(2), NodeId(4)), None);
+        rates.end(|ended| ended == partition);
+        assert_eq!(rates.waits_until(partition, NodeId(4)), None);
+    }
+}

@@ -1,0 +1,53 @@
+//! A request about the layout to this node.
+
+use super::connection::Shared;
+use katakv_client::stream::WriteHalf;
+use katakv_client::wire::greeting::UPGRADES;
+use katakv_client::wire::{Error, LAYOUT_FOLLOWS, LAYOUT_WAIT, LayoutChange, UpgradeReply, frame};
+use katakv_core::Refusal;
+use katakv_net::bounds::LAST_WORDS_TIMEOUT;
+use katakv_net::exchange::Reader;
+use tokio::io::AsyncWriteExt;
+use tokio::time::timeout;
+
+/// The layout. It waits for one that is `later_than` that version, but not for long.
+pub(super) async fn layout(shared: &Shared, later_than: Option<u64>) -> UpgradeReply {
+    let news = shared.layout.until(|layout| later_than < Some(layout.version()));
+    tokio::select! {
+        biased;
+        _ = timeout(LAYOUT_WAIT, news) => {}
+        () = shared.closing.begun() => {}
+    }
+    UpgradeReply::Layout(shared.config.cluster, shared.layout.now().clone().into())
+}
+
+/// Has the worker make the change, if it leads.
+pub(super) async fn change(shared: &Shared, change: LayoutChange) -> Result<UpgradeReply, Error> {
+    if shared.upgrade.state().active < UPGRADES {
+        let why = format!(
+            "nodes and placement can change from version {UPGRADES} on. Run `katakv upgrade finish` first"
+        );
+        return Err(Error::Invalid(why));
+    }
+    Ok(
+        match shared.inbox.change_layout(change.partition()?, change).await {
+            Ok(Ok(())) => layout(shared, None).await,
+            Ok(Err(reply)) => reply,
+            // The node is stopping.
+            Err(_) => UpgradeReply::Refused(Refusal::Busy),
+        },
+    )
+}
+
+/// Tells a peer that it is removed. It has no other way to find out.
+pub(super) async fn tell_removed((mut reader, mut writer): (Reader, WriteHalf), shared: &Shared) {
+    let mut bytes = vec![LAYOUT_FOLLOWS];
+    frame::encode_as(UPGRADES, &mut bytes, &*shared.layout.now());
+    let tell = async {
+        writer.write_all(&bytes).await?;
+        // To close with unread bytes would reset the connection, and the layout might be lost.
+        tokio::io::copy(&mut reader, &mut tokio::io::sink()).await
+    };
+    // If it fails, the peer connects again.
+    let _ = timeout(LAST_WORDS_TIMEOUT, tell).await;
+}

@@ -1,0 +1,179 @@
+//! Moves at a worker: it takes up partitions that come to this node, gives operators' wishes to the leader, and tells the rest of
+//! the node what its replicas have committed about their members.
+
+use super::Worker;
+use crate::error::ServeError;
+use crate::inbox::ChangeResult;
+use katakv_client::placement::{IDS_MAX, KnownLayout, Layout, ListedNode, NODES_MAX, NodeList, PlannedMove};
+use katakv_client::wire::{Error, LayoutChange, UpgradeReply};
+use katakv_core::{Group, Index, Input, NodeId, PARTITIONS, Partition, Refusal, Regroup};
+use katakv_platform::{self as platform, Mechanism};
+
+/// What a worker keeps about moves.
+#[derive(Debug)]
+pub(super) struct Moves {
+    pub(super) layout: KnownLayout,
+    /// By partition: the last group that it has put into the layout.
+    published: [Index; PARTITIONS as usize],
+    /// See `Node::allow_moves`.
+    start_id: u64,
+}
+
+impl Moves {
+    pub(super) fn new(layout: KnownLayout, node: NodeId) -> Moves {
+        // Two nodes may start at the same moment.
+        let start_id = (platform::unix_time().as_nanos() as u64) << 8 | u64::from(node.0);
+        Moves {
+            layout,
+            published: Default::default(),
+            start_id,
+        }
+    }
+}
+
+impl Worker {
+    /// The first input of each replica.
+    pub(super) fn allow_moves(&mut self) -> Result<(), ServeError> {
+        let start_id = self.moves.start_id;
+        let mut partitions = self.driver.partitions();
+        partitions
+            .try_for_each(|partition| self.handle(partition, Input::Regroup(Regroup::Allow { start_id })))
+    }
+
+    /// Whether there is a replica of `partition` here. It makes one if the layout says that the partition comes to this node.
+    pub(super) fn take_up(&mut self, partition: Partition) -> Result<bool, ServeError> {
+        if !self.driver.has(partition)
+            && self.moves.layout.now().holds(self.driver.id(), partition)
+            && self.driver.add(partition)
+        {
+            Mechanism::TakenUp.reached();
+            tracing::info!(%partition, "a partition comes to this node");
+            self.execute_effects()?;
+            self.recorder.added(partition, self.driver.node(partition));
+            let start_id = self.moves.start_id;
+            self.handle(partition, Input::Regroup(Regroup::Join { start_id }))?;
+        }
+        Ok(self.driver.has(partition))
+    }
+
+    /// Whether `peer` has no business with `partition`, which has never moved: its configuration has another placement.
+    pub(super) fn is_misplaced(&self, peer: NodeId, partition: Partition) -> bool {
+        let node = self.driver.node(partition);
+        !node.members().contains(peer) && node.group().is_none() && {
+            let layout = self.moves.layout.now();
+            layout.is_as_founded(partition) && !layout.holds(peer, partition)
+        }
+    }
+
+    /// Whether the replica is only what is left of one that was dismissed.
+    pub(super) fn has_left(&self, partition: Partition) -> bool {
+        self.driver.node(partition).is_vacant() && !self.moves.layout.now().holds(self.driver.id(), partition)
+    }
+
+    pub(super) fn publish_groups(&mut self) {
+        for partition in self.driver.partitions() {
+            let published = &mut self.moves.published[usize::from(partition.0)];
+            if let Some(group) = self
+                .driver
+                .node(partition)
+                .committed_group()
+                .filter(|group| group.at > *published)
+            {
+                *published = group.at;
+                tracing::info!(%partition, members = %group.members, "members committed");
+                self.moves.layout.committed(partition, group);
+            }
+        }
+    }
+
+    /// An operator wants `change` of `partition`, and will ask again until it is made.
+    pub(super) fn change_layout(
+        &mut self,
+        partition: Partition,
+        change: LayoutChange,
+    ) -> Result<ChangeResult, ServeError> {
+        let node = self.driver.has(partition).then(|| self.driver.node(partition));
+        let Some(node) = node.filter(|node| node.serving()) else {
+            let leader = node
+                .and_then(|node| node.leader())
+                .filter(|leader| *leader != self.driver.id());
+            return Ok(Err(UpgradeReply::Refused(Refusal::NotLeader { leader })));
+        };
+        let layout = self.moves.layout.now().clone();
+        let list = node.group().and_then(NodeList::of);
+        let list = list.unwrap_or_else(|| layout.list().clone());
+        let wish = match change {
+            LayoutChange::Add { address, redis } => with_node(
+                list,
+                ListedNode {
+                    address: Some(address),
+                    redis,
+                },
+            ),
+            LayoutChange::Remove(removed) => without_node(list, removed, &layout),
+            LayoutChange::Move {
+                from,
+                to,
+                bytes_per_second,
+                ..
+            } => {
+                let is_left = PlannedMove { partition, from, to }.is_left_to_do(&layout, node.members());
+                if is_left == Ok(true) {
+                    self.rates.set(partition, to, bytes_per_second);
+                }
+                is_left.map(|is_left| is_left.then_some(Regroup::Move { from, to }))
+            }
+            LayoutChange::Undo(_) => Ok(Some(Regroup::Undo)),
+            _ => Err("this node does not know such a change".to_owned()),
+        };
+        match wish {
+            Ok(Some(wish)) => self.handle(partition, Input::Regroup(wish)).map(Ok),
+            Ok(None) => Ok(Ok(())),
+            Err(why) => Ok(Err(UpgradeReply::Failed(Error::Invalid(why)))),
+        }
+    }
+}
+
+/// What makes the list have `new`, unless it has.
+fn with_node(mut list: NodeList, new: ListedNode) -> Result<Option<Regroup>, String> {
+    if list.nodes.iter().any(|node| node.address == new.address) {
+        return Ok(None);
+    }
+    if new.address.as_ref().is_none_or(|address| address.is_any_port()) {
+        return Err("a node needs an address with a port".to_owned());
+    }
+    if list.nodes.iter().filter(|node| node.address.is_some()).count() >= NODES_MAX {
+        return Err(format!(
+            "a cluster has at most {NODES_MAX} nodes. Remove one first"
+        ));
+    }
+    if list.nodes.len() >= IDS_MAX {
+        return Err(format!(
+            "all {IDS_MAX} ids have been used. Restore a backup into a new cluster"
+        ));
+    }
+    list.nodes.push(new);
+    note(list)
+}
+
+/// What makes the list lack `removed`, unless it does.
+fn without_node(mut list: NodeList, removed: NodeId, layout: &Layout) -> Result<Option<Regroup>, String> {
+    if let Some(held) = Partition::all().find(|partition| layout.holds(removed, *partition)) {
+        return Err(format!("{removed} still holds {held}. Run the command again"));
+    }
+    match list.nodes.get_mut(usize::from(removed.0)).map(std::mem::take) {
+        None => Err(format!("there is no node {removed}")),
+        Some(ListedNode { address: None, .. }) => Ok(None),
+        Some(_) => note(list),
+    }
+}
+
+fn note(mut list: NodeList) -> Result<Option<Regroup>, String> {
+    list.version = list.version.saturating_add(1);
+    match katakv_codec::encode(&list) {
+        note if note.len() > Group::NOTE_BYTES_MAX => {
+            Err("the addresses of all nodes together are too long".to_owned())
+        }
+        note => Ok(Some(Regroup::Note(note.into()))),
+    }
+}
