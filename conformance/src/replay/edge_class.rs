@@ -22,6 +22,8 @@ pub enum EdgeClass {
     Router,
     /// A clock advances, or keys expire.
     Time,
+    /// An operator wants other members.
+    Move,
 }
 
 impl EdgeClass {
@@ -45,6 +47,7 @@ impl EdgeClass {
             Action::Compact { .. } => EdgeClass::Compaction,
             Action::Transfer { .. } | Action::StepDown { .. } => EdgeClass::Transfer,
             Action::Tick { .. } | Action::Expire { .. } => EdgeClass::Time,
+            Action::Regroup { .. } => EdgeClass::Move,
             Action::NoOp { .. } => EdgeClass::NoOp,
             Action::Lose { .. } => EdgeClass::Loss,
             Action::NotifyRouter { .. } | Action::ResetRouter => EdgeClass::Router,
@@ -69,6 +72,7 @@ impl fmt::Display for EdgeClass {
             EdgeClass::NoOp => "input without effect",
             EdgeClass::Router => "router notified or reset",
             EdgeClass::Time => "time passes",
+            EdgeClass::Move => "move begun or undone",
         })
     }
 }

@@ -203,7 +203,7 @@ impl Harness {
             let performed = guard_panic(|| cluster.perform(system, action, &transition));
             let performed = performed.unwrap_or(Err(Mismatch::Assertion));
             let has_failed = matches!(performed, Err(Mismatch::Assertion | Mismatch::Node(_)));
-            if is_wrong && has_failed && transition.state.replicas.iter().any(|replica| replica.refused()) {
+            if is_wrong && has_failed && transition.state.all().any(|replica| replica.refused()) {
                 // The model's replica fails here, too. That is what the mistake leads to.
                 self.cluster = None;
                 return Ok(());

@@ -3,10 +3,10 @@
 //! The recording is validated twice. The first time finds the partition and counts its steps. The second time keeps
 //! copies of the replicas, and only for the steps that are shown.
 
-use super::replica::{ModelNode, members};
+use super::replica::ModelNode;
 use super::{KnownFaults, Rejection, ValidateError, validate_watched};
 use anyhow::{Context, bail};
-use katakv_core::{Effect, Input, MemStore, PARTITIONS, Partition, SnapshotData, StoreData};
+use katakv_core::{Effect, Input, MemStore, PARTITIONS, Partition, REPLICAS, SnapshotData, StoreData};
 use katakv_model_lib::diagram::{RecordedStep, TraceSteps};
 use katakv_model_lib::mutants::protocol::MemNode;
 use std::fmt;
@@ -167,12 +167,14 @@ pub fn excerpt(dir: &Path, at: Option<Place>, steps: usize) -> anyhow::Result<Tr
         counted.steps[usize::from(partition.0)].saturating_sub(steps),
     )));
     pass(&mut kept)?;
-    let members = members(kept.kept.first().with_context(none)?.after.config());
+    let last = &kept.kept.last().with_context(none)?.after;
+    let mut members = Vec::from_iter([last.id()].into_iter().chain(last.peers()).take(REPLICAS + 1));
+    members.sort();
     let event = kept.found.unwrap_or(until);
     let title = format!(
         "The last {} steps of {partition}, up to event {event}",
         kept.kept.len()
     );
     let wrong = wrong.map(|wrong| format!("Event {event} of {} is wrong: {}", wrong.node, wrong.error));
-    Ok(TraceSteps::of_recording(title, members, &kept.kept, wrong))
+    Ok(TraceSteps::of_recording(title, &members, &kept.kept, wrong))
 }

@@ -8,7 +8,7 @@
 //! | `recording` | reads the event logs, and keeps which messages were sent |
 //! | `node` | replays the events of one node |
 //! | `replica` | one replica: each input goes through `step`, and each effect must follow, once |
-//! | `group` | the three replicas of a partition |
+//! | `group` | the replicas of a partition; `by_node` has a value for each |
 //! | `properties` | the model's properties, checked over the group after each step |
 //! | `coverage` | which edges of the model the recorded steps have visited |
 //! | `excerpt` | the steps that have led to an event |
@@ -20,6 +20,7 @@
 //! **Gaps.** After `kill -9` the last moments are missing from an event log. A message that only such a gap
 //! can have sent is accepted, and counted. If it promises something, its sender must have restarted with that promise.
 
+mod by_node;
 pub(crate) mod coverage;
 mod error;
 pub(crate) mod excerpt;
@@ -35,7 +36,6 @@ pub use report::Report;
 
 use excerpt::Watch;
 use group::Group;
-use katakv_client::placement::NODES_MAX;
 use katakv_client::wire::ClusterId;
 use katakv_core::{NodeId, PARTITIONS, Partition};
 use katakv_model_lib::DynRules;
@@ -144,7 +144,7 @@ fn validate_watched(
 ) -> Result<Report, ValidateError> {
     let started = Instant::now();
     let mut nodes = Vec::new();
-    for id in (0..NODES_MAX as u8).map(NodeId) {
+    for id in (0..=recording::reader::last_node(dir).0).map(NodeId) {
         nodes.push(NodeReplay::open(dir, id)?);
     }
     let recorded = nodes.iter().rposition(|node| !node.reader.is_absent());

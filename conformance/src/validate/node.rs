@@ -1,4 +1,4 @@
-//! Replays the events of one node: its ten replicas, and what its peers and clients get from it.
+//! Replays the events of one node: its replicas, and what its peers and clients get from it.
 
 use super::error::EventError;
 use super::excerpt::{Place, without_data};
@@ -36,6 +36,8 @@ pub struct NodeReplay {
     /// How many events there were before the last gap. 0 also if it had run before the recording began.
     events_at_last_gap: Option<usize>,
     has_started: bool,
+    /// It has executed effects since, so all replicas that it had are recovered.
+    is_running: bool,
     /// How the first replica of this start has restarted.
     restart: Option<Restart>,
     scratch: Vec<u8>,
@@ -57,6 +59,7 @@ impl NodeReplay {
             gap_before_start: false,
             events_at_last_gap: None,
             has_started: false,
+            is_running: false,
             restart: None,
             scratch: Vec::new(),
         })
@@ -130,12 +133,15 @@ impl NodeReplay {
                     return Err(EventError::OutOfPlace("a replica without the start of its node"));
                 }
                 let group = cluster.group(partition)?;
-                let restart = group.restart(&replica, self.gap_before_start)?;
+                let restart = match self.is_running {
+                    true => group.add(&replica).map(|()| None)?,
+                    false => Some(group.restart(&replica, self.gap_before_start)?),
+                };
                 group.replica(id)?.rules = rules_of(self.reader.version);
                 if cluster.watch.counts(partition) {
                     self.keep(partition, None, None, cluster);
                 }
-                self.restarted(restart, cluster)
+                restart.map_or(Ok(()), |restart| self.restarted(restart, cluster))
             }
             Event::Input { partition, input } => self.input(partition, input, cluster),
             Event::Refused => Err(EventError::Refused),
@@ -166,7 +172,10 @@ impl NodeReplay {
                 replica.expected.replied(request, None).map(|_| ())
             }
             Event::Armed { partition, timer } => cluster.group(partition)?.replica(id)?.armed(timer),
-            Event::EffectsExecuted => all_done(cluster),
+            Event::EffectsExecuted => {
+                self.is_running = true;
+                all_done(cluster)
+            }
         }
     }
 
@@ -176,7 +185,7 @@ impl NodeReplay {
         }
         cluster.report.starts += 1;
         self.gap_before_start = std::mem::take(&mut self.gap_since_start);
-        self.has_started = true;
+        (self.has_started, self.is_running) = (true, false);
         self.restart = None;
         self.asked.clear();
         let may_be_restored = cluster.known_faults.restored.contains(&node);

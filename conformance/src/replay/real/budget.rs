@@ -1,14 +1,16 @@
 //! How often the scope still allows each step. Counted from the steps that real nodes have taken; the model's
 //! own count is not used.
 
-use katakv_core::{AckLevel, Epoch, NodeId, REPLICAS, Timer};
+use super::node::place;
+use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Timer};
+use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::{Action, Scope, Start};
 
 pub struct Budget {
     scope: Scope,
     /// The scope with what is left of each bound.
     pub left: Scope,
-    clocks_ms: [u64; REPLICAS],
+    clocks_ms: [u64; REPLICAS + 1],
 }
 
 impl Budget {
@@ -16,7 +18,7 @@ impl Budget {
         Budget {
             scope,
             left: scope,
-            clocks_ms: [0; REPLICAS],
+            clocks_ms: [0; REPLICAS + 1],
         }
     }
 
@@ -24,7 +26,9 @@ impl Budget {
         *self = Budget::new(self.scope);
     }
 
-    pub fn spend(&mut self, action: &Action) {
+    /// `replica` is about to take the step.
+    pub fn spend(&mut self, action: &Action, replica: &MemNode) {
+        let asks = self.scope.limits.pre_vote || self.only_asks(replica);
         let left = &mut self.left;
         let (bound, spent) = match action {
             Action::Write { count, .. } => (&mut left.writes, *count),
@@ -33,13 +37,13 @@ impl Budget {
             Action::Crash { .. } => (&mut left.crashes, 1),
             Action::Timeout { timer, .. } => match timer {
                 Timer::Heartbeat => (&mut left.heartbeats, 1),
-                Timer::Election => (&mut left.pre_votes, 1),
+                Timer::Election => (&mut left.pre_votes, asks.into()),
             },
             Action::Transfer { .. } | Action::StepDown { .. } => (&mut left.transfers, 1),
             Action::Compact { .. } => (&mut left.compactions, 1),
             Action::Lose { .. } => (&mut left.losses.0, 1),
             Action::Tick { node } => {
-                self.clocks_ms[usize::from(node.0)] += 1;
+                self.clocks_ms[place(*node)] += 1;
                 (&mut left.ticks, 1)
             }
             Action::Expire { .. } => (&mut left.expiries, 1),
@@ -49,13 +53,19 @@ impl Budget {
         *bound = bound.saturating_sub(spent);
     }
 
-    /// Whether an armed timer may fire at a replica in `epoch`.
-    pub fn may_fire(&self, timer: Timer, epoch: Epoch) -> bool {
+    /// Whether it may not campaign, and at most asks if it is still a member.
+    fn only_asks(&self, replica: &MemNode) -> bool {
+        self.scope.moves > 0 && !(replica.membership().is_voter() && replica.members().counts(replica.id()))
+    }
+
+    /// Whether an armed timer may fire.
+    pub fn may_fire(&self, timer: Timer, replica: &MemNode) -> bool {
         match timer {
             Timer::Heartbeat => self.left.heartbeats > 0,
+            Timer::Election if self.only_asks(replica) => self.left.pre_votes > 0 && !replica.is_vacant(),
             Timer::Election => {
                 let may_ask = !self.scope.limits.pre_vote || self.left.pre_votes > 0;
-                may_ask && self.may_campaign(epoch)
+                may_ask && self.may_campaign(replica.epoch())
             }
         }
     }
@@ -73,12 +83,17 @@ impl Budget {
     }
 
     pub fn clock_ms(&self, node: NodeId) -> u64 {
-        self.clocks_ms[usize::from(node.0)]
+        self.clocks_ms[place(node)]
     }
 
-    /// Whether the model drops messages of epochs that the receiver's disk has passed. Not while a disk may
-    /// still be lost: a rebuilt replica accepts them again.
-    pub fn drops_stale(&self) -> bool {
-        self.scope.drop_dead_messages && self.left.losses.0 == 0
+    /// Whether the model drops a message to a replica whose disk is in `epoch`. Not while a disk may still be lost: a
+    /// rebuilt replica accepts it again. A dismissed replica gets an answer in any epoch, and gives one.
+    pub fn drops(&self, message: &Message, to: &MemNode, epoch: Epoch) -> bool {
+        let is_answered = match message {
+            Message::PreVote { .. } | Message::RequestVote { .. } => self.scope.moves > 0,
+            Message::Append { .. } => self.scope.moves > 0 && to.is_vacant(),
+            _ => false,
+        };
+        self.scope.drop_dead_messages && self.left.losses.0 == 0 && message.is_stale(epoch) && !is_answered
     }
 }

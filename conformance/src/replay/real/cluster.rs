@@ -1,24 +1,28 @@
-//! Three real nodes, stepped in lockstep with the model and compared with it.
+//! Three real nodes, and the newcomer of a scope with moves, stepped in lockstep with the model and compared with it.
 
 use super::enabled_steps::EnabledSteps;
 use super::mismatch::Mismatch;
 use super::mistake::answer_as;
 use super::network::SimulatedNetwork;
-use super::node::{NodeError, RealNode};
+use super::node::{NodeError, RealNode, place};
 use super::snapshots;
 use katakv_codec as codec;
 use katakv_core::{
-    AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, REPLICAS, Record, Request,
+    AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, Record, Regroup, Request,
     RequestBody, RequestId, Snapshot, SnapshotData, Timer,
 };
-use katakv_model_lib::{Action, Disks, DynRules, Loss, Msg, Scope, State, System, Transition};
+use katakv_model_lib::{
+    Action, Disks, DynRules, Loss, MEMBERS, Msg, NEWCOMER, Scope, State, System, Transition,
+};
 use katakv_node::lockstep::Done;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
 pub struct RealCluster {
-    nodes: [RealNode; REPLICAS],
+    /// See [`place`].
+    nodes: Vec<RealNode>,
+    has_moves: bool,
     /// The partition that the current trace uses.
     partition: Partition,
     network: SimulatedNetwork,
@@ -38,18 +42,30 @@ impl RealCluster {
         if data_dir.exists() {
             fs::remove_dir_all(data_dir)?;
         }
-        let node = |id| RealNode::new(data_dir, NodeId(id), scope.limits, binary);
-        let mut nodes = [node(0)?, node(1)?, node(2)?];
-        for node in &mut nodes {
-            node.answer_questions(Partition(0))?;
-        }
-        Ok(RealCluster {
-            nodes,
+        let has_moves = scope.moves > 0;
+        let ids = MEMBERS.into_iter().chain(has_moves.then_some(NEWCOMER));
+        let nodes = ids.map(|id| RealNode::new(data_dir, id, scope.limits, binary));
+        let mut cluster = RealCluster {
+            nodes: nodes.collect::<Result<_, _>>()?,
+            has_moves,
             partition: Partition(0),
             network: SimulatedNetwork::new(scope.network)?,
             enabled_steps: EnabledSteps::new(scope),
             has_lost_disk: false,
-        })
+        };
+        cluster.begin()?;
+        Ok(cluster)
+    }
+
+    /// Brings the replicas of an unused partition to where the model's begin.
+    fn begin(&mut self) -> Result<(), NodeError> {
+        for node in &mut self.nodes {
+            node.answer_questions(self.partition)?;
+            if self.has_moves {
+                node.allow_moves(self.partition)?;
+            }
+        }
+        Ok(())
     }
 
     /// From now on the nodes make this mutant's mistake.
@@ -68,8 +84,8 @@ impl RealCluster {
         self.enabled_steps.reset();
         self.partition.0 += 1;
         let is_unused = !self.has_lost_disk && self.partition.0 < katakv_core::PARTITIONS;
-        for node in self.nodes.iter_mut().filter(|_| is_unused) {
-            node.answer_questions(self.partition)?;
+        if is_unused {
+            self.begin()?;
         }
         Ok(is_unused)
     }
@@ -89,11 +105,11 @@ impl RealCluster {
         }
         let mut effects = match action {
             Action::Crash { keep, store, .. } => {
-                self.nodes[usize::from(id.0)].crash(partition, usize::from(*keep), *store)?;
-                self.restarted(id)?
+                self.nodes[place(id)].crash(partition, usize::from(*keep), *store)?;
+                self.restarted(id, &expected.state)?
             }
             Action::Lose { loss, .. } => {
-                let node = &mut self.nodes[usize::from(id.0)];
+                let node = &mut self.nodes[place(id)];
                 match loss {
                     Loss::Latest(records) => node.go_back((*records).into())?,
                     Loss::Disk | Loss::Record => {
@@ -101,7 +117,7 @@ impl RealCluster {
                         self.has_lost_disk = true;
                     }
                 }
-                self.restarted(id)?
+                self.restarted(id, &expected.state)?
             }
             Action::Deliver {
                 from,
@@ -123,26 +139,31 @@ impl RealCluster {
             }
         };
         while system.scope.disks == Disks::Immediate
-            && let records @ 1.. = self.nodes[usize::from(id.0)].records.unsynced()
+            && let records @ 1.. = self.nodes[place(id)].records.unsynced()
         {
             effects.extend(self.input(id, Input::Synced(records as u32))?);
         }
-        self.enabled_steps.step_taken(action, &effects);
+        self.enabled_steps
+            .step_taken(action, self.nodes[place(id)].replica(), &effects);
         same_effects(id, &expected.effects[..], &effects[..])?;
-        for (id, node) in (0..).map(NodeId).zip(&mut self.nodes) {
-            compare(node, partition, &expected.state, id)?;
+        for node in &mut self.nodes {
+            compare(node, partition, &expected.state, node.replica().id())?;
         }
         self.query_all_replicas(system, &expected.state)
     }
 
     /// A node has restarted, and connects to its peers. Returns the effects.
-    fn restarted(&mut self, id: NodeId) -> Result<Vec<Effect>, Mismatch> {
+    fn restarted(&mut self, id: NodeId, model: &State) -> Result<Vec<Effect>, Mismatch> {
         self.network.break_connections_to(id);
-        let config = *self.nodes[usize::from(id.0)].replica().config();
+        let config = *self.nodes[place(id)].replica().config();
         let mut effects = vec![Effect::Arm(Timer::Election)];
+        // The model chooses what a server takes from its clock.
+        if let Some(start_id) = model.replica(id).node().start_id() {
+            effects.extend(self.input(id, Input::Regroup(Regroup::Allow { start_id }))?);
+        }
         if config.limits.recall_attempts > 0 {
             self.network.break_connections_from(id);
-            for peer in config.peers {
+            for peer in self.nodes[place(id)].read(self.partition)?.peers() {
                 effects.extend(self.input(id, Input::Connected { peer })?);
             }
         }
@@ -160,7 +181,7 @@ impl RealCluster {
     /// nothing. So they are asked after every step.
     fn query_all_replicas(&mut self, system: &System, state: &State) -> Result<(), Mismatch> {
         let acks = &state.ledger.acks;
-        let last = state.replicas.iter().map(|replica| replica.node().log().last());
+        let last = state.all().map(|replica| replica.node().log().last());
         let entries: BTreeSet<EntryId> = acks.iter().map(|ack| ack.at).chain(last).collect();
         let key = system.key().clone();
         let mut bodies = vec![RequestBody::StaleRead { key }];
@@ -176,7 +197,7 @@ impl RealCluster {
             body,
         };
         let input = Input::Requests(bodies.into_iter().zip(0..).map(request).collect());
-        for node in (0..REPLICAS as u8).map(NodeId) {
+        for node in state.all().map(|replica| replica.node().id()) {
             let mut expected = Vec::new();
             let mut replica = state.replica(node).node().clone();
             system.rules.step(&mut replica, input.clone(), &mut expected);
@@ -190,7 +211,7 @@ impl RealCluster {
     /// Gives a node an input. Returns its effects in the model's terms, decoded from what it wrote and sent.
     fn input(&mut self, id: NodeId, input: Input) -> Result<Vec<Effect>, Mismatch> {
         let partition = self.partition;
-        let node = &mut self.nodes[usize::from(id.0)];
+        let node = &mut self.nodes[place(id)];
         let mut effects = Vec::new();
         for done in node.handle(partition, input)? {
             effects.push(match done {
@@ -225,7 +246,7 @@ impl RealCluster {
             return Ok(envelope.message);
         }
         let (epoch, epoch_history, pages) = snapshots::decode(envelope.frames);
-        let name = self.nodes[usize::from(to.0)].stage(self.partition, &pages)?;
+        let name = self.nodes[place(to)].stage(self.partition, &pages)?;
         let state = SnapshotData::Stored(name);
         let snapshot = Snapshot { epoch_history, state };
         Ok(Message::Snapshot { epoch, snapshot })

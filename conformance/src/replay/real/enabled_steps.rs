@@ -9,22 +9,22 @@
 //! | a crash keeps 0, 1, ... records | so many are appended and not synced |
 //! | a client writes or reads | the node serves; a condition names a version that a client has received |
 //! | a log is compacted | the store has applied more than the log has dropped |
-//! | leadership is transferred | the node leads |
+//! | leadership is transferred, or a move is asked for | the node leads |
 //! | keys expire | the node leads, and its store says that some are due |
 //! | a disk is lost | all nodes have recovered from earlier losses; a damaged record is not the last one |
 //! | a disk goes back | it has so many records, and the node had not led in the epoch before them |
 //!
-//! `budget.rs` has the scope's part: how often each may happen. Two things are taken from the model: what clients and
-//! the router do, such as which idempotent write is sent, and inputs that must change nothing. Their effects are
+//! `budget.rs` has the scope's part: how often each may happen. Two things are taken from the model: what clients,
+//! the operator and the router do, such as which idempotent write is sent, and inputs that must change nothing. Their effects are
 //! compared.
 
 use super::budget::Budget;
 use super::mismatch::Mismatch;
 use super::network::{Envelope, SimulatedNetwork};
-use super::node::{NodeError, RealNode};
+use super::node::{NodeError, RealNode, place};
 use katakv_core::{
-    Effect, EntryId, Log, Membership, Message, NodeId, Partition, Payload, REPLICAS, Reply, Snapshot,
-    SnapshotData, Store,
+    Effect, EntryId, Log, Membership, Message, NodeId, Partition, Payload, Reply, Snapshot, SnapshotData,
+    Store,
 };
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::{Action, Loss, Msg, Scope};
@@ -59,8 +59,8 @@ impl EnabledSteps {
         self.rebuilding.clear();
     }
 
-    pub fn step_taken(&mut self, action: &Action, effects: &[Effect]) {
-        self.budget.spend(action);
+    pub fn step_taken(&mut self, action: &Action, before: &MemNode, effects: &[Effect]) {
+        self.budget.spend(action, before);
         match action {
             Action::Lose {
                 node,
@@ -82,17 +82,17 @@ impl EnabledSteps {
     /// Compares what `nodes` would accept next with what the model enables.
     pub fn compare(
         &mut self,
-        nodes: &mut [RealNode; REPLICAS],
+        nodes: &mut [RealNode],
         partition: Partition,
         network: &mut SimulatedNetwork,
         enabled: &[Action],
     ) -> Result<(), Mismatch> {
-        if self.budget.drops_stale() {
-            let passed = nodes.each_ref().map(|node| node.records.durable().1);
-            network.drop_stale(|envelope| envelope.message.is_stale(passed[usize::from(envelope.to.0)]));
-        }
+        network.drop_stale(|Envelope { to, message, .. }| {
+            let to = &nodes[place(*to)];
+            self.budget.drops(message, to.replica(), to.records.durable().1)
+        });
         self.rebuilding
-            .retain(|node| !is_promoted(nodes[usize::from(node.0)].replica()));
+            .retain(|node| !is_promoted(nodes[place(*node)].replica()));
         let mut real_steps = std::mem::take(&mut self.real_steps);
         real_steps.clear();
         self.add_steps(nodes, partition, &mut real_steps);
@@ -104,7 +104,7 @@ impl EnabledSteps {
             } = envelope;
             if !enabled.iter().any(|action| delivers(action, envelope)) {
                 only_real.push(format!("{from} → {to}: {message}"));
-            } else if let Some(why) = refusal(&mut nodes[usize::from(to.0)], partition, envelope)? {
+            } else if let Some(why) = refusal(&mut nodes[place(*to)], partition, envelope)? {
                 only_model.push(format!("{from} → {to}: {message} ({to} refuses it: {why})"));
             }
         }
@@ -118,6 +118,7 @@ impl EnabledSteps {
                 | Action::NotifyRouter { .. }
                 | Action::ResetRouter
                 | Action::NoOp { .. } => true,
+                Action::Regroup { node, .. } => nodes[place(*node)].replica().leader() == Some(*node),
                 action => real_steps.contains(action),
             };
             if !is_real {
@@ -138,10 +139,10 @@ impl EnabledSteps {
 
     /// Every step that the nodes would accept and the scope allows, except for messages and idempotent
     /// writes.
-    fn add_steps(&self, nodes: &[RealNode; REPLICAS], partition: Partition, steps: &mut Vec<Action>) {
+    fn add_steps(&self, nodes: &[RealNode], partition: Partition, steps: &mut Vec<Action>) {
         let (budget, left) = (&self.budget, &self.budget.left);
         let has_recovered = |node: &NodeId| {
-            let replica = nodes[usize::from(node.0)].replica();
+            let replica = nodes[place(*node)].replica();
             replica.membership().is_voter() && !replica.is_recalling()
         };
         let are_whole = self.rebuilding.is_empty() && self.went_back.iter().all(has_recovered);
@@ -154,7 +155,7 @@ impl EnabledSteps {
                 steps.push(Action::Sync { node });
             }
             if let Some(timer) = real.timer(partition)
-                && budget.may_fire(timer, epoch)
+                && budget.may_fire(timer, replica)
                 && (left.unanswered || !replica.is_recalling())
             {
                 steps.push(Action::Timeout { node, timer });
@@ -175,7 +176,7 @@ impl EnabledSteps {
             if leads && left.transfers > 0 && budget.may_campaign(epoch) {
                 match left.sick {
                     true => steps.push(Action::StepDown { node }),
-                    false => steps.extend(replica.config().peers.map(|to| Action::Transfer { node, to })),
+                    false => steps.extend(replica.peers().map(|to| Action::Transfer { node, to })),
                 }
             }
             if left.compactions > 0 && replica.applied().index > replica.log().compacted().index {
@@ -233,7 +234,7 @@ fn is_promoted(replica: &MemNode) -> bool {
 }
 
 /// What a client may send to one node, it may send to every node that serves, and to no other.
-fn add_idempotent_writes(nodes: &[RealNode; REPLICAS], enabled: &[Action], steps: &mut Vec<Action>) {
+fn add_idempotent_writes(nodes: &[RealNode], enabled: &[Action], steps: &mut Vec<Action>) {
     let replicas = nodes.iter().map(|real| real.replica());
     for replica in replicas.filter(|replica| replica.serving()) {
         let id = replica.id();
@@ -283,12 +284,14 @@ mod tests {
     #[test]
     fn a_step_that_was_taken_acknowledges_no_version_with_a_conflict() {
         let (condition, version) = (0, None);
+        let state = katakv_model_lib::System::new(Scope::BASE, &katakv_core::Sound).empty();
         for (outcome, versions) in [(Outcome::Done, 1), (Outcome::Conflict { condition, version }, 0)] {
             let mut steps = EnabledSteps::new(Scope::BASE);
             let (request, at, copies) = (RequestId(1), EntryId::ZERO, 2);
             let reply = Reply::Written { at, copies, outcome };
             steps.step_taken(
                 &Action::Sync { node: NodeId(0) },
+                state.replica(NodeId(0)).node(),
                 &[Effect::Reply { request, reply }],
             );
             assert_eq!(steps.acknowledged.len(), versions);

@@ -7,11 +7,11 @@ use super::records::Records;
 use katakv_client::wire::Items;
 use katakv_codec as codec;
 use katakv_core::{
-    Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, SnapshotData,
-    Store, StoreData, Timer,
+    Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, REPLICAS, Regroup,
+    SnapshotData, Store, StoreData, Timer,
 };
 use katakv_model_lib::mutants::protocol::MemNode;
-use katakv_model_lib::{DynRules, StoreAfterCrash};
+use katakv_model_lib::{DynRules, NEWCOMER, StoreAfterCrash, first_start_id};
 use katakv_node::lockstep::{Done, Flushed, LockstepError, Setup};
 use katakv_storage::store::Stores;
 use std::collections::BTreeMap;
@@ -57,6 +57,11 @@ pub struct RealNode {
 const FLUSHED: u64 = 1 << 32;
 
 const OPEN: &str = "a node is open between two steps";
+
+/// Where a node is in a list of all: the newcomer comes after the three founders.
+pub fn place(node: NodeId) -> usize {
+    usize::from(node.0).min(REPLICAS)
+}
 
 impl RealNode {
     /// A node with an empty directory below `data_dir`.
@@ -258,15 +263,25 @@ impl RealNode {
 
     /// Nobody has promised anything yet in `partition`: its replica need not ask.
     pub fn answer_questions(&mut self, partition: Partition) -> Result<(), NodeError> {
-        let node = self.read(partition)?;
-        let asks = node.config().peers.into_iter().filter(|peer| node.asks(*peer));
-        for from in asks.collect::<Vec<_>>() {
+        for from in Vec::from_iter(self.read(partition)?.unanswered()) {
             let (epoch, promise, last) = (Epoch::ZERO, Promise::default(), EntryId::ZERO);
             let message = Message::Promised { epoch, promise, last };
             self.handle(partition, Input::Receive { from, message })?;
             self.read(partition)?;
         }
         Ok(())
+    }
+
+    /// The first input of a replica in a scope with moves. The record of a newcomer is synced.
+    pub fn allow_moves(&mut self, partition: Partition) -> Result<(), NodeError> {
+        let start_id = first_start_id(self.setup.id);
+        if self.setup.id == NEWCOMER {
+            self.handle(partition, Input::Regroup(Regroup::Join { start_id }))?;
+            self.handle(partition, Input::Synced(1))?;
+        } else {
+            self.handle(partition, Input::Regroup(Regroup::Allow { start_id }))?;
+        }
+        self.read(partition).map(drop)
     }
 
     /// The node loses its directory, and is rebuilt.

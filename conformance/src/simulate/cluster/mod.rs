@@ -22,7 +22,7 @@ use katakv_client::placement::Nodes;
 use katakv_platform::Mechanism;
 use katakv_server::server::ServerConfig;
 use packets::{fate, machine};
-use process::Target;
+use process::{Main, Target};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
@@ -104,6 +104,9 @@ impl<'a> Cluster<'a> {
             let config = cluster.node_config(number);
             cluster.hosts[number].initialize(config);
         }
+        if plan.has_moves() {
+            cluster.operate(process::allow_moves(Target::Nodes(cluster.nodes.clone())));
+        }
         cluster
     }
 
@@ -148,9 +151,7 @@ impl<'a> Cluster<'a> {
                 return self.problems.push("the clients have not ended".into());
             }
         }
-        let operator = self.hosts.last_mut().expect("there is an operator");
-        let reader = process::final_reader(self.nodes.clone(), self.history.clone());
-        operator.start(reader, None);
+        self.operate(process::final_reader(self.nodes.clone(), self.history.clone()));
         while self.hosts.last().is_some_and(Host::is_running) {
             self.step();
             if self.now > end {
@@ -164,8 +165,7 @@ impl<'a> Cluster<'a> {
     fn ask_for_status(&mut self) {
         let found = Arc::<Mutex<Vec<String>>>::default();
         let ask = process::status(Target::Nodes(self.nodes.clone()), Arc::clone(&found));
-        let operator = self.hosts.last_mut().expect("there is an operator");
-        operator.start(ask, None);
+        self.operate(ask);
         while self.hosts.last().is_some_and(Host::is_running) {
             self.step();
         }
@@ -236,11 +236,19 @@ impl<'a> Cluster<'a> {
                         process::invalid_message((process::address(&node.machine), to), peer, partition)
                     }
                 };
-                let operator = self.hosts.last_mut().expect("there is an operator");
-                operator.start(main, None);
+                self.operate(main);
             }
+            FaultKind::Move => self.operate(process::move_replica(Target::Nodes(self.nodes.clone()), fault)),
             _ => {}
         }
+    }
+
+    /// The operator does one thing at a time, and gives up the last one.
+    fn operate(&mut self, main: Main) {
+        self.hosts
+            .last_mut()
+            .expect("there is an operator")
+            .start(main, None);
     }
 
     fn end(&mut self, fault: &Fault) {

@@ -3,12 +3,12 @@
 use super::STEP;
 use crate::simulate::history::History;
 use crate::simulate::machines::{Machine, TcpStream};
-use crate::simulate::plan::Plan;
+use crate::simulate::plan::{Fault, Plan};
 use crate::simulate::workload::{REDIS_CLIENTS, read_final_state, run_client, run_redis_client};
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
-use katakv_client::placement::{Nodes, Placement};
+use katakv_client::placement::{Layout, Nodes, Placement};
 use katakv_client::security::SecuritySettings;
-use katakv_client::wire::{Hello, NodeFrame, PartitionStatus, PeerFrame, frame};
+use katakv_client::wire::{Hello, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, frame};
 use katakv_core::Message;
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
@@ -18,14 +18,14 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::num::NonZeroUsize;
+use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, timeout};
 
 /// The data directory of each node.
 pub const DATA: &str = "/data";
@@ -42,6 +42,9 @@ const WORKERS: [NonZeroUsize; 3] = [NonZeroUsize::MIN, WORKERS_MAX, NonZeroUsize
 const SEGMENT_BYTES: u64 = 16 << 10;
 /// So that every append fits into one.
 const APPEND_BYTES_MAX: u32 = 4 << 10;
+/// The limit of some moves. They take a second or so.
+const MOVE_BYTES_PER_SECOND: u64 = 2 << 10;
+
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
 /// What runs, and how it ends.
@@ -167,6 +170,51 @@ pub fn transfer_leadership(target: Target, partition: Partition, to: NodeId) -> 
     Box::pin(async move {
         let client = target.client();
         let _ = client.transfer_leadership(partition, to).await;
+        Ok(())
+    })
+}
+
+/// An operator, who lets the nodes use the version that moves need.
+pub fn allow_moves(target: Target) -> Main {
+    Box::pin(async move {
+        while target.client().allow_layout_changes(None).await.is_err() {
+            sleep(STEP).await;
+        }
+        Ok(())
+    })
+}
+
+/// An operator, who makes the move of `fault` as far as it gets while that lasts. It may be refused.
+pub fn move_replica(target: Target, fault: &Fault) -> Main {
+    let [partition, from, to] = [fault.third, fault.machine, fault.other].map(|number| number as u8);
+    let (partition, from, to) = (Partition(partition), NodeId(from), NodeId(to));
+    let (lasts, undone_after) = (fault.ends - fault.begins, fault.is_undone_after());
+    let bytes_per_second = NonZeroU64::new(MOVE_BYTES_PER_SECOND).filter(|_| fault.severity > 0.75);
+    let work = async move {
+        let client = target.client();
+        let make = async |change: LayoutChange, is_moving: bool| {
+            let is_made = |layout: Layout| layout.members(partition).moving.is_some() == is_moving;
+            while !client.change_layout(change.clone()).await.is_ok_and(is_made) {
+                sleep(STEP).await;
+            }
+        };
+        make(
+            LayoutChange::Move {
+                partition,
+                from,
+                to,
+                bytes_per_second,
+            },
+            true,
+        )
+        .await;
+        if let Some(time) = undone_after {
+            sleep(time).await;
+            make(LayoutChange::Undo(partition), false).await;
+        }
+    };
+    Box::pin(async move {
+        let _ = timeout(lasts, work).await;
         Ok(())
     })
 }

@@ -60,6 +60,8 @@ pub enum FaultKind {
     BlockedOutput,
     /// A node is away, and another one meets a wrong checksum only where it reads a snapshot for it.
     ColdBlock,
+    /// An operator moves a replica to another node, and may undo that. Only with more than three nodes.
+    Move,
 }
 
 /// A fault of one run.
@@ -71,7 +73,7 @@ pub struct Fault {
     pub begins: Duration,
     pub ends: Duration,
     pub machine: usize,
-    /// Another machine, for faults between two, and one more.
+    /// Another machine, for faults between two, and one more. For a move: its newcomer, and its partition.
     pub other: usize,
     pub third: usize,
     /// From 0 to 1.
@@ -165,6 +167,11 @@ impl Fault {
     /// Whether the operator runs `init` on a lost disk, and not `rebuild`.
     pub fn is_taken_for_new(&self) -> bool {
         self.draw(100) % 2 == 1
+    }
+
+    /// After how long the operator undoes a move, if at all.
+    pub fn is_undone_after(&self) -> Option<Duration> {
+        (self.severity < 0.25).then(|| Duration::from_secs(1).mul_f64(self.severity))
     }
 
     /// After which moment an aimed power failure comes, and after how many disk calls.
@@ -284,6 +291,17 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
         FaultKind::PacketLoss => format!("{:.0} % of the packets are lost", percent / 5.0),
         FaultKind::SlowNetwork => "packets are slow".into(),
         FaultKind::LeadershipTransfer => "an operator lets another node lead".into(),
+        FaultKind::Move => {
+            let undone = if fault.is_undone_after().is_some() {
+                ", and undoes that"
+            } else {
+                ""
+            };
+            format!(
+                "an operator moves p{} from {machine} to {other}{undone}",
+                fault.third
+            )
+        }
         FaultKind::InvalidMessage => "a node gets a message that no peer sends".into(),
     }
 }

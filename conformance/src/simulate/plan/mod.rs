@@ -5,6 +5,7 @@
 mod fault;
 mod lasting;
 mod left_out;
+mod moves;
 mod seed;
 
 pub use fault::{Fault, FaultKind, describe};
@@ -65,7 +66,7 @@ impl Plan {
         let timer_factor = if seed.is_lasting() { 1 } else { timer_factor };
         let balance_after = rng.random::<bool>().then_some(BALANCE_AFTER);
         let mut faults: Vec<Fault> = Vec::new();
-        let mut begins = CALM;
+        let (mut begins, mut moves) = (CALM, moves::Moves::new(nodes));
         let (ending, staying) = seed
             .numbers()
             .split_at(seed.numbers().len() - usize::from(seed.is_lasting()));
@@ -74,6 +75,7 @@ impl Plan {
             let mut drawn = draw(&mut rng, nodes, begins);
             // Otherwise there would hardly ever be such faults.
             drawn.sort_by_key(|fault| fault.needs_peers().is_none());
+            drawn.extend(moves.draw(*number, begins..begins + PHASE));
             for fault in drawn {
                 if faults.iter().all(|earlier| earlier.goes_with(&fault)) {
                     let number = faults.len();
@@ -89,7 +91,8 @@ impl Plan {
                 } else {
                     RECOVERED
                 };
-            let drawn = lasting::draw(&mut StdRng::seed_from_u64(!number), nodes, from);
+            let mut drawn = lasting::draw(&mut StdRng::seed_from_u64(!number), nodes, from);
+            drawn.extend(moves.draw(!number, from..from + lasting::PHASE));
             faults.extend(
                 (faults.len()..)
                     .zip(drawn)
@@ -112,6 +115,11 @@ impl Plan {
         }
     }
 
+    /// Whether an operator moves a partition in it.
+    pub fn has_moves(&self) -> bool {
+        self.faults.iter().any(|fault| fault.kind == FaultKind::Move)
+    }
+
     /// The faults that end, and those that stay.
     pub fn ending_and_lasting(&self) -> (&[Fault], &[Fault]) {
         let ends = |fault: &Fault| self.lasting_from.is_none_or(|from| fault.begins < from);
@@ -127,6 +135,7 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         FaultKind::WrongClock,
         FaultKind::BlockedOutput,
         FaultKind::ColdBlock,
+        FaultKind::Move,
     ];
     let kinds = kinds.filter(|kind| !not_drawn.contains(kind));
     let count = rng.random_range(1..=6);

@@ -1,8 +1,8 @@
 //! What the faults of a run excuse. Each excuses one replica, or the clocks, for its own span of time.
 
 use super::service;
-use crate::simulate::plan::Fault;
-use katakv_client::client::NodeId;
+use crate::simulate::plan::{Fault, FaultKind};
+use katakv_client::client::{NodeId, Partition};
 use std::time::Duration;
 
 /// For how long after its end a fault may still be felt: packets are sent again, and clocks are compared again.
@@ -38,6 +38,21 @@ impl Excuses<'_> {
         let outages = ending.chain(lasting.iter().map(|fault| (fault, service::BOUND)));
         let felt = outages.filter(|(fault, _)| fault.begins <= to && from <= fault.ends + AFTERMATH);
         self.late + felt.map(|(_, outage)| outage).sum::<Duration>()
+    }
+
+    /// Whether the replica of `partition` on `node` may have been dismissed, at any time.
+    pub(super) fn may_have_left(&self, node: NodeId, partition: Partition) -> bool {
+        let lasting = self.lasting.map_or(&[][..], |(_, faults)| faults);
+        let mut moves = self
+            .faults
+            .iter()
+            .chain(lasting)
+            .filter(|fault| fault.kind == FaultKind::Move);
+        let node = usize::from(node.0);
+        moves.any(|fault| {
+            let leaves = fault.machine == node || fault.other == node && fault.is_undone_after().is_some();
+            fault.third == usize::from(partition.0) && leaves
+        })
     }
 
     /// Whether `node` may have lost what it had on its disk at `time`.

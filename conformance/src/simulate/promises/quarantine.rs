@@ -21,6 +21,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
             && let partition = partition(transaction)
             && evidence.fate(partition, written.at) == Fate::Truncated
             && !evidence.excuses.has_lost(written.node, operation.began.time)
+            && !evidence.excuses.may_have_left(written.node, partition)
             && kept
                 .get(&partition)
                 .is_some_and(|kept| !kept.contains(&written.at))

@@ -34,7 +34,11 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
 fn deadline(evidence: &Evidence<'_>, operation: &Operation) -> Option<Duration> {
     let (began, ended) = (operation.began.time, operation.ended?.time);
     let (calm_since, faults) = evidence.excuses.lasting?;
-    let onset = faults.iter().map(|fault| fault.begins);
+    // A move is no excuse.
+    let onset = faults
+        .iter()
+        .filter(|fault| fault.kind != FaultKind::Move)
+        .map(|fault| fault.begins);
     let deadline = onset.filter(|begins| *begins <= ended).max()?.max(began) + BOUND;
     (calm_since <= began && deadline <= faults[0].ends).then_some(deadline)
 }
@@ -45,7 +49,7 @@ fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
     let faults = evidence.excuses.lasting.map_or(&[][..], |(_, faults)| faults);
     let began = operation.began.time;
     let is_given_up_at_once = operation.ended.is_some_and(|ended| ended.time < began + BOUND);
-    let may_strike = |fault: &Fault| {
+    let may_strike = |fault: &&Fault| {
         // These end their node at any time, again and again.
         let recurs = matches!(fault.kind, FaultKind::FailingDisk | FaultKind::DamagedTable);
         fault.begins.abs_diff(began) < BOUND || (recurs && fault.is_active(began) && is_given_up_at_once)
@@ -57,7 +61,10 @@ fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
             ..
         }
     ) && operation.is_in_doubt()
-        && faults.iter().any(may_strike)
+        && faults
+            .iter()
+            .filter(may_strike)
+            .any(|fault| fault.kind != FaultKind::Move)
 }
 
 /// A write that a session's read does not include, although it was committed long before.

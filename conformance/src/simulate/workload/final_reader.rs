@@ -35,6 +35,10 @@ pub async fn read_final_state(client: &Client, placement: &Placement, history: &
         )
         .await;
     }
+    let placement = client
+        .layout()
+        .await
+        .map_or(*placement, |layout| layout.placement());
     for partition in partitions() {
         for node in placement.replicas(partition) {
             let request = Request::Quarantine { node, partition };

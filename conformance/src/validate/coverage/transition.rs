@@ -109,6 +109,7 @@ impl Cause {
             Input::Compact { .. } => EdgeClass::Compaction,
             Input::Transfer { .. } | Input::StepDown => EdgeClass::Transfer,
             Input::Clock { .. } => EdgeClass::Time,
+            Input::Regroup(_) => EdgeClass::Move,
         };
         Cause { class, variants }
     }

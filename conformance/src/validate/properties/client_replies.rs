@@ -74,7 +74,12 @@ impl PropertyChecks {
                     _ if !outcome.is_done() => {}
                     AckLevel::Leader => self.acknowledged_by_leader(replica, replicas, *at)?,
                     AckLevel::Quorum | AckLevel::All => {
-                        self.check_copies(Property::QuorumAcksDurable, replicas, (level, *copies), *at)?;
+                        self.check_copies(
+                            Property::QuorumAcksDurable,
+                            (replica, replicas),
+                            (level, *copies),
+                            *at,
+                        )?;
                         self.check_successors(replicas, *at)?;
                         self.order.write(after, at.index, &mut self.checks)?;
                     }
@@ -88,7 +93,12 @@ impl PropertyChecks {
                 })
             }
             (Asked::AwaitLevel(level), Reply::Written { at, copies, .. }) => {
-                self.check_copies(Property::LevelStatusCorrect, replicas, (level, *copies), *at)?;
+                self.check_copies(
+                    Property::LevelStatusCorrect,
+                    (replica, replicas),
+                    (level, *copies),
+                    *at,
+                )?;
                 self.order.write(None, at.index, &mut self.checks)
             }
             (Asked::AwaitLevel(_) | Asked::Session(_), Reply::Lost(range)) => {
@@ -149,7 +159,7 @@ impl PropertyChecks {
     fn check_copies(
         &mut self,
         property: Property,
-        replicas: &Replicas,
+        (leader, replicas): (&ReplayedReplica, &Replicas),
         (level, reported): (AckLevel, u8),
         at: EntryId,
     ) -> Result<(), BrokenProperty> {
@@ -159,7 +169,11 @@ impl PropertyChecks {
         };
         let promised = promised.max(reported.into());
         let copies = replicas.copies(at);
-        let is_enough = copies >= promised.saturating_sub(self.rebuilding.count()) && self.history.has(at);
+        let members = leader.node.members();
+        let lost = members
+            .all()
+            .filter(|member| members.counts(*member) && self.rebuilding.has(*member));
+        let is_enough = copies + lost.count() >= promised && self.history.has(at);
         self.checks.require(property, is_enough, || {
             format!("{at} is acknowledged at level {level} and on {reported} disks, and is on {copies}")
         })

@@ -96,7 +96,7 @@ impl History {
     /// The epoch history of a compacted log must be that of the committed history.
     pub fn compacted(&self, node: &ModelNode, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
         let to = node.log().compacted().index;
-        let is_same = node.log().epoch_history(to) == self.epoch_history.up_to(to);
+        let is_same = node.log().epoch_history(to).with_group(None) == self.epoch_history.up_to(to);
         checks.require(Property::CompactionKeepsEpochHistory, is_same, || {
             format!(
                 "{} has another epoch history up to {to} than was committed",

@@ -2,15 +2,16 @@
 
 use super::MAJORITY;
 use super::list::{BrokenProperty, CheckCounts, Property};
+use crate::validate::by_node::ByNode;
 use crate::validate::group::Replicas;
-use crate::validate::replica::{ModelNode, position};
-use katakv_core::{EntryId, Log, REPLICAS, Store};
+use crate::validate::replica::ModelNode;
+use katakv_core::{EntryId, Log, NodeId, Store};
 use std::collections::VecDeque;
 
 #[derive(Default)]
 pub struct LeaderAcks {
     /// By replica: those that are in its log.
-    acknowledged: [Vec<EntryId>; REPLICAS],
+    acknowledged: ByNode<Vec<EntryId>>,
     /// Those of the last epoch that were not on a majority of disks yet.
     unreplicated: VecDeque<EntryId>,
 }
@@ -19,8 +20,12 @@ impl LeaderAcks {
     pub fn restarted(&mut self, node: &ModelNode, is_restored: bool) {
         // With a lost disk, its acknowledged writes are gone.
         if node.log().last() == EntryId::ZERO || is_restored {
-            self.acknowledged[position(node)].clear();
+            self.given_up(node.id());
         }
+    }
+
+    pub fn given_up(&mut self, node: NodeId) {
+        self.acknowledged[node].clear();
     }
 
     pub fn acknowledged(
@@ -30,7 +35,7 @@ impl LeaderAcks {
         replicas: &Replicas,
         checks: &mut CheckCounts,
     ) -> Result<(), BrokenProperty> {
-        self.acknowledged[position(node)].push(at);
+        self.acknowledged[node.id()].push(at);
         let is_replicated = |at: &EntryId| replicas.copies(*at) >= MAJORITY;
         while self
             .unreplicated
@@ -51,9 +56,7 @@ impl LeaderAcks {
             return Ok(());
         }
         let is_gone = |at: &mut EntryId| node.log().epoch_at(at.index) != Some(at.epoch);
-        let lost: Vec<EntryId> = self.acknowledged[position(node)]
-            .extract_if(.., is_gone)
-            .collect();
+        let lost: Vec<EntryId> = self.acknowledged[node.id()].extract_if(.., is_gone).collect();
         for at in lost {
             let quarantined = node.store().quarantined(at, 1, usize::MAX);
             let is_kept = quarantined.first().is_some_and(|entry| entry.id == at);

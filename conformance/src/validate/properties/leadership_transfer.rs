@@ -2,7 +2,6 @@
 
 use super::StepTaken;
 use super::list::{BrokenProperty, CheckCounts, Property};
-use crate::validate::replica::members;
 use katakv_core::{Effect, Entry, Log, Message, NodeId, Payload, Role};
 
 pub fn check(step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
@@ -44,10 +43,11 @@ fn check_target(
     checks: &mut CheckCounts,
 ) -> Result<(), BrokenProperty> {
     let leader = step.node;
-    let members = members(leader.config());
-    let position = members.iter().position(|member| *member == target);
-    let known = position.filter(|position| !step.replicas.incomplete[*position]);
-    let Some(replica) = known.and_then(|position| step.replicas.get(position)) else {
+    let Some(replica) = step
+        .replicas
+        .get(target)
+        .filter(|_| !step.replicas.incomplete[target])
+    else {
         return Ok(());
     };
     let (hard, log) = replica.durable.state();

@@ -46,6 +46,9 @@ properties! {
     LevelStatusCorrect = "level status is correct",
     LogTimeMonotonic = "log time is monotonic",
     OneExpiryAtATime = "one expiry at a time",
+    GroupsNeverDecideApart = "two groups never decide apart",
+    MovingLosesNothing = "moving loses nothing",
+    DismissedStaysOut = "a dismissed replica neither wins nor disturbs",
     Refinement = "steps refine the proved protocol",
 }
 
@@ -100,8 +103,14 @@ pub struct BrokenProperty {
 }
 
 /// How often each property was checked.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct CheckCounts(pub [u64; PROPERTIES.len()]);
+
+impl Default for CheckCounts {
+    fn default() -> CheckCounts {
+        CheckCounts([0; PROPERTIES.len()])
+    }
+}
 
 impl CheckCounts {
     pub fn require(

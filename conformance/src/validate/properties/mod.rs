@@ -11,7 +11,7 @@
 //! | `client_replies` | replies to clients |
 //! | `real_time_order` | linearizability |
 //! | `leader_acks` | writes that only a leader has acknowledged |
-//! | `leadership_transfer`, `rebuilt`, `expiry` | steps of these kinds |
+//! | `leadership_transfer`, `rebuilt`, `expiry`, `moves` | steps of these kinds |
 
 pub mod client_replies;
 mod expiry;
@@ -19,18 +19,20 @@ mod history;
 mod leader_acks;
 mod leadership_transfer;
 pub mod list;
+mod moves;
 mod real_time_order;
 mod rebuilt;
 
 pub use list::{BrokenProperty, NOT_CHECKED, PROPERTIES, Property};
 
+use super::by_node::ByNode;
 use super::group::Replicas;
-use super::replica::{ModelNode, position};
+use super::replica::ModelNode;
 use client_replies::Asked;
 use history::History;
 use katakv_core::{
-    Base, Effect, Entry, EntryId, Epoch, Index, Input, Log, Message, NodeId, REPLICAS, Record, RequestBody,
-    Role,
+    Base, Effect, Entry, EntryId, Epoch, Index, Input, Log, Members, Message, NodeId, REPLICAS, Record,
+    Regroup, RequestBody, Role,
 };
 use katakv_node::event_log::Checksum;
 use leader_acks::LeaderAcks;
@@ -55,16 +57,25 @@ pub struct Before {
     transfer_epoch: Option<Epoch>,
     /// How many requests it gets, if it is no leader.
     requests_to_refuse: Option<usize>,
+    members: Members,
+    /// It is a newcomer's first step.
+    joins: bool,
+    /// It is told that these are the members, as of this entry.
+    dismissal: Option<(EntryId, Members)>,
 }
 
 impl Before {
     pub fn of(node: &ModelNode, input: &Input) -> Before {
-        let (mut transfer_epoch, mut requests_to_refuse) = (None, None);
+        let (mut transfer_epoch, mut requests_to_refuse, mut dismissal) = (None, None, None);
         match input {
             Input::Receive {
                 message: Message::TimeoutNow { epoch },
                 ..
             } => transfer_epoch = Some(*epoch),
+            Input::Receive {
+                message: Message::Dismissed { at, members, .. },
+                ..
+            } => dismissal = Some((*at, *members)),
             Input::Requests(requests) if !is_leader(node) => requests_to_refuse = Some(requests.len()),
             _ => {}
         }
@@ -78,6 +89,9 @@ impl Before {
             receives_message: matches!(input, Input::Receive { .. }),
             transfer_epoch,
             requests_to_refuse,
+            members: node.members(),
+            joins: matches!(input, Input::Regroup(Regroup::Join { .. })),
+            dismissal,
         }
     }
 }
@@ -109,7 +123,7 @@ pub struct PropertyChecks {
     leaders: BTreeMap<Epoch, NodeId>,
     history: History,
     /// Up to where each replica's log was compared with the history.
-    agreed: [Index; REPLICAS],
+    agreed: ByNode<Index>,
     /// Each entry that was appended anywhere: the one before it, and its content.
     entries: HashMap<EntryId, (EntryId, Checksum)>,
     order: RealTimeOrder,
@@ -132,7 +146,7 @@ impl PropertyChecks {
         must_trust: bool,
         is_restored: bool,
     ) -> Result<(), BrokenProperty> {
-        let agreed = &mut self.agreed[position(node)];
+        let agreed = &mut self.agreed[node.id()];
         *agreed = (*agreed).min(node.commit());
         self.rebuilding.restarted(node, must_trust);
         self.leader_acks.restarted(node, is_restored);
@@ -144,15 +158,15 @@ impl PropertyChecks {
         Ok(())
     }
 
-    /// The replica at `position` has received a message that no event log has.
-    pub fn received_unrecorded(&mut self, position: usize) {
+    /// A replica has received a message that no event log has.
+    pub fn received_unrecorded(&mut self, node: NodeId) {
         let last_led = self.leaders.keys().last().copied().unwrap_or_default();
-        self.order.note_late_replay(position, last_led);
+        self.order.note_late_replay(node, last_led);
     }
 
     /// A client sends a request to `node`.
     pub fn asked(&self, node: &ModelNode, body: &RequestBody) -> Asked {
-        Asked::of(body, || self.order.begins(position(node), node.epoch()))
+        Asked::of(body, || self.order.begins(node.id(), node.epoch()))
     }
 
     /// An entry with this id has this content everywhere, and follows the same entry. By induction, all
@@ -207,6 +221,7 @@ impl PropertyChecks {
                     )
                 })?;
         }
+        self.check_move(step, has_committed)?;
         client_replies::check_stale_reads(step, &mut self.checks)?;
         leadership_transfer::check(step, &mut self.checks)?;
         expiry::check(step, &mut self.checks)?;
@@ -234,13 +249,16 @@ impl PropertyChecks {
     /// Whatever a replica has newly committed must be what others have committed there. Returns whether there
     /// was any.
     fn compare_with_history(&mut self, node: &ModelNode) -> Result<bool, BrokenProperty> {
-        let position = position(node);
-        let from = self.agreed[position];
-        while self.agreed[position] < node.commit() {
-            let index = self.agreed[position].next();
+        let id = node.id();
+        if node.is_vacant() {
+            self.agreed[id] = Index::ZERO;
+        }
+        let from = self.agreed[id];
+        while self.agreed[id] < node.commit() {
+            let index = self.agreed[id].next();
             self.history.committed(node, index, &mut self.checks)?;
             self.rebuilding.committed(node, index);
-            self.agreed[position] = index;
+            self.agreed[id] = index;
         }
         Ok(from < node.commit())
     }
@@ -248,7 +266,7 @@ impl PropertyChecks {
     /// Each leader must have what any replica of its epoch or an earlier one knows to be committed.
     fn check_leaders(&mut self, replicas: &Replicas) -> Result<(), BrokenProperty> {
         // An incomplete leader may have appended more than is recorded.
-        let is_known = |node: &&ModelNode| is_leader(node) && !replicas.incomplete[position(node)];
+        let is_known = |node: &&ModelNode| is_leader(node) && !replicas.incomplete[node.id()];
         for leader in replicas.nodes().filter(is_known) {
             for node in replicas.nodes().filter(|node| node.epoch() <= leader.epoch()) {
                 let index = node.commit();

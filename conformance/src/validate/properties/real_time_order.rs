@@ -10,25 +10,26 @@
 //! begin there are not checked until the node is in a later epoch than any leader so far.
 
 use super::list::{BrokenProperty, CheckCounts, Property};
-use katakv_core::{Epoch, Index, REPLICAS};
+use crate::validate::by_node::ByNode;
+use katakv_core::{Epoch, Index, NodeId};
 
 #[derive(Default)]
 pub struct RealTimeOrder {
     /// The latest place in the log of an operation that has ended.
     ended: Index,
     /// The epoch up to which each replica may be replayed too late.
-    late_until: [Option<Epoch>; REPLICAS],
+    late_until: ByNode<Option<Epoch>>,
 }
 
 impl RealTimeOrder {
-    pub fn note_late_replay(&mut self, position: usize, last_led: Epoch) {
-        self.late_until[position] = Some(last_led);
+    pub fn note_late_replay(&mut self, node: NodeId, last_led: Epoch) {
+        self.late_until[node] = Some(last_led);
     }
 
     /// The place that an operation must come after if it begins now at this replica. `None` if that cannot be
     /// said.
-    pub fn begins(&self, position: usize, epoch: Epoch) -> Option<Index> {
-        let is_on_time = self.late_until[position].is_none_or(|last_led| epoch > last_led);
+    pub fn begins(&self, node: NodeId, epoch: Epoch) -> Option<Index> {
+        let is_on_time = self.late_until[node].is_none_or(|last_led| epoch > last_led);
         is_on_time.then_some(self.ended)
     }
 
@@ -76,9 +77,9 @@ mod tests {
     #[test]
     fn an_operation_comes_after_what_had_ended_before_it_began() {
         let (mut order, checks) = (RealTimeOrder::default(), &mut CheckCounts::default());
-        let early = order.begins(0, Epoch(1));
+        let early = order.begins(NodeId(0), Epoch(1));
         order.write(early, Index(5), checks).unwrap();
-        let late = order.begins(0, Epoch(1));
+        let late = order.begins(NodeId(0), Epoch(1));
         order
             .read(early, Index(3), checks)
             .expect("it began before the write ended");
@@ -93,9 +94,9 @@ mod tests {
     #[test]
     fn a_late_replica_is_not_checked_until_a_later_epoch() {
         let mut order = RealTimeOrder::default();
-        order.note_late_replay(0, Epoch(3));
-        assert_eq!(order.begins(0, Epoch(3)), None);
-        assert_eq!(order.begins(1, Epoch(3)), Some(Index::ZERO));
-        assert_eq!(order.begins(0, Epoch(4)), Some(Index::ZERO));
+        order.note_late_replay(NodeId(0), Epoch(3));
+        assert_eq!(order.begins(NodeId(0), Epoch(3)), None);
+        assert_eq!(order.begins(NodeId(1), Epoch(3)), Some(Index::ZERO));
+        assert_eq!(order.begins(NodeId(0), Epoch(4)), Some(Index::ZERO));
     }
 }

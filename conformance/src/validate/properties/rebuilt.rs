@@ -3,16 +3,17 @@
 
 use super::StepTaken;
 use super::list::{BrokenProperty, CheckCounts, Property};
-use crate::validate::replica::{ModelNode, position};
-use katakv_core::{Effect, Index, Log, Membership, Message, Payload, REPLICAS, Role};
+use crate::validate::by_node::ByNode;
+use crate::validate::replica::ModelNode;
+use katakv_core::{Effect, Index, Log, Membership, Message, NodeId, Payload, Role};
 
 /// The rebuild id of each replica that is not a voter again.
 #[derive(Default)]
-pub struct Rebuilding([Option<u64>; REPLICAS]);
+pub struct Rebuilding(ByNode<Option<u64>>);
 
 impl Rebuilding {
     pub fn restarted(&mut self, node: &ModelNode, must_trust: bool) {
-        let rebuilding = &mut self.0[position(node)];
+        let rebuilding = &mut self.0[node.id()];
         match node.membership() {
             Membership::Learner { rebuild_id } => *rebuilding = Some(rebuild_id),
             Membership::Original | Membership::Rebuilt { .. } if must_trust => *rebuilding = None,
@@ -20,13 +21,13 @@ impl Rebuilding {
         }
     }
 
-    pub fn count(&self) -> usize {
-        self.0.iter().flatten().count()
+    pub fn has(&self, node: NodeId) -> bool {
+        self.0[node].is_some()
     }
 
     /// The entry at `index` is committed in the replica's log. It may be the one that promotes it.
     pub fn committed(&mut self, node: &ModelNode, index: Index) {
-        self.0[position(node)].take_if(|rebuild_id| {
+        self.0[node.id()].take_if(|rebuild_id| {
             let promote = Payload::Promote {
                 rebuild_id: *rebuild_id,
             };
@@ -39,7 +40,7 @@ impl Rebuilding {
     /// A restarted replica hears from a peer that it lacks something. A voter becomes a learner, and a learner takes
     /// another rebuild id.
     pub fn begun(&mut self, step: &StepTaken<'_>) {
-        let known = &mut self.0[position(step.node)];
+        let known = &mut self.0[step.node.id()];
         if let Membership::Learner { rebuild_id } = step.node.membership()
             && (step.before.is_voter || known.is_some())
         {
@@ -49,13 +50,14 @@ impl Rebuilding {
 
     pub fn check(&self, step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
         let id = step.node.id();
-        if step.before.is_voter && !step.before.is_new && !step.replicas.restored[position(step.node)] {
+        let has_reason = step.before.is_new || step.before.joins || step.before.dismissal.is_some();
+        if step.before.is_voter && !has_reason && !step.replicas.restored[step.node.id()] {
             let stays = step.node.membership().is_voter();
             checks.require(Property::NoNeedlessRebuild, stays, || {
                 format!("{id} becomes a learner, with everything on its disk that it had synced")
             })?;
         }
-        if self.0[position(step.node)].is_none() {
+        if self.0[step.node.id()].is_none() {
             return Ok(());
         }
         let sent = || {

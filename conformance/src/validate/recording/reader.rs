@@ -49,6 +49,21 @@ impl EventLog {
     }
 }
 
+/// The highest id that the name of a file in `dir` begins with. Whoever opens the files finds what is wrong with them.
+pub fn last_node(dir: &Path) -> NodeId {
+    let id = |file: std::fs::DirEntry| {
+        file.file_name()
+            .to_str()?
+            .strip_prefix('n')?
+            .split_once('-')?
+            .0
+            .parse()
+            .ok()
+    };
+    let ids = dir.read_dir().into_iter().flatten().flatten().filter_map(id);
+    NodeId(ids.filter(|id| *id < u8::MAX).max().unwrap_or(0))
+}
+
 impl EventReader {
     pub fn open(dir: &Path, node: NodeId) -> Result<EventReader, EventLogError> {
         let files: VecDeque<PathBuf> = files(dir, node)?.into();

@@ -15,8 +15,8 @@ use crate::validate::error::EventError;
 use expected::ExpectedEffects;
 use katakv_client::wire::limits;
 use katakv_core::{
-    Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, NodeId, REPLICAS, Record, Recovery,
-    Rules, Snapshot, SnapshotData, Sound, Store, Timer, step,
+    Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, Record, Recovery, Regroup, Rules,
+    Snapshot, SnapshotData, Sound, Timer, step,
 };
 use katakv_model_lib::DynRules;
 use katakv_model_lib::process::panic_guard::guard_panic;
@@ -45,6 +45,8 @@ pub struct ReplayedReplica {
     pub rules: &'static dyn Rules,
     /// How its last step has left the proved protocol, if it has.
     pub departure: Option<String>,
+    /// It has taken part in a move. The proved protocol has none, so its steps are not compared with that any more.
+    pub has_moved: bool,
 }
 
 /// The protocol of event logs up to version 8.
@@ -71,6 +73,7 @@ impl ReplayedReplica {
         expected.add(&effects);
         ReplayedReplica {
             departure: None,
+            has_moved: node.group().is_some(),
             node,
             durable,
             unsynced: VecDeque::new(),
@@ -137,6 +140,7 @@ impl ReplayedReplica {
         };
         guard_panic(take_step).ok_or(EventError::Assertion)?;
         self.expected.add(&self.effects);
+        self.has_moved |= self.node.group().is_some() || is_of_move(&input, self.node.config());
         self.refine(&before, Some(&input), &records);
         Ok(())
     }
@@ -147,8 +151,8 @@ impl ReplayedReplica {
 
     /// Checks the step from `before` against the proved protocol.
     fn refine(&mut self, before: &View, input: Option<&Input>, synced: &[Record]) {
-        self.departure =
-            refinement::check(before, Cause { input, synced }, &self.view(), &self.effects).err();
+        let check = || refinement::check(before, Cause { input, synced }, &self.view(), &self.effects).err();
+        self.departure = (!self.has_moved).then(check).flatten();
     }
 
     /// The node has appended a record to its log.
@@ -183,16 +187,14 @@ fn wrong_step(mutant: &DynRules, node: &mut ModelNode, mut input: Input, effects
     mutant.edit_effects(&input, &in_memory(node), effects);
 }
 
-/// The nodes that hold a replica's partition, in order.
-pub fn members(config: &Config) -> [NodeId; REPLICAS] {
-    let [one, other] = config.peers;
-    let mut members = [config.id, one, other];
-    members.sort();
-    members
-}
-
-/// The position of a replica among its members.
-pub fn position<S: Store>(node: &Node<MemLog, S>) -> usize {
-    let config = node.config();
-    config.peers.iter().filter(|peer| **peer < config.id).count()
+/// Whether an input shows that the members of the partition have changed.
+fn is_of_move(input: &Input, config: &Config) -> bool {
+    match input {
+        Input::Regroup(wish) => matches!(wish, Regroup::Join { .. }),
+        Input::Receive { from, message } => {
+            !config.peers.contains(from)
+                || matches!(message, Message::PromisedAmong { .. } | Message::Dismissed { .. })
+        }
+        _ => false,
+    }
 }

@@ -84,6 +84,10 @@ impl ReplayedReplica {
         gap: bool,
     ) -> Result<(ReplayedReplica, Restart), EventError> {
         match rebuild_id(recorded.hard().membership) {
+            // It may have been dismissed in the gap.
+            Some(id) if !self.knows_rebuild(id) && gap && (self.has_moved || is_dismissed(recorded)) => {
+                ReplayedReplica::first(recorded)
+            }
             Some(id) if !self.knows_rebuild(id) => rebuilt(recorded, id, gap),
             _ => self.restart_with_disk(recorded, gap),
         }
@@ -148,6 +152,7 @@ impl ReplayedReplica {
             return bad_restart("a store with other content than was applied to it".into());
         }
         let mut replica = recover(self.durable, recorded, store)?;
+        replica.has_moved |= self.has_moved;
         // In a gap it may have learned what it claims now.
         if let Some(synced) = synced.filter(|_| !gap) {
             replica.refine(&before, None, &synced);
@@ -193,8 +198,18 @@ fn earlier_store(
     let staged = staged.filter(|staged| staged.last() == at);
     match staged.and_then(|staged| store.received_snapshot(&staged.state)) {
         Some(data) => Some(RewindableStore::new(MemStore::new(at, data, quarantine))),
+        None if at == EntryId::ZERO && is_dismissed(recorded) => Some(RewindableStore::new(MemStore::new(
+            at,
+            StoreData::default(),
+            quarantine,
+        ))),
         None => store.restarted(at, quarantine),
     }
+}
+
+/// Whether its log begins with a dismissal.
+fn is_dismissed(recorded: &RecordedNode) -> bool {
+    !has_data(recorded) && recorded.log().epoch_history(Index::ZERO).group().is_some()
 }
 
 fn bad_restart<T>(what: String) -> Result<T, EventError> {
@@ -227,7 +242,9 @@ fn recover(
 ) -> Result<ReplayedReplica, EventError> {
     let mut effects = Vec::new();
     let node = durable.clone().finish(*recorded.config(), store, &mut effects)?;
-    let is_same = node.without_data() == recorded.without_data()
+    // An event log leaves out what follows from the log.
+    let is_same = katakv_codec::encode(&node.without_data())
+        == katakv_codec::encode(&recorded.without_data())
         && node.log() == recorded.log()
         && node.applied() == recorded.applied()
         && node.store().now().in_quarantine() == recorded.store().in_quarantine();
@@ -254,7 +271,7 @@ fn store_of(recorded: &RecordedNode) -> Result<MemStore, EventError> {
     let store = MemStore::new(EntryId::ZERO, StoreData::default(), quarantine);
     let recovery = recovery_of(recorded)?;
     let mut node: Node<MemLog, MemStore> = recovery.finish(*recorded.config(), store, &mut effects)?;
-    let from = recorded.config().peers[0];
+    let from = node.peers().next().expect("a group has three replicas");
     let message = Message::Append {
         epoch: recorded.epoch(),
         prev: applied,

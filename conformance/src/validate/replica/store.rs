@@ -121,7 +121,7 @@ impl Store for RewindableStore {
     fn install(&mut self, applied: EntryId, snapshot: &SnapshotData) {
         let received = match snapshot {
             SnapshotData::Stored(name) => self.received.get_mut().remove(name),
-            SnapshotData::Inline(_) => None,
+            SnapshotData::Inline(_) => (applied == EntryId::ZERO).then(StoreData::default),
         };
         let data = received.expect("its content was added before the step");
         let quarantine = self.now.in_quarantine().to_vec();

@@ -1,6 +1,7 @@
 //! A partition whose replicas are made by a script. So they can say and do what no sound replica does, and a check must
 //! notice it.
 
+mod moves;
 mod recordings;
 mod replies;
 mod restarts;
@@ -9,7 +10,7 @@ mod steps;
 use super::*;
 use katakv_core::{
     Condition, Config, Entry, Epoch, HardState, IdempotentWrite, Index, Limits, MemLog, MemStore, Membership,
-    Message, Op, Payload, Record, Recovery, Sound, Timer, Transaction, WriteId, step,
+    Message, Op, Payload, REPLICAS, Record, Recovery, Sound, Timer, Transaction, WriteId, step,
 };
 
 const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];

@@ -26,7 +26,7 @@ fn a_replica_that_hears_from_a_gap_may_be_late() {
     let mut leader = disk.replayed(2);
     lead(&mut leader);
     let epoch = leader.epoch();
-    group.replicas.replicas[2].as_mut().unwrap().node = leader;
+    group.replicas.replicas[NodeId(2)].as_mut().unwrap().node = leader;
     report_commit(&mut group, 2);
     let read = RequestBody::LinearizableRead { key: "k".into() };
     let is_compared = |group: &Group, node| match group.asked(NodeId(node), &read) {
@@ -35,9 +35,12 @@ fn a_replica_that_hears_from_a_gap_may_be_late() {
     };
     assert!(is_compared(&group, 0));
     group.mark_incomplete(NodeId(1), NodeId(0), true);
-    assert_eq!(group.replicas.incomplete, [false; REPLICAS]);
+    assert_eq!(MEMBERS.map(|id| group.replicas.incomplete[id]), [false; REPLICAS]);
     group.mark_incomplete(NodeId(1), NodeId(0), false);
-    assert_eq!(group.replicas.incomplete, [false, true, false]);
+    assert_eq!(
+        MEMBERS.map(|id| group.replicas.incomplete[id]),
+        [false, true, false]
+    );
     assert!(!is_compared(&group, 0) && is_compared(&group, 1));
     // No leader so far was in a later epoch than this one.
     let message = Message::Vote { epoch: epoch.next() };

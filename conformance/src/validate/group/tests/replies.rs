@@ -20,9 +20,9 @@ fn partition() -> Group {
 }
 
 /// Which property the reply of a replica breaks.
-fn broken(group: &mut Group, position: usize, asked: Asked, reply: &Reply) -> Option<Property> {
+fn broken(group: &mut Group, node: u8, asked: Asked, reply: &Reply) -> Option<Property> {
     let (replicas, properties) = (&group.replicas, &mut group.properties);
-    let replica = replicas.get(position).unwrap();
+    let replica = replicas.get(NodeId(node)).unwrap();
     let replied = properties.replied(replica, replicas, asked, reply);
     replied.err().map(|broken| broken.property)
 }
@@ -142,13 +142,13 @@ fn too_many_writes_are_acknowledged_that_a_failover_would_take() {
     let mut disks = disks();
     disks[0].limits.leader_acks_max = 1;
     let mut group = started(disks.each_ref());
-    for (position, at, expected) in [
+    for (node, at, expected) in [
         (2, "e2:3", None),
         (0, "e3:5", None),
         (0, "e3:6", None),
         (0, "e3:7", Some(LeaderAcksBounded)),
     ] {
-        let found = broken(&mut group, position, write_at(AckLevel::Leader), &written(at));
+        let found = broken(&mut group, node, write_at(AckLevel::Leader), &written(at));
         assert_eq!(found, expected, "{at}");
     }
 }

@@ -193,7 +193,7 @@ fn an_earlier_copy_of_a_disk_is_excused_until_the_peers_have_answered() {
         };
         let from = NodeId(peer);
         take(&mut group, Input::Receive { from, message });
-        assert_eq!(group.replicas.restored[0], is_excused);
+        assert_eq!(group.replicas.restored[NodeId(0)], is_excused);
     }
 }
 
@@ -242,7 +242,7 @@ fn a_replica_has_sent_only_promises_that_its_disk_has() {
     restored.restart(&disk.recorded(0), false).unwrap();
     assert!(may_have_sent(&restored, &appended(4)), "the disk had more before");
     restored.mark_incomplete(NodeId(0), NodeId(1), true);
-    assert!(restored.replicas.incomplete[0]);
+    assert!(restored.replicas.incomplete[NodeId(0)]);
 }
 
 /// A first vote in the gap is no other vote.
@@ -303,7 +303,7 @@ fn a_learner_restarts_as_a_voter_with_an_earlier_copy_of_its_disk() {
 #[test]
 fn a_replica_comes_back_and_still_follows_its_leader() {
     let mut group = running();
-    let node = &group.replicas.get(0).unwrap().node;
+    let node = &group.replicas.get(NodeId(0)).unwrap().node;
     let store = MemStore::new(node.applied(), StoreData::default(), Vec::new());
     let found = node.to_mem(store, SnapshotData::clone);
     let error = restart(&mut group, &found, false).unwrap_err();
@@ -345,7 +345,14 @@ fn a_store_comes_back_with_another_quarantine() {
             compacted: 3,
             ..Disk::new(4, &[1, 1, 3, 3, 4], 4)
         };
-        let content = group.replicas.get(0).unwrap().node.store().now().contents();
+        let content = group
+            .replicas
+            .get(NodeId(0))
+            .unwrap()
+            .node
+            .store()
+            .now()
+            .contents();
         let quarantine = quarantine.iter().copied().map(entry).collect();
         let store = MemStore::new(id("e3:4"), content.clone(), quarantine);
         let found = disk.recorded(0).to_mem(store, SnapshotData::clone);

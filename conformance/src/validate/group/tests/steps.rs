@@ -7,15 +7,20 @@ use katakv_core::{
 };
 
 /// Which property a replica breaks that takes the input, has these effects, and is then `after`.
-fn broken(group: &mut Group, after: ModelNode, input: &Input, effects: &[Effect]) -> Option<Property> {
-    let position = position(&after);
-    let replica = group.replicas.replicas[position].as_mut().unwrap();
+pub(super) fn broken(
+    group: &mut Group,
+    after: ModelNode,
+    input: &Input,
+    effects: &[Effect],
+) -> Option<Property> {
+    let id = after.id();
+    let replica = group.replicas.replicas[id].as_mut().unwrap();
     let before = Before::of(&replica.node, input);
     replica.node = after;
     let (replicas, properties) = (&group.replicas, &mut group.properties);
     let step = StepTaken {
         before,
-        node: &replicas.get(position).unwrap().node,
+        node: &replicas.get(id).unwrap().node,
         effects,
         replicas,
     };
@@ -183,7 +188,7 @@ fn a_transfer_target_lacks_entries() {
         (&Disk::new(2, &[1, 1], 2), false, None),
     ] {
         let mut group = started([&leader, target, &leader]);
-        group.replicas.incomplete[1] = is_incomplete;
+        group.replicas.incomplete[NodeId(1)] = is_incomplete;
         let found = broken(&mut group, leader.replayed(0), &NOTHING, &effects);
         assert_eq!(found, expected, "{:?}, {is_incomplete}", target.hard);
     }
@@ -237,7 +242,7 @@ fn a_leader_lacks_a_committed_entry() {
     ] {
         let mut group = started([before, &long, &short]);
         report_commit(&mut group, 2);
-        group.replicas.incomplete[2] = is_incomplete;
+        group.replicas.incomplete[NodeId(2)] = is_incomplete;
         let mut leader = short.replayed(2);
         lead(&mut leader);
         assert_eq!(broken(&mut group, leader, &NOTHING, &[]), expected);
@@ -306,7 +311,7 @@ fn an_acknowledged_write_is_neither_in_the_log_nor_in_quarantine() {
             };
             let (copies, outcome) = (1, Outcome::Done);
             let reply = Reply::Written { at, copies, outcome };
-            let replica = replicas.get(0).unwrap();
+            let replica = replicas.get(NodeId(0)).unwrap();
             properties.replied(replica, replicas, asked, &reply).unwrap();
         }
         group

@@ -1,0 +1,128 @@
+//! Steps of a move that no sound replica takes.
+
+use super::steps::broken;
+use super::*;
+use crate::validate::properties::Property::*;
+use katakv_core::{Effect, Move, Regroup, Tail};
+
+fn dismissal(at: &str) -> Input {
+    let (from, epoch, members) = (NodeId(1), Epoch(1), Members::new([1, 2, 3].map(NodeId)));
+    let message = Message::Dismissed {
+        epoch,
+        at: id(at),
+        members,
+    };
+    Input::Receive { from, message }
+}
+
+/// n3 has nothing, so the entry has to be on both others.
+#[test]
+fn a_replica_removes_its_data_too_early() {
+    let (long, short) = (Disk::new(1, &[1, 1, 1], 3), Disk::new(1, &[1, 1], 2));
+    for (third, at, expected) in [
+        (&long, "e1:3", None),
+        (&short, "e1:3", Some(MovingLosesNothing)),
+        (&long, "e1:4", Some(DismissedStaysOut)),
+    ] {
+        let mut group = started([&long, &long, third]);
+        let found = group.input(NodeId(0), None, dismissal(at)).err();
+        let found = found.map(|error| match error {
+            EventError::BrokenProperty(broken) => broken.property,
+            error => panic!("{error}"),
+        });
+        assert_eq!(found, expected, "as of {at}");
+    }
+}
+
+#[test]
+fn a_replica_enters_the_epoch_of_one_that_it_dismisses() {
+    let disk = |epoch| Disk::new(epoch, &[1, 1], 2);
+    let Input::Receive { message, .. } = dismissal("e1:2") else {
+        unreachable!()
+    };
+    let effects = [Effect::Send {
+        to: NodeId(3),
+        message,
+    }];
+    for (epoch, expected) in [(1, None), (2, Some(DismissedStaysOut))] {
+        let mut group = started([&disk(1); REPLICAS]);
+        let found = broken(&mut group, disk(epoch).replayed(0), &Input::Synced(0), &effects);
+        assert_eq!(found, expected);
+    }
+}
+
+/// n0 leads n0 n1 n2 with n0 n2 n3, and n1 has all of its log. That is a majority of the old group only.
+#[test]
+fn the_old_group_commits_without_the_new_one() {
+    struct OldGroupCommits;
+    impl katakv_core::Rules for OldGroupCommits {
+        fn committers(&self, latest: Members) -> Members {
+            latest.with_move(None)
+        }
+    }
+    let (from, to, is_joint) = (NodeId(1), NodeId(3), true);
+    let members = Members::new(MEMBERS).with_move(Some(Move { from, to, is_joint }));
+    let (at, note) = (Index(3), Default::default());
+    let joint = Entry {
+        id: id("e1:3"),
+        payload: Payload::Group(katakv_core::Group { at, members, note }.into()),
+    };
+    let with_joint = |node, later: &[Entry]| {
+        let recorded = Disk::new(2, &[1, 1], 2).recorded(node);
+        let entries = Vec::from_iter([&joint].into_iter().chain(later).cloned()).into();
+        let tail = Some(Tail {
+            after: Index(2),
+            entries,
+        });
+        let hard = Some(HardState {
+            epoch: Epoch(1 + later.len() as u64),
+            ..HardState::default()
+        });
+        let (mut recovery, record) = (
+            Recovery::new(recorded.log().clone(), false),
+            Record {
+                hard,
+                tail,
+                base: None,
+            },
+        );
+        recovery.push(record).unwrap();
+        recovery
+            .finish(*recorded.config(), recorded.store().clone(), &mut Vec::new())
+            .unwrap()
+    };
+    let barrier = Entry {
+        id: id("e2:4"),
+        payload: Payload::Barrier,
+    };
+    let mut group = Group::default();
+    for recorded in [with_joint(0, &[]), with_joint(1, &[barrier]), with_joint(2, &[])] {
+        group.restart(&recorded, false).unwrap();
+    }
+    let leader = group.replica(NodeId(0)).unwrap();
+    leader.rules = &OldGroupCommits;
+    let receive = |from, message| Input::Receive {
+        from: NodeId(from),
+        message,
+    };
+    let (epoch, matched) = (Epoch(2), Index(4));
+    for input in [
+        Input::Regroup(Regroup::Allow { start_id: 1 }),
+        Input::Timeout(Timer::Election),
+        receive(2, Message::PreVoted { epoch: Epoch(1) }),
+        Input::Synced(1),
+        receive(2, Message::Vote { epoch }),
+        Input::Synced(1),
+    ] {
+        step(&Sound, &mut leader.node, input, &mut Vec::new());
+    }
+    let error = group
+        .input(NodeId(0), None, receive(1, Message::Appended { epoch, matched }))
+        .unwrap_err();
+    assert!(
+        error
+            .to_string()
+            .starts_with("two groups never decide apart does not hold"),
+        "{error}"
+    );
+}

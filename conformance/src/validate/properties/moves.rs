@@ -1,0 +1,76 @@
+//! Partitions whose members change.
+
+use super::list::{BrokenProperty, Property};
+use super::{PropertyChecks, StepTaken, is_leader};
+use katakv_core::{Base, Effect, EntryId, Log, Members, Message, NodeId};
+
+impl PropertyChecks {
+    pub(super) fn check_move(
+        &mut self,
+        step: &StepTaken<'_>,
+        has_committed: bool,
+    ) -> Result<(), BrokenProperty> {
+        let (node, id) = (step.node, step.node.id());
+        if has_committed && is_leader(node) && node.group().is_some() {
+            let epoch = node.log().epoch_at(node.commit()).unwrap_or_default();
+            let (at, members) = (EntryId::new(epoch, node.commit()), step.before.members);
+            let holds = self.is_on_quorum(step, members, at);
+            self.checks.require(Property::GroupsNeverDecideApart, holds, || {
+                format!("{id} commits {at}, which no quorum of {members} has")
+            })?;
+        }
+        let dismisses = |effect: &Effect| {
+            matches!(
+                effect,
+                Effect::Send {
+                    message: Message::Dismissed { .. },
+                    ..
+                }
+            )
+        };
+        if step.effects.iter().any(dismisses) {
+            self.checks.require(
+                Property::DismissedStaysOut,
+                node.epoch() == step.before.epoch,
+                || format!("{id} enters the epoch of a replica that it dismisses"),
+            )?;
+        }
+        let base = step.record().and_then(|record| record.base.as_ref());
+        match (step.before.dismissal, base) {
+            (Some((at, members)), Some(Base::Installed(_))) => self.check_dismissal(step, members, at),
+            _ => Ok(()),
+        }
+    }
+
+    /// A replica is about to remove its data, since it is none of the `members` as of `at`.
+    fn check_dismissal(
+        &mut self,
+        step: &StepTaken<'_>,
+        members: Members,
+        at: EntryId,
+    ) -> Result<(), BrokenProperty> {
+        let id = step.node.id();
+        self.leader_acks.given_up(id);
+        // What a gap hides is not in the history.
+        let is_known = !step
+            .replicas
+            .incomplete
+            .values()
+            .any(|is_incomplete| *is_incomplete);
+        let is_due = step.before.last <= at && (self.history.has(at) || !is_known);
+        self.checks.require(Property::DismissedStaysOut, is_due, || {
+            format!(
+                "{id} removes its data as of {at}, which is not committed, or not the latest that it knows"
+            )
+        })?;
+        let holds = self.is_on_quorum(step, members, at);
+        self.checks.require(Property::MovingLosesNothing, holds, || {
+            format!("{id} removes its data, and no quorum of {members} has the log up to {at}")
+        })
+    }
+
+    /// A learner counts: it may have had the entry, before it lost its disk or was dismissed.
+    fn is_on_quorum(&self, step: &StepTaken<'_>, members: Members, at: EntryId) -> bool {
+        members.quorum(|member: NodeId| step.replicas.has_copy(member, at) || self.rebuilding.has(member))
+    }
+}
