@@ -1,0 +1,112 @@
+//! Keeps ZooKeeper's entries current.
+
+use crate::Said;
+use crate::elections::Leaders;
+use anyhow::Context;
+use katakv::client::Cluster;
+use katakv::wire::ClusterId;
+use katakv_core::{Elected, Partition};
+use serde_json::{Value, json};
+use std::convert::Infallible;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use zookeeper_client::{Acls, Client, CreateMode, Error};
+
+/// How often the entries are compared although nothing has changed: ZooKeeper may have lost them.
+const COMPARED_EVERY: Duration = Duration::from_secs(1);
+/// After this a new session begins. An emptied server never answers an old one, which has seen more than it has.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(crate) struct Registry {
+    pub(crate) servers: String,
+    pub(crate) root: String,
+    /// Epochs say nothing across clusters, so each has entries of its own.
+    pub(crate) cluster: ClusterId,
+    /// It knows the addresses.
+    pub(crate) nodes: Cluster,
+}
+
+impl Registry {
+    pub(crate) async fn keep_current(&self, mut leaders: watch::Receiver<Leaders>) -> Infallible {
+        let mut said = Said::default();
+        loop {
+            let Err(error) = self.session(&mut leaders, &mut said).await;
+            said.say(format_args!(
+                "ZooKeeper at {}: {error:#}. Trying again",
+                self.servers
+            ));
+            sleep(COMPARED_EVERY).await;
+        }
+    }
+
+    async fn session(
+        &self,
+        leaders: &mut watch::Receiver<Leaders>,
+        said: &mut Said,
+    ) -> anyhow::Result<Infallible> {
+        let client = timeout(ANSWER_TIMEOUT, Client::connect(&self.servers))
+            .await
+            .context("no answer")??;
+        let folder = format!("{}/{}", self.root, self.cluster);
+        loop {
+            let known = *leaders.borrow_and_update();
+            for (partition, known) in Partition::all().zip(known) {
+                let Some(elected) = known.elected() else { continue };
+                let published =
+                    timeout(ANSWER_TIMEOUT, self.publish(&client, &folder, partition, elected)).await;
+                if published
+                    .context("no answer")?
+                    .with_context(|| format!("{folder}/{partition}"))?
+                {
+                    said.say(format_args!(
+                        "{folder}/{partition}: {} leads in {}",
+                        elected.leader, elected.epoch
+                    ));
+                }
+            }
+            let _ = timeout(COMPARED_EVERY, leaders.changed()).await;
+        }
+    }
+
+    /// Writes the entry, unless it has this epoch or a later one. Returns whether it has written.
+    async fn publish(
+        &self,
+        client: &Client,
+        folder: &str,
+        partition: Partition,
+        elected: Elected,
+    ) -> Result<bool, Error> {
+        let (Elected { epoch, leader }, path) = (elected, format!("{folder}/{partition}"));
+        let address = self.nodes.address_of(leader).map(|address| address.to_string());
+        let entry = json!({"address": address, "epoch": epoch.0, "leader": leader.0}).to_string();
+        let epoch_of = |entry: &[u8]| {
+            serde_json::from_slice::<Value>(entry)
+                .ok()?
+                .get("epoch")?
+                .as_u64()
+        };
+        let lasting = CreateMode::Persistent.with_acls(Acls::anyone_all());
+        loop {
+            let written = match client.get_data(&path).await {
+                Ok((found, _)) if epoch_of(&found) >= Some(epoch.0) => return Ok(false),
+                Ok((_, read)) => client
+                    .set_data(&path, entry.as_bytes(), Some(read.version))
+                    .await
+                    .map(drop),
+                Err(Error::NoNode) => {
+                    client.mkdir(folder, &lasting).await?;
+                    client.create(&path, entry.as_bytes(), &lasting).await.map(drop)
+                }
+                Err(error) => return Err(error),
+            };
+            // Otherwise somebody has changed it since it was read, perhaps to a later epoch.
+            if !matches!(
+                written,
+                Err(Error::BadVersion | Error::NodeExists | Error::NoNode)
+            ) {
+                return written.map(|()| true);
+            }
+        }
+    }
+}
