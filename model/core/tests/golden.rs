@@ -86,6 +86,7 @@ scripts! {
     move_dismissal
     move_finished_by_the_newcomer
     move_in_a_snapshot
+    move_leader_counts_itself
     move_levels
     move_of_the_leader
     move_recall

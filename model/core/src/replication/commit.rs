@@ -60,6 +60,8 @@ impl<L: Log, S: Store> Node<L, S> {
             copies[REPLICAS - 1] = Index::ZERO;
         }
         let (durable, commit) = (self.durable(), self.commit);
+        // A leader that is about to leave is not in the new group. Its own copy is one all the same.
+        copies[0] = copies[0].max(durable);
         // A failover truncates what only the leader has. This bounds how much of it is acknowledged (Redis
         // does it with `min-replicas-to-write`: it refuses writes once its replicas lag).
         let bound = commit.plus(self.config.limits.leader_acks_max as usize);
