@@ -49,11 +49,10 @@ impl Peers {
     ) where
         F: Future<Output = ()> + Send + 'static,
     {
-        let (mut changes, mut tasks, mut running) =
-            (cluster.known.subscribe(), JoinSet::new(), BTreeMap::new());
-        let mut saved = changes.borrow().version();
+        let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::new());
+        let mut saved = cluster.known.now().version();
         loop {
-            let layout = changes.borrow_and_update().clone();
+            let layout = cluster.layout();
             let wanted = peers_of(&config, &layout);
             for (peer, address) in wanted
                 .iter()
@@ -88,7 +87,7 @@ impl Peers {
             }
             tokio::select! {
                 biased;
-                _ = changes.changed() => {}
+                () = cluster.known.until(|layout| layout.version() != saved) => {}
                 Some(Err(error)) = tasks.join_next() => {
                     if let Ok(panic) = error.try_into_panic() {
                         std::panic::resume_unwind(panic);

@@ -4,13 +4,12 @@ use super::driver::version_file;
 use katakv_client::client::Cluster;
 use katakv_client::wire::greeting::{Greeting, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
-use katakv_platform::blocking;
+use katakv_platform::{Watched, blocking};
 use katakv_storage::wal::{Identity, WalError};
 use parking_lot::Mutex;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 
 /// The first pause between two rounds of questions to all nodes. It doubles each time.
 const ASK_PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -23,7 +22,7 @@ pub struct Upgrade {
     dir: PathBuf,
     identity: Identity,
     /// What the disk has.
-    state: watch::Sender<UpgradeState>,
+    state: Watched<UpgradeState>,
     /// Locked from reading the state until the new one is there.
     changing: Mutex<()>,
 }
@@ -34,13 +33,13 @@ impl Upgrade {
         Arc::new(Upgrade {
             dir,
             identity,
-            state: watch::Sender::new(state),
+            state: Watched::new(state),
             changing: Mutex::default(),
         })
     }
 
     pub(crate) fn state(&self) -> UpgradeState {
-        *self.state.borrow()
+        *self.state.now()
     }
 
     /// What this node offers its peers.
@@ -54,12 +53,7 @@ impl Upgrade {
 
     /// Resolves when the node uses a later version. Then a connection to a peer in `version` has to end.
     pub(crate) async fn outgrows(&self, version: WireVersion) {
-        self.until(|state| state.active > version).await;
-    }
-
-    async fn until(&self, holds: impl FnMut(&UpgradeState) -> bool) {
-        // It fails only without a sender, and `self` has that.
-        let _ = self.state.subscribe().wait_for(holds).await;
+        self.state.until(|state| state.active > version).await;
     }
 
     /// Makes the next state durable, and then known. After an error the state is as it was.
@@ -76,7 +70,9 @@ impl Upgrade {
             let _one_at_a_time = upgrade.changing.lock();
             let state @ UpgradeState { promised, active } = next(upgrade.state());
             version_file::write(&upgrade.dir, upgrade.identity, state)?;
-            upgrade.state.send_replace(state);
+            upgrade
+                .state
+                .change(|known| std::mem::replace(known, state) != state);
             tracing::info!(%promised, %active, "the node's version has changed");
             Ok(())
         })
@@ -87,7 +83,7 @@ impl Upgrade {
     pub async fn run(self: Arc<Self>, cluster: Cluster) {
         let is_waiting = |state: &UpgradeState| state.promised > state.active;
         loop {
-            self.until(is_waiting).await;
+            self.state.until(is_waiting).await;
             let mut pause = ASK_PAUSE_MIN;
             while is_waiting(&self.state()) {
                 let versions = cluster.versions().await;

@@ -7,7 +7,7 @@
 //! - `tcp`: connections and listeners
 //! - `threads`: where work is done that blocks; `outlet`: output that must not block
 //! - `mechanism`: what a simulation counts
-//! - `wait`: cheaper ways to wait; `loopback`: addresses for servers on this machine
+//! - `wait`: cheaper ways to wait; `watched`: a value to wait for; `loopback`: addresses for servers on this machine
 
 #![allow(missing_docs, reason = "for the other crates of the store alone")]
 
@@ -19,10 +19,12 @@ mod outlet;
 pub mod tcp;
 mod threads;
 pub mod wait;
+mod watched;
 
 pub use mechanism::Mechanism;
 pub use outlet::Outlet;
 pub use threads::{BackgroundTask, Begun, DiskWork, begin, blocking, disk_latency};
+pub use watched::Watched;
 
 use rand::RngCore;
 use std::cell::Cell;

@@ -6,10 +6,11 @@
 use super::{Nodes, Placement};
 use crate::address::Address;
 use katakv_core::{Group, Index, Members, Move, NodeId, PARTITIONS, Partition, REPLICAS, bounded_list};
+use katakv_platform::Watched;
+use parking_lot::RwLockReadGuard;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use tokio::sync::watch;
 
 /// The partition that keeps the list of nodes.
 #[doc(hidden)]
@@ -232,37 +233,32 @@ impl NodeList {
 /// The latest layout of which a process knows. Clones share it.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
-pub struct KnownLayout(Arc<watch::Sender<Layout>>);
+pub struct KnownLayout(Arc<Watched<Layout>>);
 
 impl KnownLayout {
     pub fn new(nodes: &Nodes) -> KnownLayout {
-        KnownLayout(Arc::new(watch::Sender::new(Layout::of(nodes))))
+        KnownLayout(Arc::new(Watched::new(Layout::of(nodes))))
     }
 
     /// Nobody can change it while the result is kept.
-    pub fn now(&self) -> watch::Ref<'_, Layout> {
-        self.0.borrow()
-    }
-
-    pub fn subscribe(&self) -> watch::Receiver<Layout> {
-        self.0.subscribe()
+    pub fn now(&self) -> RwLockReadGuard<'_, Layout> {
+        self.0.now()
     }
 
     /// Resolves when `holds` is true of the layout.
     pub async fn until(&self, holds: impl FnMut(&Layout) -> bool) {
-        // It fails only without a sender, and `self` has that.
-        let _ = self.subscribe().wait_for(holds).await;
+        self.0.until(holds).await;
     }
 
     pub fn merge(&self, other: &Layout) {
-        self.0.send_if_modified(|own| own.merge(other));
+        self.0.change(|own| own.merge(other));
     }
 
     /// A replica of `partition` has committed `group`.
     pub fn committed(&self, partition: Partition, group: &Group) {
         let Members { replicas, moving } = group.members;
         let list = NodeList::of(group).filter(|_| partition == LISTING);
-        self.0.send_if_modified(|own| {
+        self.0.change(|own| {
             let at = group.at;
             let is_news = own.partitions[usize::from(partition.0)].merge(Held { at, replicas, moving });
             list.is_some_and(|list| own.merge_list(&list)) || is_news

@@ -132,7 +132,7 @@ impl Cluster {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let (mut changes, mut tasks, mut running) = (self.known.subscribe(), JoinSet::new(), BTreeMap::new());
+        let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::new());
         loop {
             let nodes = self.nodes();
             for node in &nodes {
@@ -145,7 +145,7 @@ impl Cluster {
                 .for_each(|(_, task)| task.abort());
             tokio::select! {
                 biased;
-                _ = changes.changed() => {}
+                () = self.known.until(|layout| layout.nodes().ne(nodes.iter().copied())) => {}
                 Some(Err(error)) = tasks.join_next() => {
                     if let Ok(panic) = error.try_into_panic() {
                         std::panic::resume_unwind(panic);
