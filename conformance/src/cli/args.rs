@@ -13,7 +13,7 @@ use std::path::PathBuf;
 
 /// The scopes whose every edge is replayed by default: crashes, a failover, compaction with snapshots, and
 /// TTLs.
-pub const REPLAYED: [&str; 7] = [
+pub const REPLAYED: [&str; 8] = [
     "tiny",
     "takeover",
     "compaction",
@@ -21,6 +21,7 @@ pub const REPLAYED: [&str; 7] = [
     "increments-crash",
     "restored",
     "sick-leader",
+    "move-joint",
 ];
 
 /// The scopes that recorded steps are compared with, besides the replayed ones: what only they have are

@@ -215,8 +215,7 @@ fn result(
     };
     let Coverage { traces, steps, .. } = coverage;
     let seconds = took.as_secs_f64();
-    text +=
-        &format!("{traces} traces, {steps} steps, all three nodes compared after each, in {seconds:.1} s\n");
+    text += &format!("{traces} traces, {steps} steps, all nodes compared after each, in {seconds:.1} s\n");
     if let Some([median, p99]) = coverage.forty_steps_ms() {
         text += &format!("a trace of forty steps takes {median:.1} ms (median), {p99:.1} ms (p99)\n");
     }

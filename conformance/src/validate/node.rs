@@ -197,6 +197,11 @@ impl NodeReplay {
 
     /// A disk is lost in every partition, or in none.
     fn restarted(&mut self, restart: Restart, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
+        if restart == Restart::FirstRecorded {
+            // Nothing shows what became of its disk.
+            self.events_at_last_gap.get_or_insert(0);
+            return Ok(());
+        }
         let rebuild_id = |restart| match restart {
             Restart::Rebuilt(rebuild_id) => Some(rebuild_id),
             Restart::New | Restart::FirstRecorded | Restart::WithDisk { .. } => None,
@@ -207,9 +212,6 @@ impl NodeReplay {
         if rebuild_id(*self.restart.get_or_insert(restart)) != rebuild_id(restart) {
             let what = "an empty disk in one partition, but not in another".into();
             return Err(EventError::BadRestart(what));
-        }
-        if restart == Restart::FirstRecorded {
-            self.events_at_last_gap.get_or_insert(0);
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use rand::{Rng, SeedableRng};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,6 +61,16 @@ pub(super) fn current<T>(ask: impl FnOnce(&mut State) -> T) -> T {
     CURRENT.with_borrow(|machine| {
         let machine = machine.as_ref().expect("a simulated process runs on a machine");
         ask(&mut machine.0.state.lock())
+    })
+}
+
+/// Where the running process finds `server`. Packets to its own machine do not pass the network, which readdresses all others.
+pub(super) fn route_to(server: SocketAddr) -> SocketAddr {
+    CURRENT.with_borrow(|machine| {
+        let own = machine.as_ref().filter(|own| own.address() == server.ip());
+        own.map_or(server, |own| {
+            SocketAddr::new(server.ip(), own.port(server.port()))
+        })
     })
 }
 

@@ -47,6 +47,7 @@ impl Platform for Simulated {
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn TcpStream>>> {
+        let address = machine::route_to(address);
         Box::pin(async move { Ok(Box::new(Stream(net::TcpStream::connect(address).await?)) as _) })
     }
 

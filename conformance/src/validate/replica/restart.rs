@@ -83,11 +83,10 @@ impl ReplayedReplica {
         recorded: &RecordedNode,
         gap: bool,
     ) -> Result<(ReplayedReplica, Restart), EventError> {
+        let may_have_left = is_dismissed(recorded) || (self.has_moved && has_data(recorded));
         match rebuild_id(recorded.hard().membership) {
             // It may have been dismissed in the gap.
-            Some(id) if !self.knows_rebuild(id) && gap && (self.has_moved || is_dismissed(recorded)) => {
-                ReplayedReplica::first(recorded)
-            }
+            Some(id) if !self.knows_rebuild(id) && gap && may_have_left => ReplayedReplica::first(recorded),
             Some(id) if !self.knows_rebuild(id) => rebuilt(recorded, id, gap),
             _ => self.restart_with_disk(recorded, gap),
         }

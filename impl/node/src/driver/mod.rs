@@ -218,13 +218,15 @@ impl Driver {
     }
 
     /// Adds a replica of a partition that has never been on this node, if `partition` is one. The replica has no record. Its first
-    /// input must be `Regroup::Join`, and it has no timer until it hears a leader.
-    pub fn add(&mut self, partition: Partition) -> bool {
+    /// input must be `Regroup::Join`.
+    pub fn add(&mut self, partition: Partition, outputs: &mut Vec<Output>) -> bool {
         let config = self.config.replica(partition);
-        let new = |store| recover(config, [], ReplicaLog::default(), store, &mut Vec::new()).ok();
+        let new = |store| recover(config, [], ReplicaLog::default(), store, &mut self.effects).ok();
         let Some(node) = self.unused.remove(&partition).and_then(new) else {
             return false;
         };
+        let effects = self.effects.drain(..);
+        outputs.extend(effects.map(|effect| Output::new(partition, effect, &self.stores)));
         self.replicas_changed += 1;
         self.nodes.insert(partition, node).is_none()
     }

@@ -44,11 +44,10 @@ impl Worker {
     pub(super) fn take_up(&mut self, partition: Partition) -> Result<bool, ServeError> {
         if !self.driver.has(partition)
             && self.moves.layout.now().holds(self.driver.id(), partition)
-            && self.driver.add(partition)
+            && self.driver.add(partition, &mut self.outputs)
         {
             Mechanism::TakenUp.reached();
             tracing::info!(%partition, "a partition comes to this node");
-            self.execute_effects()?;
             self.recorder.added(partition, self.driver.node(partition));
             let start_id = self.moves.start_id;
             self.handle(partition, Input::Regroup(Regroup::Join { start_id }))?;
