@@ -143,7 +143,7 @@ impl Promise {
 
 /// Has z3 prove the protocol.
 pub fn prove(report: &mut Report) -> anyhow::Result<Part> {
-    let progress = ParallelProgress::new(proof::refinement::actions().count(), "actions");
+    let progress = ParallelProgress::new(proof::cases(), "actions");
     let proof = proof::prove(threads(), |begun| progress.show(begun));
     progress.clear();
     let proof = proof?;

@@ -27,7 +27,9 @@ fn the_protocol_is_proved() {
     if has_z3() {
         let proof = proof::prove(2, |_| {}).unwrap();
         assert!(proof.holds(), "{proof}");
-        assert_eq!(proof.obligations.len(), refinement::actions().count() + 2);
+        let (moves, others): (Vec<_>, Vec<_>) = proof.obligations.iter().partition(|each| each.has_moves);
+        assert_eq!(others.len(), refinement::actions().count() + 2);
+        assert!(moves.iter().any(|each| each.action == "regroup"));
         assert!(proof.obligations.iter().all(|each| each.proved > 0), "{proof}");
     }
 }

@@ -67,7 +67,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         say(if args.smt {
             proof::script()
         } else {
-            proof::TEXT.to_owned()
+            [proof::TEXT, proof::MOVES_TEXT].join("\n")
         }
         .trim_end());
         return Ok(ExitCode::SUCCESS);
@@ -75,7 +75,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     if let Some(name) = &args.wrong {
         return refute(args, &chosen(args, name.as_deref())?);
     }
-    let progress = ParallelProgress::new(proof::refinement::actions().count(), "actions");
+    let progress = ParallelProgress::new(proof::cases(), "actions");
     let proof = proof::prove(args.threads.into(), |begun| progress.show(begun));
     progress.clear();
     let proof = proof.map_err(failed)?;

@@ -6,7 +6,8 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `protocol.txt` | the state, the actions, the promises, and the invariants that they rest on |
-//! | `syntax.rs`, `parse.rs` | its language |
+//! | `moves.txt` | the same for elections and commits where quorums change. No step is checked against it |
+//! | `syntax.rs`, `parse.rs` | their language |
 //! | `smt.rs`, `z3.rs`, `prove.rs` | the questions, the program that answers them, and the result |
 //! | `counterexample.rs` | a small state in which a wrong protocol breaks an invariant |
 //! | [`refinement`] | a step of a replica as actions of the protocol |
@@ -20,7 +21,7 @@ mod syntax;
 mod z3;
 
 pub use counterexample::Counterexample;
-pub use prove::{Obligations, Proof, WrongProtocol, prove, script, wrong_protocols};
+pub use prove::{Obligations, Proof, WrongProtocol, cases, prove, script, wrong_protocols};
 pub use z3::{ProofError, is_installed};
 
 use std::sync::LazyLock;
@@ -30,3 +31,9 @@ pub const TEXT: &str = include_str!("protocol.txt");
 
 static PROTOCOL: LazyLock<syntax::Protocol> =
     LazyLock::new(|| parse::parse(TEXT).expect("the protocol is well formed"));
+
+/// Its elections and commits, where quorums change.
+pub const MOVES_TEXT: &str = include_str!("moves.txt");
+
+static MOVES: LazyLock<syntax::Protocol> =
+    LazyLock::new(|| parse::parse(MOVES_TEXT).expect("the protocol is well formed"));

@@ -1,10 +1,10 @@
 //! The proof: induction over the actions.
 
-use super::PROTOCOL;
 use super::counterexample::Counterexample;
 use super::smt::{Case, Writer};
 use super::syntax::{Action, Formula, Protocol};
 use super::z3::{self, ProofError};
+use super::{MOVES, PROTOCOL};
 use serde::Serialize;
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,6 +17,8 @@ const ENTRIES: usize = 3;
 #[derive(Debug, Serialize)]
 #[non_exhaustive]
 pub struct Obligations {
+    /// Whether it is of the text with changing quorums.
+    pub has_moves: bool,
     /// The name of the action.
     pub action: &'static str,
     /// Whether any state allows it. If none does, all that is proved about it says nothing.
@@ -31,7 +33,7 @@ pub struct Obligations {
 #[derive(Debug, Serialize)]
 #[non_exhaustive]
 pub struct Proof {
-    /// For the first state, for each action, and for the promises.
+    /// For the first state, for each action, and for the promises; then the same with changing quorums.
     pub obligations: Vec<Obligations>,
     /// What the invariants imply.
     pub promises: Vec<&'static str>,
@@ -53,9 +55,13 @@ impl Proof {
     pub fn summary(&self) -> String {
         let proved: usize = self.obligations.iter().map(|each| each.proved).sum();
         let open: usize = self.obligations.iter().map(|each| each.open.len()).sum();
-        let actions = &self.obligations[1..self.obligations.len() - 1];
-        let possible = actions.iter().filter(|each| each.is_possible).count();
-        let (all, actions) = (proved + open, actions.len());
+        let actions = || {
+            self.obligations
+                .iter()
+                .filter(|each| !each.action.starts_with('('))
+        };
+        let possible = actions().filter(|each| each.is_possible).count();
+        let (all, actions) = (proved + open, actions().count());
         format!("{proved} of {all} obligations proved by z3; {possible} of {actions} actions are possible")
     }
 }
@@ -63,6 +69,7 @@ impl Proof {
 impl fmt::Display for Proof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for Obligations {
+            has_moves,
             action,
             is_possible,
             proved,
@@ -75,7 +82,8 @@ impl fmt::Display for Proof {
                 "NEVER POSSIBLE"
             };
             let open = String::from_iter(open.iter().map(|name| format!("; OPEN: {name}")));
-            writeln!(f, "{action:<14} {possible}, {proved:>2} proved{open}")?;
+            let text = if *has_moves { "moves: " } else { "" };
+            writeln!(f, "{text}{action:<14} {possible}, {proved:>2} proved{open}")?;
         }
         writeln!(f, "\n{} ({:.1} s)", self.summary(), self.seconds)?;
         if self.holds() {
@@ -137,16 +145,22 @@ impl WrongProtocol {
     }
 }
 
-fn writers(protocol: &Protocol) -> Vec<Writer<'_>> {
-    let actions = protocol.actions.iter().map(Case::Action);
-    let cases = [Case::Start].into_iter().chain(actions).chain([Case::Promises]);
-    cases
-        .map(|case| Writer {
+fn writers<'a>(protocols: &[&'a Protocol]) -> Vec<Writer<'a>> {
+    let of = |&protocol: &&'a Protocol| {
+        let actions = protocol.actions.iter().map(Case::Action);
+        let cases = [Case::Start].into_iter().chain(actions).chain([Case::Promises]);
+        cases.map(move |case| Writer {
             protocol,
             case,
             entries: None,
         })
-        .collect()
+    };
+    protocols.iter().flat_map(of).collect()
+}
+
+/// How far the progress of [`prove`] goes.
+pub fn cases() -> usize {
+    writers(&[&PROTOCOL, &MOVES]).len()
 }
 
 /// Every obligation of the proof, for any solver that reads SMT-LIB.
@@ -160,20 +174,20 @@ pub fn script() -> String {
         let questions = String::from_iter(writer.goals().into_iter().map(ask));
         format!("; {action}\n(set-logic UF)\n{assumptions}\n{questions}(reset)\n")
     };
-    writers(&PROTOCOL).into_iter().map(of).collect()
+    writers(&[&PROTOCOL, &MOVES]).into_iter().map(of).collect()
 }
 
 /// Proves the protocol, with so many z3 processes at a time. `progress` gets how many actions have begun.
 pub fn prove(threads: usize, progress: impl Fn(usize) + Sync) -> Result<Proof, ProofError> {
-    prove_protocol(&PROTOCOL, threads, progress)
+    prove_protocols(&[&PROTOCOL, &MOVES], threads, progress)
 }
 
-fn prove_protocol(
-    protocol: &Protocol,
+fn prove_protocols(
+    protocols: &[&Protocol],
     threads: usize,
     progress: impl Fn(usize) + Sync,
 ) -> Result<Proof, ProofError> {
-    let (started, writers, next) = (Instant::now(), writers(protocol), AtomicUsize::new(0));
+    let (started, writers, next) = (Instant::now(), writers(protocols), AtomicUsize::new(0));
     let work = || {
         let places = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
         let places = places
@@ -199,7 +213,9 @@ fn prove_protocol(
     });
     Ok(Proof {
         obligations,
-        promises: protocol.promises.iter().map(|promise| promise.name).collect(),
+        promises: (protocols.iter().flat_map(|protocol| &protocol.promises))
+            .map(|promise| promise.name)
+            .collect(),
         counterexample: open.transpose()?.flatten(),
         seconds: started.elapsed().as_secs_f64(),
     })
@@ -216,6 +232,7 @@ fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
         .filter(|(_, is_violated)| *is_violated);
     let open = Vec::from_iter(open.map(|(invariant, _)| invariant.name));
     Ok(Obligations {
+        has_moves: std::ptr::eq(writer.protocol, &*MOVES),
         action: writer.name(),
         is_possible,
         proved: invariants.len() - open.len(),
@@ -247,9 +264,31 @@ mod tests {
         .into_iter()
         .filter(|_| is_installed())
         {
-            let proof = prove_protocol(&parse(format!("{SMALL}{more}").leak()).unwrap(), 1, |_| {}).unwrap();
+            let proof =
+                prove_protocols(&[&parse(format!("{SMALL}{more}").leak()).unwrap()], 1, |_| {}).unwrap();
             assert_eq!(proof.holds(), expected.is_empty(), "{more}: {proof}");
             assert!(proof.to_string().contains(expected), "{more}: {proof}");
+        }
+    }
+
+    #[test]
+    fn changing_quorums_need_each_of_their_conditions() {
+        for (condition, instead, action) in [
+            ("need epoch(a.commit) = a.epoch", "", "regroup"),
+            ("need g.before in a.commit", "", "regroup"),
+            (" or p.group = g.before)", ")", "commit"),
+        ]
+        .into_iter()
+        .filter(|_| is_installed())
+        {
+            let protocol = parse(super::super::MOVES_TEXT.replace(condition, instead).leak()).unwrap();
+            let writer = writers(&[&protocol])
+                .into_iter()
+                .find(|each| each.name() == action);
+            assert!(
+                !obligations(writer.unwrap()).unwrap().open.is_empty(),
+                "{condition}"
+            );
         }
     }
 }
