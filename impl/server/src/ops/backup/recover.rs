@@ -6,7 +6,9 @@
 use super::create::{claim, remove_files};
 use super::files::Writer;
 use super::{BackupError, Manifest, PartitionManifest};
-use katakv_core::{EntryId, EpochHistory, Log, NodeId, Partition, REPLICAS, Recovery, Store};
+use katakv_core::{
+    EntryId, EpochHistory, Index, Log, Members, NodeId, Partition, Payload, REPLICAS, Recovery, Store,
+};
 use katakv_node::driver::replica_log::ReplicaLog;
 use katakv_node::driver::{OpenError, StoppedNode, owner_of};
 use katakv_storage::disk::directory;
@@ -162,6 +164,18 @@ impl Replica {
     fn last(&self) -> EntryId {
         self.log.state().1.last()
     }
+
+    /// The members by its log, if they have ever changed.
+    fn members(&self) -> Option<Members> {
+        let log = self.log.state().1;
+        let compacted = log.compacted().index;
+        let mut indexes = (compacted.next().0..=log.last().index.0).rev();
+        let in_log = indexes.find_map(|index| match &log.entry(Index(index))?.payload {
+            Payload::Group(group) => Some(group.members),
+            _ => None,
+        });
+        in_log.or_else(|| Some(log.epoch_history(compacted).group()?.members))
+    }
 }
 
 fn write(
@@ -217,11 +231,8 @@ fn write_partition(
     }
     // Without an entry it may be no replica at all, or a lost disk that was taken for a new one.
     replicas.retain(|replica| replica.last() != EntryId::ZERO);
-    let missing = match replicas.iter().filter(|replica| replica.is_voter()).count() {
-        0 => Missing::AtAnyLevel,
-        voters if voters > REPLICAS / 2 => Missing::AtLevelLeader,
-        _ => Missing::AtLevelQuorum,
-    };
+    let voters = replicas.iter().filter(|replica| replica.is_voter());
+    let voters = Vec::from_iter(voters.map(|replica| replica.node));
     let Some(winner) = replicas
         .into_iter()
         .max_by_key(|replica| (replica.is_voter(), replica.last()))
@@ -233,6 +244,16 @@ fn write_partition(
         });
     };
     let (node, committed) = (winner.node, winner.store.applied());
+    // A replica that was replaced while it was away takes itself for a voter. Only the winner's own group could have elected it.
+    let is_majority = match winner.members() {
+        Some(members) => members.quorum(|member| voters.contains(&member)),
+        None => voters.len() > REPLICAS / 2,
+    };
+    let missing = match voters.is_empty() {
+        true => Missing::AtAnyLevel,
+        false if is_majority => Missing::AtLevelLeader,
+        false => Missing::AtLevelQuorum,
+    };
     let mut writer = Writer::create(
         dir,
         partition,
