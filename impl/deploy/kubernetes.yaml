@@ -1,5 +1,5 @@
-# A cluster of three nodes with TLS, and two routers. specs/deployment.md says how to make the secrets, and how to
-# restart the nodes.
+# A cluster of three nodes with TLS, and two routers. specs/deployment.md says how to make the secrets, how to
+# restart the nodes, and how to scale.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -132,41 +132,32 @@ spec:
         - name: keys
           projected:
             sources:
-              - secret:
-                  name: katakv-node0
-                  items:
-                    - {key: key.pem, path: katakv-0/key.pem}
-              - secret:
-                  name: katakv-node1
-                  items:
-                    - {key: key.pem, path: katakv-1/key.pem}
-              - secret:
-                  name: katakv-node2
-                  items:
-                    - {key: key.pem, path: katakv-2/key.pem}
+              - secret: {name: katakv-node0, items: [{key: key.pem, path: katakv-0/key.pem}]}
+              - secret: {name: katakv-node1, items: [{key: key.pem, path: katakv-1/key.pem}]}
+              - secret: {name: katakv-node2, items: [{key: key.pem, path: katakv-2/key.pem}]}
+              - secret: {name: katakv-node3, optional: true, items: [{key: key.pem, path: katakv-3/key.pem}]}
+              - secret: {name: katakv-node4, optional: true, items: [{key: key.pem, path: katakv-4/key.pem}]}
+              - secret: {name: katakv-node5, optional: true, items: [{key: key.pem, path: katakv-5/key.pem}]}
+              - secret: {name: katakv-node6, optional: true, items: [{key: key.pem, path: katakv-6/key.pem}]}
             defaultMode: 0440
         # A whole volume does: so renewals and revocations reach a node that runs.
         - name: public
           projected:
             sources:
-              - secret:
-                  name: katakv-node0
-                  items:
-                    - {key: ca.pem, path: katakv-0/ca.pem}
-                    - {key: cert.pem, path: katakv-0/cert.pem}
-                    - {key: tokens, path: katakv-0/tokens}
-              - secret:
-                  name: katakv-node1
-                  items:
-                    - {key: ca.pem, path: katakv-1/ca.pem}
-                    - {key: cert.pem, path: katakv-1/cert.pem}
-                    - {key: tokens, path: katakv-1/tokens}
-              - secret:
-                  name: katakv-node2
-                  items:
-                    - {key: ca.pem, path: katakv-2/ca.pem}
-                    - {key: cert.pem, path: katakv-2/cert.pem}
-                    - {key: tokens, path: katakv-2/tokens}
+              - secret: {name: katakv-node0, items: [{key: ca.pem, path: katakv-0/ca.pem},
+                  {key: cert.pem, path: katakv-0/cert.pem}, {key: tokens, path: katakv-0/tokens}]}
+              - secret: {name: katakv-node1, items: [{key: ca.pem, path: katakv-1/ca.pem},
+                  {key: cert.pem, path: katakv-1/cert.pem}, {key: tokens, path: katakv-1/tokens}]}
+              - secret: {name: katakv-node2, items: [{key: ca.pem, path: katakv-2/ca.pem},
+                  {key: cert.pem, path: katakv-2/cert.pem}, {key: tokens, path: katakv-2/tokens}]}
+              - secret: {name: katakv-node3, optional: true, items: [{key: ca.pem, path: katakv-3/ca.pem},
+                  {key: cert.pem, path: katakv-3/cert.pem}, {key: tokens, path: katakv-3/tokens}]}
+              - secret: {name: katakv-node4, optional: true, items: [{key: ca.pem, path: katakv-4/ca.pem},
+                  {key: cert.pem, path: katakv-4/cert.pem}, {key: tokens, path: katakv-4/tokens}]}
+              - secret: {name: katakv-node5, optional: true, items: [{key: ca.pem, path: katakv-5/ca.pem},
+                  {key: cert.pem, path: katakv-5/cert.pem}, {key: tokens, path: katakv-5/tokens}]}
+              - secret: {name: katakv-node6, optional: true, items: [{key: ca.pem, path: katakv-6/ca.pem},
+                  {key: cert.pem, path: katakv-6/cert.pem}, {key: tokens, path: katakv-6/tokens}]}
             defaultMode: 0440
   volumeClaimTemplates:
     - metadata: {name: data}

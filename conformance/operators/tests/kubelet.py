@@ -50,7 +50,7 @@ class Pod:
 
     def local(self, text):
         text = re.sub(r"(/etc|/var/lib)/katakv", rf"{self.root}\g<0>", text).replace("0.0.0.0", self.host)
-        return re.sub(r"(katakv-\d)\.katakv:", lambda name: f"{self.kubelet.host(name[1])}:", text)
+        return self.kubelet.resolved(text)
 
     def files(self, volume):
         api = self.kubelet.api
@@ -59,8 +59,11 @@ class Pod:
         secrets = [source["secret"] for source in volume.get("projected", {}).get("sources", [])]
         secrets += [{"name": volume["secret"]["secretName"]}] if "secret" in volume else []
         files = {}
+        existing = {secret["metadata"]["name"]: secret["data"] for secret in api("secrets")["items"]} if secrets else {}
         for secret in secrets:
-            data = api(f"secrets/{secret['name']}")["data"]
+            if secret.get("optional") and secret["name"] not in existing:
+                continue
+            data = existing[secret["name"]]
             items = secret.get("items") or [{"key": key, "path": key} for key in data]
             files |= {item["path"]: base64.b64decode(data[item["key"]]) for item in items}
         return files
@@ -130,6 +133,9 @@ class Kubelet(threading.Thread):
 
     def host(self, name):
         return self.hosts.setdefault(name, f"{self.network}.{len(self.hosts) + 2}")
+
+    def resolved(self, text):
+        return re.sub(r"(katakv-\d)\.katakv:", lambda name: f"{self.host(name[1])}:", text)
 
     def volume(self, name):
         return self.folder / f"volume-{name}"

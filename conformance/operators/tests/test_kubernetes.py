@@ -15,7 +15,7 @@ from kubelet import Api, Kubelet
 
 pytestmark = pytest.mark.skipif(not shutil.which("kube-apiserver"), reason="there is no kube-apiserver")
 
-DEPLOY, ROLL, REPLACE_SECRETS = re.findall(r"```sh\n(.*?)```", (ROOT / "specs/deployment.md").read_text(), re.DOTALL)
+DEPLOY, ROLL, REPLACE_SECRETS, SCALE = re.findall(r"```sh\n(.*?)```", (ROOT / "specs/deployment.md").read_text(), re.DOTALL)
 ALL = ["katakv-0", "katakv-1", "katakv-2"]
 
 
@@ -51,13 +51,15 @@ def kubelet(tmp_path, start, monkeypatch):
 
 
 def test_the_life_of_a_cluster(kubelet, start):
-    def ask(*words, role="write", code=0):
+    def router():
         until("a router is ready", lambda: any("router" in pod.name and pod.is_ready for pod in list(kubelet.pods.values())))
-        router = next(pod for pod in list(kubelet.pods.values()) if "router" in pod.name and pod.is_ready)
-        return run(KATAKV, *words, "--router", f"{router.host}:7100", "--credentials", f"credentials/{role}", code=code)
+        return next(f"{pod.host}:7100" for pod in list(kubelet.pods.values()) if "router" in pod.name and pod.is_ready)
 
-    def assert_all_kept():
-        until("all are ready", lambda: kubelet.ready() == ALL)
+    def ask(*words, role="write", code=0):
+        return run(KATAKV, *words, "--router", router(), "--credentials", f"credentials/{role}", code=code)
+
+    def assert_all_kept(pods=ALL):
+        until("all are ready", lambda: kubelet.ready() == pods)
         assert [ask("get", key, "--linearizable", role="read").stdout for key in range(30)] == ["kept\n"] * 30
 
     run("kubectl", "apply", "--dry-run=server", "--filename", ROOT / "conformance/examples/replay-job.yaml")
@@ -100,3 +102,9 @@ def test_the_life_of_a_cluster(kubelet, start):
     until("it is refused everywhere", lambda: all(ask("put", f"other-{key}", "1", code=None).returncode == 9 for key in range(30)))
     assert len(kubelet.stopped) == 3
     assert_all_kept()
+
+    run("bash", "-euc", kubelet.resolved(SCALE).replace("katakv-router:7100", router()))
+    assert_all_kept([*ALL[1:], "katakv-3"])
+    kubelet.lose_volume("katakv-3")
+    until("it is down", lambda: kubelet.stopped[-1][0] == "katakv-3")
+    assert_all_kept([*ALL[1:], "katakv-3"])
