@@ -13,6 +13,8 @@ from typing import Any, Self
 
 NODES = (0, 1, 2)
 ROUTER = 3
+#: The process of a node that comes later is this and its id.
+ADDED = 10
 #: Ends what hangs. Nothing depends on it.
 TIMEOUT_SECONDS = 120
 
@@ -69,7 +71,7 @@ class Cluster:
         return f"{self.host}:{port}"
 
     def options(self, node: int) -> list[object]:
-        return ["--config", self.config, "--id", node, "--data", self.folder / f"node{node}"]
+        return ["--config", self.config, "--id", node % ADDED, "--data", self.folder / f"node{node}"]
 
     def log(self, process: int) -> Path:
         return self.folder / f"{process}.log"
@@ -91,6 +93,13 @@ class Cluster:
             self.processes[process] = subprocess.Popen(command, stdout=log, stderr=output or log, env=environment)
         until(f"{' '.join(command)} listens", lambda: self.listens(process))
 
+    def add(self, node: int, *more: object, katakv: Path | None = None) -> None:
+        """Adds a node to the running cluster, and starts it."""
+        program = katakv or self.katakv
+        run(program, "node", "add", self.address(7100 + ADDED + node), *self.by_nodes)
+        run(program, "init", *self.options(ADDED + node))
+        self.start(ADDED + node, *more, katakv=program)
+
     def listens(self, process: int) -> bool:
         if self.processes[process].poll() is not None:
             raise RuntimeError(f"process {process} has ended:\n{self.log(process).read_text()[-2000:]}")
@@ -111,11 +120,11 @@ class Cluster:
         return json.loads(self.ask("status", "--json", code=None).stdout or "null")
 
     def settle(self) -> None:
-        """Waits until each partition has a leader, and a voter on each node that runs."""
-        running = [node for node in NODES if node in self.processes]
+        """Waits until each partition has a leader, and a voter on each node that runs, or on three."""
+        running = min(len(NODES), len(self.processes.keys() - {ROUTER}))
 
         def is_settled(partition: Any) -> bool:
             voters = [of for of in partition["replicas"] if of.get("voter", of.get("counts"))]
-            return partition["leader"] is not None and len(voters) == len(running)
+            return partition["leader"] is not None and len(voters) == running
 
         until("every replica counts", lambda: (now := self.status()) and all(map(is_settled, now["partitions"])))

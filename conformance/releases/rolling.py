@@ -1,4 +1,4 @@
-"""Upgrades a cluster of real processes while it serves, and takes a node back. No write may fail or get lost.
+"""Upgrades a cluster of real processes while it serves, takes a node back, and moves partitions. No write may fail or get lost.
 
 Usage: rolling.py OLD NEW, where each is a folder with the program `katakv`. It needs the package `redis`.
 """
@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import redis
-from cluster import NODES, ROUTER, Cluster, check, run, until
+from cluster import ADDED, NODES, ROUTER, Cluster, check, run, until
 from redis.backoff import ConstantBackoff
 from redis.retry import Retry
 
@@ -111,7 +111,18 @@ class Upgrade:
         check("format version 3 is not 2" in refused, f"the old program refuses the data now: {refused}")
         self.start(2, self.new)
         self.step("the old program has refused n2")
+        self.replace_and_return()
         self.restart(ROUTER, self.old)
+
+    def replace_and_return(self) -> None:
+        """All partitions leave n2. They come back, because a router of 0.1.0 knows only the nodes of its configuration."""
+        self.cluster.add(3, katakv=self.new)
+        for giver, taker in (2, 3), (3, 2):
+            for partition in range(10):
+                run(self.new, "move", f"p{partition}", "--from", giver, "--to", taker, *self.cluster.by_router)
+            self.step(f"the partitions have moved to n{taker}")
+        run(self.new, "node", "remove", 3, *self.cluster.by_router)
+        self.cluster.stop(ADDED + 3)
 
 
 def main(old: Path, new: Path, place: Path) -> None:

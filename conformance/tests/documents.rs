@@ -90,7 +90,7 @@ fn commands_and_their_options_exist() {
             // `session merge` and `quarantine apply` are commands of two words.
             let count = match words[1].as_str() {
                 option if option.starts_with('-') => 1,
-                "session" | "quarantine" | "upgrade" if words.len() > 2 => 3,
+                "session" | "quarantine" | "upgrade" | "node" if words.len() > 2 => 3,
                 _ => 2,
             };
             let (command, options) = words.split_at(count);

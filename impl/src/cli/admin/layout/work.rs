@@ -307,6 +307,13 @@ impl<'a> Work<'a> {
             .map_err(|error| match error {
                 // The usual advice is about keys.
                 Error::OutcomeUnknown { attempts, .. } => CliError::new(Code::OutcomeUnknown, attempts),
+                Error::Unavailable { attempts } => CliError::new(
+                    Code::Unavailable,
+                    format_args!(
+                        "{attempts}.\nThe first change needs all nodes, except one that leaves. If one is gone for good, begin with \
+                         `katakv node replace`."
+                    ),
+                ),
                 error => error.into(),
             })?;
         print::note(format_args!(
