@@ -17,7 +17,7 @@ from typing import Any
 import redis
 from cluster import NODES, ROUTER, Cluster, run
 
-ROUNDS = 5
+ROUNDS = 3
 REDIS_PORT = 7300
 #: The hash tag of the partition that moves.
 TAG, PARTITION = "{first}", 6

@@ -21,7 +21,8 @@ fn perform(system: &System, state: &State, action: &Action) -> Option<State> {
 
 #[test]
 fn a_state_and_its_renamings_share_a_digest() {
-    for scope in scopes::all() {
+    // Entries of a move name replicas, so its scopes rename nothing.
+    for scope in scopes::all().into_iter().filter(|scope| scope.moves == 0) {
         let system = System::new(scope, &Sound);
         for renaming in Renaming::ALL.into_iter().skip(1) {
             let start = after(

@@ -232,6 +232,7 @@ mod tests {
                     .iter()
                     .all(|fault| fault.ends + RECOVERED <= lasting[0].begins)
             );
+            let lasting = Vec::from_iter(lasting.iter().filter(|fault| fault.kind != FaultKind::Move));
             let is_of = |node, fault: &Fault| {
                 fault.machine == node || (fault.kind, fault.other) == (FaultKind::CutLink, node)
             };

@@ -1,8 +1,7 @@
-//! Which moves lead to a wanted layout, and whether they can be made now. All of it is computed from the layout, so a command
+//! Which moves lead to a wanted layout. All of it is computed from the layout, so a command
 //! that was interrupted finds what is left to do.
 
 use super::layout::Layout;
-use crate::wire::ClusterStatus;
 use katakv_core::{Members, NodeId, Partition, REPLICAS};
 use std::fmt;
 
@@ -143,36 +142,6 @@ impl PlannedMove {
             (None, true, true) => Err(format!("{to} holds {partition} already: it is on {members}")),
             (None, false, false) => Err(format!("{from} does not hold {partition}: it is on {members}")),
         }
-    }
-}
-
-impl Layout {
-    /// Why `partition` could not decide to move, by what its nodes say now.
-    pub fn why_no_majority(&self, partition: Partition, status: &ClusterStatus) -> Option<String> {
-        let members = self.members(partition).with_move(None);
-        let counts = |node: NodeId| {
-            let held = status
-                .nodes
-                .get(usize::from(node.0))
-                .into_iter()
-                .flatten()
-                .flat_map(|node| &node.partitions);
-            held.into_iter()
-                .any(|held| held.partition == partition && held.counts())
-        };
-        let missing = Vec::from_iter(
-            members
-                .all()
-                .filter(|node| !counts(*node))
-                .map(|node| node.to_string()),
-        );
-        (!members.quorum(counts)).then(|| {
-            format!(
-                "{partition} has no majority, so it cannot decide to move: {} do not answer, have just started, or are being rebuilt. Bring one of them \
-                 back. If their disks are lost, use `katakv recover`",
-                missing.join(" and ")
-            )
-        })
     }
 }
 

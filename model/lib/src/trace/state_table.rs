@@ -311,7 +311,7 @@ mod tests {
             // `config` stays the same for as long as the replica exists.
             (
                 "",
-                "commit config hard log promises recall role staged store sync_queue",
+                "commit config hard log moves promises recall role staged store sync_queue",
             ),
             ("/hard", "epoch membership vote"),
             ("/sync_queue", "durable held in_flight"),

@@ -380,6 +380,6 @@ mod tests {
     fn its_connections_to_all_nodes_are_counted() {
         let nobody = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
         let cluster = Cluster::new([nobody; 3], ClientOptions::default());
-        assert_eq!(cluster.connections_max(), 3 * CONNECTIONS_MAX + 3);
+        assert_eq!(cluster.connections_max(), 3 * CONNECTIONS_MAX + 3 + 1);
     }
 }

@@ -134,10 +134,27 @@ impl<'a> Work<'a> {
         Ok(())
     }
 
+    /// Why `partition` could not decide to move, by what its nodes have said.
+    fn why_no_majority(&self, partition: Partition) -> Option<String> {
+        let members = self.layout.members(partition).with_move(None);
+        let counts = |node: NodeId| {
+            let mut held = self.status_of(node).into_iter().flat_map(|node| &node.partitions);
+            held.any(|held| held.partition == partition && held.counts())
+        };
+        let missing = members.all().filter(|node| !counts(*node));
+        (!members.quorum(counts)).then(|| {
+            format!(
+                "{partition} has no majority, so it cannot decide to move: {} do not answer, have just started, or are being \
+                 rebuilt. Bring one of them back. If their disks are lost, use `katakv recover`",
+                Vec::from_iter(missing.map(|node| node.to_string())).join(" and ")
+            )
+        })
+    }
+
     /// Refuses unless each partition of `node` can decide to move.
     pub(super) fn check_majorities(&self, node: NodeId) -> Result<(), CliError> {
         let mut held = Partition::all().filter(|partition| self.layout.holds(node, *partition));
-        let why = held.find_map(|partition| self.layout.why_no_majority(partition, &self.status));
+        let why = held.find_map(|partition| self.why_no_majority(partition));
         why.map_or(Ok(()), |why| Err(refused(why)))
     }
 
@@ -149,9 +166,7 @@ impl<'a> Work<'a> {
                 "{to} does not answer, and {partition} could not spare another replica there. Start it, or remove it"
             )
         };
-        self.layout
-            .why_no_majority(partition, &self.status)
-            .or_else(|| is_silent.then(silent))
+        self.why_no_majority(partition).or_else(|| is_silent.then(silent))
     }
 
     pub(super) async fn carry_out(&mut self, plan: Plan) -> Result<(), CliError> {
