@@ -51,9 +51,9 @@ fn check_target(
         return Ok(());
     };
     let (hard, log) = replica.durable.state();
-    // The leader may not know yet that the target is being rebuilt. A learner does not campaign.
-    let has_all =
-        !hard.membership.is_voter() || hard.epoch > leader.epoch() || log.last() == leader.log().last();
+    // The leader may not know yet that the target is being rebuilt, or that its disk has gone back. Then it does not campaign.
+    let is_excused = !hard.membership.is_voter() || step.replicas.restored[target];
+    let has_all = is_excused || hard.epoch > leader.epoch() || log.last() == leader.log().last();
     let is_idle = match leader.role() {
         Role::Leader(leadership) => {
             (leadership.pending.iter()).all(|write| write.index <= leader.applied().index)

@@ -192,6 +192,9 @@ fn a_transfer_target_lacks_entries() {
         let found = broken(&mut group, leader.replayed(0), &NOTHING, &effects);
         assert_eq!(found, expected, "{:?}, {is_incomplete}", target.hard);
     }
+    let mut group = started([&leader, &behind, &leader]);
+    group.replicas.restored[NodeId(1)] = true;
+    assert_eq!(broken(&mut group, leader.replayed(0), &NOTHING, &effects), None);
 }
 
 #[test]
