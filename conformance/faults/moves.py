@@ -47,6 +47,10 @@ class Mover:
         newcomer, self.outsider = self.outsider, leaving
         return self.pool.submit(self.ask, "move", f"p{PARTITION}", "--from", leaving, "--to", newcomer, *options)
 
+    def fill(self, mibs: range) -> None:
+        for number in range(16 * mibs.start, 16 * mibs.stop):
+            self.port.set(f"{TAG}{number}", random.randbytes(1 << 16))
+
     def longest_write_ms(self, during: "Future[Any]") -> float:
         longest = 0.0
         while not during.done():
@@ -86,13 +90,13 @@ def main(katakv: Path, folder: Path) -> None:
         mover.move().result()
         show("small: longest write while a follower leaves, ms", lambda: mover.longest_write_ms(mover.move()))
         show("small: longest write while the leader leaves, ms", lambda: mover.longest_write_ms(mover.move(of_leader=True)))
-        for number in range(1 << 14):
-            mover.port.set(f"{TAG}{number}", random.randbytes(1 << 16))
+        mover.fill(range(256))
+        show("256 MiB: share of the puts that is left, at 30 MiB/s", lambda: mover.share_of_puts(30))
+        mover.fill(range(256, 1024))
         show("1 GiB: seconds without load and without limit", mover.seconds)
         show("1 GiB: longest write in 10 s without a move, ms", lambda: mover.longest_write_ms(pool.submit(time.sleep, 10)))
         show("1 GiB: longest write during a move, ms", lambda: mover.longest_write_ms(mover.move()))
         show("1 GiB: share of the puts that is left, at 100 MiB/s", lambda: mover.share_of_puts(100))
-        show("1 GiB: share of the puts that is left, at 30 MiB/s", lambda: mover.share_of_puts(30))
 
 
 if __name__ == "__main__":

@@ -93,12 +93,11 @@ class Cluster:
             self.processes[process] = subprocess.Popen(command, stdout=log, stderr=output or log, env=environment)
         until(f"{' '.join(command)} listens", lambda: self.listens(process))
 
-    def add(self, node: int, *more: object, katakv: Path | None = None) -> None:
+    def add(self, node: int, *more: object) -> None:
         """Adds a node to the running cluster, and starts it."""
-        program = katakv or self.katakv
-        run(program, "node", "add", self.address(7100 + ADDED + node), *self.by_nodes)
-        run(program, "init", *self.options(ADDED + node))
-        self.start(ADDED + node, *more, katakv=program)
+        run(self.katakv, "node", "add", self.address(7100 + ADDED + node), *self.by_nodes)
+        run(self.katakv, "init", *self.options(ADDED + node))
+        self.start(ADDED + node, *more)
 
     def listens(self, process: int) -> bool:
         if self.processes[process].poll() is not None:

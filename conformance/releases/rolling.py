@@ -116,7 +116,8 @@ class Upgrade:
 
     def replace_and_return(self) -> None:
         """All partitions leave n2. They come back, because a router of 0.1.0 knows only the nodes of its configuration."""
-        self.cluster.add(3, katakv=self.new)
+        self.cluster.katakv = self.new
+        self.cluster.add(3)
         for giver, taker in (2, 3), (3, 2):
             for partition in range(10):
                 run(self.new, "move", f"p{partition}", "--from", giver, "--to", taker, *self.cluster.by_router)
