@@ -90,9 +90,14 @@ mod specification {
     fn accepted(event_logs: fn(&Trace) -> EventLogs) -> Vec<(Trace, Report)> {
         let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../specs");
         // In the model, a repeated request has the number of the first one, and new replicas ask nobody what they have
-        // promised. No server records that, nor what a client does.
-        let can_be_recorded =
-            |scope: &Scope| scope.retries == 0 && scope.limits.recall_attempts == 0 && scope.client.is_none();
+        // promised. No server records that, nor what a client does. These logs are of three nodes: the simulation has
+        // recordings with moves.
+        let can_be_recorded = |scope: &Scope| {
+            scope.retries == 0
+                && scope.limits.recall_attempts == 0
+                && scope.client.is_none()
+                && scope.moves == 0
+        };
         let traces = of_specification(&specs, can_be_recorded).unwrap();
         let validated = |trace: Trace| {
             let data_dir = tempfile::tempdir().unwrap();
