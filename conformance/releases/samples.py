@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from cluster import NODES, Cluster, run, until
+from cluster import ADDED, NODES, Cluster, run, until
 
 #: Early checkpoints, and time to write at a leader whose followers are gone.
 SETTINGS = """
@@ -26,6 +26,8 @@ election_max_ms = 2000
 checkpoint_bytes = 1048576
 """
 TTL_DAYS = 3600
+#: Their traces have restarts, lost disks and moves.
+SCOPES = ("restored", "init-early", "move-back", "move-restored")
 
 
 class Writer:
@@ -120,8 +122,49 @@ def write_event_log(programs: Path, place: Path, samples: Path) -> int:
             cluster.ask("put", f"key-{number}", "value")
         for node in NODES:
             cluster.stop(node)
-    report = run(programs / "katakv-conformance", "validate", samples / "events").stdout
+    return validated(programs, samples / "events")
+
+
+def validated(programs: Path, events: Path) -> int:
+    report = run(programs / "katakv-conformance", "validate", events).stdout
     return int(re.findall(r"(\d+) events", report)[0])
+
+
+def write_moved(programs: Path, place: Path, samples: Path) -> dict[str, Any]:
+    """A recorded cluster in which partitions leave a node and come back, and nodes restart and lose their disks."""
+    katakv, record = programs / "katakv", ("--record", samples / "events")
+    with Cluster(place, katakv) as cluster:
+        for node in NODES:
+            cluster.start(node, *record)
+        cluster.settle()
+        writer = Writer(cluster, place / "session.txt")
+        for number in range(50):
+            writer.put(f"key-{number}", f"value {number}")
+        cluster.add(3, *record)
+        for partition, giver, taker in (0, 2, 3), (1, 2, 3), (5, 0, 3), (1, 3, 2):
+            cluster.ask("move", f"p{partition}", "--from", giver, "--to", taker)
+            cluster.settle()
+        for node, command in (0, None), (1, "rebuild"), (2, "init"):
+            cluster.stop(node)
+            if command:
+                shutil.rmtree(place / f"node{node}")
+                run(katakv, command, *cluster.options(node))
+            cluster.start(node, *record)
+            cluster.settle()
+        keys = writer.keys()
+        for process in list(cluster.processes):
+            cluster.stop(process)
+    for node in (*NODES, ADDED + 3):
+        shutil.copytree(place / f"node{node}", samples / f"node{node % ADDED}")
+    shutil.copy(cluster.config, samples)
+    return {"data": keys, "events": validated(programs, samples / "events")}
+
+
+def write_traces(programs: Path, scope: str, file: Path) -> None:
+    """Twenty of the traces that cover the scope."""
+    run(programs / "katakv-conformance", "generate", scope, "--output", file)
+    traces = file.read_text().splitlines()
+    file.write_text("".join(f"{trace}\n" for trace in traces[:: len(traces) // 20]))
 
 
 def main(programs: Path, folder: Path) -> None:
@@ -136,9 +179,14 @@ def main(programs: Path, folder: Path) -> None:
         (samples / "cluster.toml").write_text(run(katakv, "config").stdout)
         if "  certs " in run(katakv, "--help").stdout:
             run(katakv, "certs", samples / "credentials", "--days", TTL_DAYS)
-        run(programs / "katakv-conformance", "generate", "tiny", "--output", place / "traces.jsonl")
-        traces = (place / "traces.jsonl").read_text().splitlines()
-        (samples / "traces.jsonl").write_text("".join(f"{trace}\n" for trace in traces[:: len(traces) // 20]))
+        write_traces(programs, "tiny", samples / "traces.jsonl")
+        if "  move " in run(katakv, "--help").stdout:
+            expected["moved"] = write_moved(programs, place / "moved", samples / "moved")
+            for scope in SCOPES:
+                write_traces(programs, scope, samples / f"{scope}.jsonl")
+            shutil.copytree((programs / "traces").resolve().parents[1] / "model/lib/src/scopes", samples / "scopes")
+            for source in (samples / "scopes").glob("*.rs"):
+                source.unlink()
         shutil.copytree(programs / "traces", samples / "traces")
         run("tar", "-cJf", folder / "samples.tar.xz", "--owner=0", "--group=0", "--sort=name", "-C", samples, ".")
     (folder / "expected.json").write_text(json.dumps(expected, ensure_ascii=False).replace("}, ", "},\n") + "\n")
