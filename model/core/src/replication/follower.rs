@@ -1,7 +1,7 @@
 //! The follower's side of replication (Raft §5.3).
 
+use crate::life::promotion::promotion;
 use crate::replication::log::last_up_to_epoch;
-use crate::replication::rebuild::promotion;
 use crate::step::Step;
 use crate::{
     Branch, Entries, Entry, EntryId, Epoch, Index, Log, Membership, Message, Node, NodeId, Rules, Store,

@@ -4,7 +4,6 @@
 //! - `follower.rs`: what a follower does with an append, and what it answers
 //! - `commit.rs`: counting copies, committing, answering writes at their level
 //! - `snapshots.rs`: dropping the beginning of the log, and a snapshot for a follower that still needs it
-//! - `rebuild.rs`: how a replica that lost its disk becomes a voter again
 //! - `log.rs`, `epoch_history.rs`: what the protocol needs of a log, and what is left of dropped entries
 
 pub(crate) mod commit;
@@ -12,5 +11,4 @@ pub(crate) mod epoch_history;
 pub(crate) mod follower;
 pub(crate) mod leader;
 pub(crate) mod log;
-pub(crate) mod rebuild;
 pub(crate) mod snapshots;

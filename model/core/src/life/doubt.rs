@@ -37,7 +37,7 @@
 //! replica has sent before its restart after the question that it has sent since. A node does this by closing
 //! a peer's older connection when the peer opens a new one.
 
-use crate::replication::rebuild::rebuild_id_after;
+use crate::life::promotion::rebuild_id_after;
 use crate::step::Step;
 use crate::{
     Branch, Config, EntryId, Epoch, EpochHistory, HardState, Index, Log, Membership, Message, Node, NodeId,

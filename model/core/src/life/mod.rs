@@ -1,0 +1,3 @@
+pub(crate) mod doubt;
+mod empty_disk;
+pub(crate) mod promotion;
