@@ -114,7 +114,7 @@ fn ci_leaves_out_no_check() {
         "cargo test --workspace --locked",
         "cargo run --release --locked --bin katakv-model -- golden --check",
         "cargo run --release --locked -- report target/report --long",
-        "cargo run --release --locked --bin katakv-model -- check full --except standard --shard 3/17 --seconds 1200",
+        "cargo run --release --locked --bin katakv-model -- check full --except standard --shard 3/18 --seconds 1200",
         "follow specs/operations.md",
         "follow specs/redis.md",
         "run ",

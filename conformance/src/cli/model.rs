@@ -158,7 +158,11 @@ pub fn prove(report: &mut Report) -> anyhow::Result<Part> {
 
 /// Searches for a counterexample to every mutant whose scope is among `scopes`.
 pub fn mutants(scopes: &[Scope], report: &mut Report) -> Part {
-    let is_here = |mutant: &&Mutant| scopes.iter().any(|scope| scope.name == mutant.scope);
+    // A mutant's scope may be one of these with other bounds.
+    let is_here = |mutant: &&Mutant| {
+        let root = mutant.scope.split(' ').next();
+        scopes.iter().any(|scope| Some(scope.name) == root)
+    };
     let chosen: Vec<_> = mutants::ALL.iter().filter(is_here).collect();
     let progress = ParallelProgress::new(chosen.len(), "mutants");
     report.mutant_results = mutant_search::run_all(&chosen, threads(), |done, _| progress.show(done));

@@ -187,6 +187,7 @@ impl Harness {
         let mut state = system.empty();
         enabled.clear();
         system.enabled(&state, enabled);
+        cluster.assume(system, &state);
         // Once a mistake has done its harm, real nodes refuse messages that the model would still deliver.
         let is_wrong = self.has_mistakes && trace.mutant.is_some();
         let unless_wrong = |mismatch| if is_wrong { Ok(()) } else { Err(mismatch) };

@@ -5,6 +5,7 @@ use super::bounds;
 use super::disk_space::DiskSpace;
 use super::metrics::Metrics;
 use super::peers::Peers;
+use super::standing::Standing;
 use katakv_client::clock::Clock;
 use katakv_client::wire::health::{HealthAnswer, HealthQuestion};
 use katakv_core::{Ailment, Diagnosis, NodeId, Vitals};
@@ -32,6 +33,8 @@ pub struct Health {
     peers: Peers,
     disk_space: Arc<DiskSpace>,
     pub clock: Arc<Clock>,
+    /// Whether its replicas may do their duty at all.
+    pub standing: Arc<Standing>,
     /// Of the log and the store, once they are open.
     stopwatches: OnceLock<[Arc<Stopwatch>; 2]>,
     store_is_full: AtomicBool,

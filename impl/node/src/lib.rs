@@ -8,6 +8,7 @@
 //! - `event_log` records what the node does; `metrics`, `worker_progress` and `gather` are for operators.
 //! - `health` knows whether this node and its peers can do their duty.
 //! - `peers` follows the layout of the cluster, and `rates` limits how fast a partition moves.
+//! - `standing` knows how its cluster was founded, and stops partitions that meet another history.
 //! - `upgrade` has the version that the node uses.
 //! - `config`, `bounds` and `disk_space` are its limits, `error` says why it ends.
 
@@ -32,6 +33,7 @@ pub(crate) mod rates;
 pub(crate) mod reply_slot;
 pub mod service;
 pub mod snapshots;
+pub mod standing;
 pub mod upgrade;
 pub mod worker;
 pub(crate) mod worker_progress;

@@ -3,9 +3,10 @@
 //! Workers and the WAL thread feed the histograms. The gauges show the state of the partitions at the time of
 //! a scrape.
 
+use super::standing::Standing;
 use super::worker_progress::WorkerProgress;
 use katakv_client::wire::PartitionStatus;
-use katakv_core::Ailment;
+use katakv_core::{Ailment, Partition};
 use katakv_net::capacity::counters::{BoundCounters, metrics_text};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
@@ -90,6 +91,7 @@ pub struct Metrics {
     no_leader: Histogram,
     sick: Family<AilmentLabel, Gauge>,
     clock_error: Gauge<f64, AtomicU64>,
+    other_history: Gauge,
     /// As in [`GAUGES`].
     gauges: [Family<PartitionLabel, Gauge>; GAUGES.len()],
 }
@@ -136,6 +138,9 @@ impl Default for Metrics {
         );
         let help = "How far this machine's clock is ahead of those of the other nodes";
         registry.register_with_unit("clock_error", help, Unit::Seconds, Gauge::clone(&clock_error));
+        let other_history = Gauge::default();
+        let help = "How many partitions this node has stopped, because a peer has another history";
+        registry.register("partitions_stopped", help, Gauge::clone(&other_history));
         let bounds = BoundCounters::default();
         bounds.register(&mut registry);
         let metrics = Metrics {
@@ -148,6 +153,7 @@ impl Default for Metrics {
             no_leader,
             sick,
             clock_error,
+            other_history,
             gauges,
         };
         metrics.examined(None, 0);
@@ -172,6 +178,12 @@ impl Metrics {
                 .set((found == Some(*ailment)).into());
         }
         self.clock_error.set(clock_error_ms as f64 / 1000.0);
+    }
+
+    /// Notes which partitions are stopped.
+    pub fn stands(&self, standing: &Standing) {
+        let stopped = Partition::all().filter(|partition| standing.stops(*partition));
+        self.other_history.set(stopped.count() as i64);
     }
 
     /// A request got its reply.
@@ -217,7 +229,7 @@ fn histogram() -> Histogram {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{EntryId, Epoch, Index, Partition};
+    use katakv_core::{EntryId, Epoch, Index};
     use katakv_net::capacity::counters::Bound;
     use std::collections::BTreeSet;
 

@@ -12,10 +12,10 @@ use katakv_client::Address;
 use katakv_client::placement::{KnownLayout, Layout};
 use katakv_client::security::{Credentials, Holder};
 use katakv_client::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
-use katakv_client::wire::greeting::{FIRST, Greeting, UPGRADES};
+use katakv_client::wire::greeting::{FIRST, FOUNDINGS, Greeting, UPGRADES};
 use katakv_client::wire::health::{self, HealthAnswer, HealthQuestion};
 use katakv_client::wire::{
-    ClusterId, Hello, LAYOUT_FOLLOWS, NodeFrame, PeerFrame, PeerNote, SnapshotFrame, frame,
+    ClusterId, Hello, Introduction, LAYOUT_FOLLOWS, NodeFrame, PeerFrame, PeerNote, SnapshotFrame, frame,
 };
 use katakv_core::{Ailment, NodeId, WireVersion};
 use katakv_net as net;
@@ -57,6 +57,8 @@ struct Queue {
     connections: u64,
     /// Encoded, so that one write takes them as they are.
     frames: Vec<u8>,
+    /// It is sent before them.
+    introduction: Option<Introduction>,
     /// Whether the last message was dropped.
     is_full: bool,
     /// That of this connection, once it is agreed.
@@ -140,6 +142,23 @@ impl PeerConnection {
         frame::encode_as(UPGRADES, &mut frame, &PeerNote::Layout(layout.clone().into()));
         *self.layout.lock() = frame;
         self.send_layout();
+    }
+
+    /// Tells a peer that understands it how this node's cluster was founded. That goes before everything that waits.
+    pub(crate) fn introduce(&self, introduction: &Introduction) {
+        let mut queue = self.queue.lock();
+        if queue.version >= Some(FOUNDINGS) {
+            queue.introduction = Some(introduction.clone());
+            self.wake.notify_one();
+        }
+    }
+
+    /// Whether this connection is of a version without introductions.
+    pub(crate) fn cannot_introduce(&self) -> bool {
+        self.queue
+            .lock()
+            .version
+            .is_some_and(|version| version < FOUNDINGS)
     }
 
     /// It goes before the messages that wait: the peer may need it to know what they are about.
@@ -238,6 +257,7 @@ impl PeerConnection {
         let (reader, writer, version) = open.await?;
         tracing::debug!(peer = %self.peer, %version, "agreed on a version");
         self.queue.lock().version = Some(version);
+        health.standing.introduce_to(self);
         self.send_layout();
         self.ask(health.question());
         tokio::select! {
@@ -304,7 +324,13 @@ impl PeerConnection {
     /// Waits for the next frames to send, and exchanges them for an empty `buffer`.
     async fn take_frames(&self, buffer: &mut Vec<u8>) {
         loop {
-            mem::swap(&mut self.queue.lock().frames, buffer);
+            {
+                let mut queue = self.queue.lock();
+                match queue.introduction.take() {
+                    Some(introduction) => frame::encode_as(FOUNDINGS, buffer, &introduction),
+                    None => mem::swap(&mut queue.frames, buffer),
+                }
+            }
             if !buffer.is_empty() {
                 return;
             }

@@ -52,7 +52,7 @@ impl Upgrade {
     }
 
     /// Resolves when the node uses a later version. Then a connection to a peer in `version` has to end.
-    pub(crate) async fn outgrows(&self, version: WireVersion) {
+    pub async fn outgrows(&self, version: WireVersion) {
         self.state.until(|state| state.active > version).await;
     }
 

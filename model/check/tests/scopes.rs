@@ -28,7 +28,7 @@ fn small_scopes_have_the_states_that_they_had() {
         (find("reader"), 58_729),
         (find("rebuild-damage"), 10_715),
         (find("rebuild-snapshot"), 24_194),
-        (find("restored"), 32_052),
+        (find("restored"), 28_124),
         (find("retried-rebuild"), 38_106),
     ] {
         let report = check::exhaust(System::new(scope, &Sound), 2, |_| {});
@@ -268,6 +268,14 @@ fn a_restarted_replica_may_ask_again_what_it_had_promised() {
     let is_crash = |action: &Action| matches!(action, Action::Crash { node: NodeId(1), .. });
     let is_timeout = |action: &Action| matches!(action, Action::Timeout { node: NodeId(1), .. });
     let (restarted, _) = take(&system.initial(), is_crash);
-    let (_, text) = take(&restarted, is_timeout);
+    let mut actions = Vec::new();
+    system.enabled(&restarted, &mut actions);
+    assert!(
+        !actions.iter().any(is_timeout),
+        "it would change nothing before the first answer"
+    );
+    let (asked, _) = take(&restarted, |action| action.to_string().starts_with("n1 → n0"));
+    let (answered, _) = take(&asked, |action| action.to_string().starts_with("n0 → n1"));
+    let (_, text) = take(&answered, is_timeout);
     assert!(text.ends_with("asks again what it had promised"), "{text}");
 }

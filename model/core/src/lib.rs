@@ -45,9 +45,10 @@
 //! | `validate.rs` | which messages no well-behaved peer sends |
 //! | `vocabulary/` | ids, entries, messages, records, requests, effects, limits |
 //! | `election/` | pre-vote, votes, leadership transfer, publishing the result |
-//! | `replication/` | the leader's and the follower's side, commitment, snapshots, learners |
+//! | `replication/` | the leader's and the follower's side, commitment, snapshots |
+//! | `life/` | whether a replica may count: after a restart, a lost disk, a move, and at the founding |
 //! | `moves/` | replacing one replica by another |
-//! | `durability/` | what is held until synced, recovery, forgotten promises, checkpoints, the quarantine |
+//! | `durability/` | what is held until synced, recovery, checkpoints, the quarantine |
 //! | `state_machine/` | applying entries, idempotent writes, TTLs, the store |
 //! | `reads/` | session reads, linearizable reads, stale reads, the fate of a write |
 //! | `health.rs`, `clocks.rs` | when a node is too sick to lead, and which time counts if clocks disagree |
@@ -113,6 +114,10 @@ pub use crate::election::transfer::Transfer;
 pub use crate::health::Ailment;
 #[doc(hidden)]
 pub use crate::health::{Diagnosis, Vitals, WriteTimes};
+#[doc(hidden)]
+pub use crate::life::faults::{Mishap, survives};
+#[doc(hidden)]
+pub use crate::life::founding::{Arrival, Founders, Founding, Origin};
 pub use crate::life::promotion::rebuild;
 pub use crate::moves::stages::Regroup;
 pub use crate::node::Node;

@@ -15,6 +15,7 @@
 //! both. By the same rule, a snapshot is installed once its record is synced.
 
 use crate::durability::sync_queue::SyncQueue;
+use crate::life::Lives;
 use crate::life::doubt::Recall;
 use crate::moves::peers::Moves;
 use crate::{
@@ -42,6 +43,9 @@ pub struct Node<L, S> {
     /// Event logs have replicas as they start, and [`Node::allow_moves`] finds this again.
     #[serde(default, with = "crate::vocabulary::in_text")]
     pub(crate) moves: Moves,
+    /// A replica that has just started has nothing here.
+    #[serde(default, with = "crate::vocabulary::in_text")]
+    pub(crate) lives: Lives,
 }
 
 impl<L, S> Node<L, S> {
@@ -190,6 +194,7 @@ impl<L, S> Node<L, S> {
             recall: self.recall.clone(),
             promises: self.promises,
             moves: self.moves.clone(),
+            lives: self.lives,
         }
     }
 

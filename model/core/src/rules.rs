@@ -43,6 +43,39 @@ pub trait Rules {
         unanswered == 0
     }
 
+    /// Whether a replica of this membership tells a restarted peer what it knows. A learner may have forgotten what the peer
+    /// had promised, who the members are, and that the partition has begun.
+    fn is_witness(&self, membership: Membership) -> bool {
+        membership.is_voter()
+    }
+
+    /// Whether an election timeout counts as time that a restarted replica has waited for its peers. Until a quorum has
+    /// answered, it could do nothing anyway, and the others may be about to connect.
+    fn waits_out(&self, has_quorum: bool, _is_new_and_alone: bool) -> bool {
+        has_quorum
+    }
+
+    /// Whether an acknowledgement still binds a replica in later epochs. The entry may be committed.
+    fn acknowledgements_outlast_epoch(&self) -> bool {
+        true
+    }
+
+    /// The id of a replica's next life: the `unused` one, if its caller has given it a random number. One that is taken from
+    /// logs can come again, and then an old promotion counts.
+    fn life_id(&self, unused: Option<u64>, by_logs: u64) -> u64 {
+        unused.unwrap_or(by_logs)
+    }
+
+    /// Whether a vote names the log that it is for, once all peers understand that.
+    fn names_votes(&self) -> bool {
+        true
+    }
+
+    /// Whether a candidate whose log ends at `own` counts a vote for the log that ends at `named`.
+    fn counts_vote(&self, named: EntryId, own: EntryId) -> bool {
+        named == own
+    }
+
     /// Whether a replica with an empty disk asks if its cluster has begun, before it takes part. The disk may be a lost one.
     fn doubts_empty_disk(&self) -> bool {
         true
@@ -71,6 +104,7 @@ pub trait Rules {
             Message::Appended { .. }
                 | Message::LearnerAppended { .. }
                 | Message::Vote { .. }
+                | Message::VoteFor { .. }
                 | Message::RequestVote { .. }
         )
     }

@@ -92,6 +92,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             Message::PreVoted { .. } => self.on_pre_voted(from),
             Message::RequestVote { last, .. } => self.on_request_vote(from, last),
             Message::Vote { .. } => self.on_vote(from),
+            Message::VoteFor { last, .. } => self.on_vote_for(from, last),
             Message::Append {
                 epoch,
                 prev,
@@ -115,9 +116,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             Message::Confirmed { round, .. } => self.on_confirmed(from, round),
             Message::TimeoutNow { .. } => self.on_timeout_now(),
             Message::Restarted { .. } => self.on_restarted(from),
-            Message::Promised { promise, last, .. } | Message::PromisedAmong { promise, last, .. } => {
-                self.on_promised(from, promise, last)
-            }
+            Message::Promised { promise, last, .. } => self.on_promised(from, promise, last, None),
+            Message::PromisedAmong {
+                promise,
+                last,
+                members,
+                ..
+            } => self.on_promised(from, promise, last, Some(members)),
             Message::Dismissed { at, members, .. } => self.on_dismissed(at, members),
         }
     }

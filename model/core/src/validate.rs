@@ -70,7 +70,10 @@ impl<L: Log, S: Store> Node<L, S> {
             return Err(Violation::EpochOutOfRange(epoch));
         }
         match message {
-            Message::Vote { .. } | Message::PreVoted { .. } | Message::Restarted { .. } => Ok(()),
+            Message::Vote { .. }
+            | Message::VoteFor { .. }
+            | Message::PreVoted { .. }
+            | Message::Restarted { .. } => Ok(()),
             Message::PromisedAmong { members, .. } | Message::Dismissed { members, .. }
                 if !members.is_valid() =>
             {
@@ -80,6 +83,10 @@ impl<L: Log, S: Store> Node<L, S> {
             Message::Dismissed { at, .. } if at.epoch > epoch => Err(Violation::EpochOutOfRange(at.epoch)),
             Message::Dismissed { at, .. } if at.index == Index::ZERO => {
                 Err(Violation::IndexOutOfRange(at.index))
+            }
+            // Data is removed only on the word of its own history.
+            Message::Dismissed { at, .. } if at.index <= self.commit && !self.holds(*at) => {
+                Err(Violation::ContradictsCommitted(at.index))
             }
             Message::Dismissed { at, .. } => in_range(at.index),
             Message::Promised { promise, last, .. } | Message::PromisedAmong { promise, last, .. }

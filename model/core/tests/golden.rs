@@ -82,6 +82,11 @@ scripts! {
     leader_cut_off
     level_status
     levels
+    life_doubt_survives_a_restart
+    life_ids
+    life_of_a_successor
+    life_votes
+    life_witnesses
     move_by_stages
     move_dismissal
     move_finished_by_the_newcomer

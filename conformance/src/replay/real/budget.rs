@@ -10,7 +10,7 @@ pub struct Budget {
     scope: Scope,
     /// The scope with what is left of each bound.
     pub left: Scope,
-    clocks_ms: [u64; REPLICAS + 1],
+    clocks_ms: [u64; 2 * REPLICAS],
 }
 
 impl Budget {
@@ -18,7 +18,7 @@ impl Budget {
         Budget {
             scope,
             left: scope,
-            clocks_ms: [0; REPLICAS + 1],
+            clocks_ms: [0; 2 * REPLICAS],
         }
     }
 

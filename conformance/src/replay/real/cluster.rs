@@ -1,4 +1,4 @@
-//! Three real nodes, and the newcomer of a scope with moves, stepped in lockstep with the model and compared with it.
+//! Three real nodes, and the newcomers of a scope with moves, stepped in lockstep with the model and compared with it.
 
 use super::enabled_steps::EnabledSteps;
 use super::mismatch::Mismatch;
@@ -11,9 +11,7 @@ use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, Record, Regroup, Request,
     RequestBody, RequestId, Snapshot, SnapshotData, Timer,
 };
-use katakv_model_lib::{
-    Action, Disks, DynRules, Loss, MEMBERS, Msg, NEWCOMER, Scope, State, System, Transition,
-};
+use katakv_model_lib::{Action, Disks, DynRules, Loss, MEMBERS, Msg, Scope, State, System, Transition};
 use katakv_node::lockstep::Done;
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,7 +20,7 @@ use std::path::Path;
 pub struct RealCluster {
     /// See [`place`].
     nodes: Vec<RealNode>,
-    has_moves: bool,
+    scope: Scope,
     /// The partition that the current trace uses.
     partition: Partition,
     network: SimulatedNetwork,
@@ -42,12 +40,11 @@ impl RealCluster {
         if data_dir.exists() {
             fs::remove_dir_all(data_dir)?;
         }
-        let has_moves = scope.moves > 0;
-        let ids = MEMBERS.into_iter().chain(has_moves.then_some(NEWCOMER));
+        let ids = MEMBERS.into_iter().chain(scope.newcomers());
         let nodes = ids.map(|id| RealNode::new(data_dir, id, scope.limits, binary));
         let mut cluster = RealCluster {
             nodes: nodes.collect::<Result<_, _>>()?,
-            has_moves,
+            scope,
             partition: Partition(0),
             network: SimulatedNetwork::new(scope.network)?,
             enabled_steps: EnabledSteps::new(scope),
@@ -61,7 +58,10 @@ impl RealCluster {
     fn begin(&mut self) -> Result<(), NodeError> {
         for node in &mut self.nodes {
             node.answer_questions(self.partition)?;
-            if self.has_moves {
+            if self.scope.names_votes() {
+                node.handle(self.partition, Input::Regroup(Regroup::NameVotes))?;
+            }
+            if self.scope.moves > 0 {
                 node.allow_moves(self.partition)?;
             }
         }
@@ -145,6 +145,7 @@ impl RealCluster {
         }
         self.enabled_steps
             .step_taken(action, self.nodes[place(id)].replica(), &effects);
+        self.assume(system, &expected.state);
         same_effects(id, &expected.effects[..], &effects[..])?;
         for node in &mut self.nodes {
             compare(node, partition, &expected.state, node.replica().id())?;
@@ -157,9 +158,12 @@ impl RealCluster {
         self.network.break_connections_to(id);
         let config = *self.nodes[place(id)].replica().config();
         let mut effects = vec![Effect::Arm(Timer::Election)];
-        // The model chooses what a server takes from its clock.
+        // The model chooses what a server draws at random.
         if let Some(start_id) = model.replica(id).node().start_id() {
             effects.extend(self.input(id, Input::Regroup(Regroup::Allow { start_id }))?);
+        }
+        for input in model.replica(id).first_inputs() {
+            effects.extend(self.input(id, input)?);
         }
         if config.limits.recall_attempts > 0 {
             self.network.break_connections_from(id);
@@ -168,6 +172,11 @@ impl RealCluster {
             }
         }
         Ok(effects)
+    }
+
+    /// Takes from the model which faults may come in `state`.
+    pub fn assume(&mut self, system: &System, state: &State) {
+        self.enabled_steps.assume(system, state);
     }
 
     /// Compares which steps are possible next: `enabled` are the model's.

@@ -11,10 +11,10 @@
 //! | a log is compacted | the store has applied more than the log has dropped |
 //! | leadership is transferred, or a move is asked for | the node leads |
 //! | keys expire | the node leads, and its store says that some are due |
-//! | a disk is lost | all nodes have recovered from earlier losses; a damaged record is not the last one |
+//! | a disk is lost | a damaged record is not the last one |
 //! | a disk goes back | it has so many records, and the node had not led in the epoch before them |
 //!
-//! `budget.rs` has the scope's part: how often each may happen. Two things are taken from the model: what clients,
+//! `budget.rs` has the scope's part: how often each may happen. Three things are taken from the model: which faults may overlap, what clients,
 //! the operator and the router do, such as which idempotent write is sent, and inputs that must change nothing. Their effects are
 //! compared.
 
@@ -23,19 +23,18 @@ use super::mismatch::Mismatch;
 use super::network::{Envelope, SimulatedNetwork};
 use super::node::{NodeError, RealNode, place};
 use katakv_core::{
-    Effect, EntryId, Log, Membership, Message, NodeId, Partition, Payload, Reply, Snapshot, SnapshotData,
-    Store,
+    Effect, EntryId, Log, Message, NodeId, Partition, Regroup, Reply, Snapshot, SnapshotData, Sound, Store,
+    Timer,
 };
 use katakv_model_lib::mutants::protocol::MemNode;
-use katakv_model_lib::{Action, Loss, Msg, Scope};
+use katakv_model_lib::{Action, Loss, Msg, Scope, State, StoreAfterCrash, System};
 
 pub struct EnabledSteps {
     budget: Budget,
     /// The entries whose ids clients have received.
     acknowledged: Vec<EntryId>,
-    /// The nodes whose disks have gone back, and those that are rebuilt and have not committed their promotion.
-    went_back: Vec<NodeId>,
-    rebuilding: Vec<NodeId>,
+    /// The faults that would be beyond the assumptions now.
+    beyond: Vec<Action>,
     /// Reused from step to step.
     real_steps: Vec<Action>,
 }
@@ -45,8 +44,7 @@ impl EnabledSteps {
         EnabledSteps {
             budget: Budget::new(scope),
             acknowledged: Vec::new(),
-            went_back: Vec::new(),
-            rebuilding: Vec::new(),
+            beyond: Vec::new(),
             real_steps: Vec::new(),
         }
     }
@@ -55,20 +53,11 @@ impl EnabledSteps {
     pub fn reset(&mut self) {
         self.budget.reset();
         self.acknowledged.clear();
-        self.went_back.clear();
-        self.rebuilding.clear();
+        self.beyond.clear();
     }
 
     pub fn step_taken(&mut self, action: &Action, before: &MemNode, effects: &[Effect]) {
         self.budget.spend(action, before);
-        match action {
-            Action::Lose {
-                node,
-                loss: Loss::Latest(_),
-            } => self.went_back.push(*node),
-            Action::Lose { node, .. } => self.rebuilding.push(*node),
-            _ => {}
-        }
         self.acknowledged
             .extend(effects.iter().filter_map(|effect| match effect {
                 Effect::Reply {
@@ -77,6 +66,28 @@ impl EnabledSteps {
                 } if outcome.is_done() => Some(*at),
                 _ => None,
             }));
+    }
+
+    /// Which faults may overlap is an assumption, and nothing that a node can show. So it is taken from the model.
+    pub fn assume(&mut self, system: &System, state: &State) {
+        self.beyond.clear();
+        for node in state.all().map(|replica| replica.node().id()) {
+            let losses = system
+                .scope
+                .losses
+                .1
+                .iter()
+                .map(|loss| Action::Lose { node, loss: *loss });
+            let faults = losses.chain([
+                any_crash(node),
+                Action::Timeout {
+                    node,
+                    timer: Timer::Election,
+                },
+            ]);
+            self.beyond
+                .extend(faults.filter(|fault| !system.assumes(state, fault)));
+        }
     }
 
     /// Compares what `nodes` would accept next with what the model enables.
@@ -91,11 +102,13 @@ impl EnabledSteps {
             let to = &nodes[place(*to)];
             self.budget.drops(message, to.replica(), to.records.durable().1)
         });
-        self.rebuilding
-            .retain(|node| !is_promoted(nodes[place(*node)].replica()));
         let mut real_steps = std::mem::take(&mut self.real_steps);
         real_steps.clear();
         self.add_steps(nodes, partition, &mut real_steps);
+        real_steps.retain(|step| match step {
+            Action::Crash { node, .. } => !self.beyond.contains(&any_crash(*node)),
+            step => !self.beyond.contains(step),
+        });
         add_idempotent_writes(nodes, enabled, &mut real_steps);
         let (mut only_model, mut only_real) = (Vec::new(), Vec::new());
         for envelope in network.deliverable() {
@@ -118,6 +131,10 @@ impl EnabledSteps {
                 | Action::NotifyRouter { .. }
                 | Action::ResetRouter
                 | Action::NoOp { .. } => true,
+                Action::Regroup {
+                    node,
+                    wish: Regroup::Begun,
+                } => nodes[place(*node)].replica().is_new(),
                 Action::Regroup { node, .. } => nodes[place(*node)].replica().leader() == Some(*node),
                 action => real_steps.contains(action),
             };
@@ -141,11 +158,6 @@ impl EnabledSteps {
     /// writes.
     fn add_steps(&self, nodes: &[RealNode], partition: Partition, steps: &mut Vec<Action>) {
         let (budget, left) = (&self.budget, &self.budget.left);
-        let has_recovered = |node: &NodeId| {
-            let replica = nodes[place(*node)].replica();
-            replica.membership().is_voter() && !replica.is_recalling()
-        };
-        let are_whole = self.rebuilding.is_empty() && self.went_back.iter().all(has_recovered);
         for real in nodes {
             let replica = real.replica();
             let (node, epoch) = (replica.id(), replica.epoch());
@@ -156,7 +168,8 @@ impl EnabledSteps {
             }
             if let Some(timer) = real.timer(partition)
                 && budget.may_fire(timer, replica)
-                && (left.unanswered || !replica.is_recalling())
+                && (!replica.is_recalling()
+                    || (left.unanswered && (left.limits.pre_vote || replica.waits_out(&Sound))))
             {
                 steps.push(Action::Timeout { node, timer });
             }
@@ -189,8 +202,7 @@ impl EnabledSteps {
             if leads && left.expiries > 0 && !replica.store().deadlines().due(time_ms, 1).is_empty() {
                 steps.push(Action::Expire { node });
             }
-            // One at a time: the next disk is lost only after the first replica is rebuilt.
-            if left.losses.0 > 0 && (are_whole || left.losses_at_once) {
+            if left.losses.0 > 0 {
                 let is_possible = |loss: &&Loss| match *loss {
                     Loss::Disk | &Loss::ALL_RECORDS => true,
                     Loss::Record => real.records.durable().0 > 1,
@@ -222,15 +234,14 @@ impl EnabledSteps {
     }
 }
 
-/// Whether a rebuilt replica has committed its promotion.
-fn is_promoted(replica: &MemNode) -> bool {
-    let (Membership::Learner { rebuild_id } | Membership::Rebuilt { rebuild_id }) = replica.membership()
-    else {
-        return false;
-    };
-    let mut entries = replica.log().all().iter();
-    entries
-        .any(|entry| entry.id.index <= replica.commit() && entry.payload == Payload::Promote { rebuild_id })
+/// Stands for every crash of `node`.
+fn any_crash(node: NodeId) -> Action {
+    Action::Crash {
+        node,
+        keep: 0,
+        of: 0,
+        store: StoreAfterCrash::Kept,
+    }
 }
 
 /// What a client may send to one node, it may send to every node that serves, and to no other.

@@ -7,7 +7,7 @@ use super::records::Records;
 use katakv_client::wire::Items;
 use katakv_codec as codec;
 use katakv_core::{
-    Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, REPLICAS, Regroup,
+    Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, Regroup,
     SnapshotData, Store, StoreData, Timer,
 };
 use katakv_model_lib::mutants::protocol::MemNode;
@@ -58,9 +58,9 @@ const FLUSHED: u64 = 1 << 32;
 
 const OPEN: &str = "a node is open between two steps";
 
-/// Where a node is in a list of all: the newcomer comes after the three founders.
+/// Where a node is in a list of all: the newcomers come after the three founders.
 pub fn place(node: NodeId) -> usize {
-    usize::from(node.0).min(REPLICAS)
+    usize::from(node.0 - u8::from(node >= NEWCOMER))
 }
 
 impl RealNode {
@@ -246,6 +246,12 @@ impl RealNode {
     /// Crashes the node and starts it again without the last `records` synced records, and with an empty store.
     pub fn go_back(&mut self, records: usize) -> Result<(), NodeError> {
         self.open = None;
+        if self.records.loses_rebuild(records) {
+            self.records = Records::default();
+            self.flushed.clear();
+            fs::remove_dir_all(&self.setup.dir)?;
+            return self.start();
+        }
         let lost = self.records.go_back(records);
         if let [first, .., last] | [first @ last] = &lost[..] {
             assert_eq!(
@@ -275,7 +281,7 @@ impl RealNode {
     /// The first input of a replica in a scope with moves. The record of a newcomer is synced.
     pub fn allow_moves(&mut self, partition: Partition) -> Result<(), NodeError> {
         let start_id = first_start_id(self.setup.id);
-        if self.setup.id == NEWCOMER {
+        if self.setup.id >= NEWCOMER {
             self.handle(partition, Input::Regroup(Regroup::Join { start_id }))?;
             self.handle(partition, Input::Synced(1))?;
         } else {

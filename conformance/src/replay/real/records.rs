@@ -15,6 +15,8 @@ pub struct Records {
     earlier: Option<Appended>,
     /// Whether the replica was rebuilt. Its first record was synced before it started.
     is_rebuilt: bool,
+    /// How many records were left when the disk last went back. The model knows no earlier state.
+    floor: usize,
 }
 
 impl Records {
@@ -48,12 +50,18 @@ impl Records {
         let kept = self.synced.len().saturating_sub(records);
         let mut lost: Vec<Appended> = self.synced.drain(kept..).map(|(position, _)| position).collect();
         lost.extend(self.drop_unsynced());
+        self.floor = kept;
         lost
+    }
+
+    /// Whether going back so far also takes the first record of a rebuild.
+    pub fn loses_rebuild(&self, records: usize) -> bool {
+        self.is_rebuilt && records > self.synced.len()
     }
 
     /// The epoch and vote before the last `records` synced records, if there are so many.
     pub fn hard_before(&self, records: usize) -> Option<HardState> {
-        let kept = self.synced.len().checked_sub(records)?;
+        let kept = (self.synced.len().checked_sub(records)).filter(|kept| *kept >= self.floor)?;
         let last = self.synced[..kept].last();
         Some(last.map_or(HardState::default(), |(_, hard)| *hard))
     }

@@ -1,8 +1,10 @@
 //! What can go wrong.
 
 use clap::ValueEnum;
+use katakv_core::{Mishap, NodeId, survives};
 use katakv_platform::{DiskWork, Mechanism};
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 /// Each can be switched off by its name.
@@ -83,6 +85,8 @@ pub struct Fault {
 /// For how long a restarted node may need all others to find out what it has forgotten: three of the longest election
 /// timeouts, and some time to connect.
 const RECALL: Duration = Duration::from_secs(5);
+/// Stands for any node other than the one whose disk goes back.
+const ANYBODY: NodeId = NodeId(u8::MAX);
 /// So much later than it could, one of them answers.
 const LATE_ANSWER: Duration = Duration::from_millis(400);
 /// A disk stops so long before the power fails: so there are writes that it has not finished.
@@ -134,18 +138,40 @@ impl FaultKind {
 }
 
 impl Fault {
-    /// When no other fault may happen, because the peers alone know what the node has forgotten.
+    /// When its peers must keep running, because the peers alone know what the node has forgotten.
     pub(super) fn needs_peers(&self) -> Option<(Duration, Duration)> {
         self.kind.goes_back().then(|| (self.begins, self.ends + RECALL))
     }
 
+    /// What it may do to each node, and from when until when. Nobody knows beforehand when a rebuild is over.
+    fn mishaps(&self) -> Vec<(NodeId, Mishap, Range<Duration>)> {
+        let (own, during) = (NodeId(self.machine as u8), self.begins..self.ends);
+        // These happen to their machine alone. The others may hold up anybody.
+        let is_alone = matches!(
+            self.kind,
+            FaultKind::Kill | FaultKind::PowerFailure | FaultKind::Stop
+        );
+        let mut all = vec![match is_alone {
+            true => (own, Mishap::Restart, during),
+            false => (ANYBODY, Mishap::Silence, during),
+        }];
+        all.extend(
+            self.needs_peers()
+                .map(|(from, until)| (own, Mishap::OldDisk, from..until)),
+        );
+        all.extend((self.kind.loses_data()).then_some((own, Mishap::LostDisk, self.ends..Duration::MAX)));
+        all
+    }
+
     /// Whether the store promises to survive both in one run.
     pub(super) fn goes_with(&self, other: &Fault) -> bool {
-        let disturbs = |one: &Fault, other: &Fault| {
-            one.needs_peers()
-                .is_some_and(|(from, until)| other.begins < until && from < other.ends)
-        };
-        !(self.kind.loses_data() && other.kind.loses_data() || disturbs(self, other) || disturbs(other, self))
+        let others = other.mishaps();
+        self.mishaps().into_iter().all(|(node, one, during)| {
+            let mut meanwhile = others
+                .iter()
+                .filter(|(.., then)| then.start < during.end && during.start < then.end);
+            meanwhile.all(|(other_node, other, _)| survives((node, one), (*other_node, *other)))
+        })
     }
 
     /// Whether the process of `machine` does not run because of it.

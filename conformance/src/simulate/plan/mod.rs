@@ -189,7 +189,9 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         }
         faults.push(fault.clone());
         // It fails again while it recovers, sometimes, and then mostly soon.
-        if matches!(kind, FaultKind::Kill | FaultKind::PowerFailure) && rng.random_ratio(1, 2) {
+        if (matches!(kind, FaultKind::Kill | FaultKind::PowerFailure) || kind.goes_back())
+            && rng.random_ratio(1, 2)
+        {
             let from = fault.ends + RECOVERING.mul_f64(rng.random::<f64>().powi(3));
             let from = from.min(begins + PHASE - FAULT_MIN);
             let kinds = [FaultKind::Kill, FaultKind::PowerFailure];

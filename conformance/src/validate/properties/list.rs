@@ -42,6 +42,7 @@ properties! {
     LearnerNeverVotes = "a learner never votes",
     LearnerNeverCounted = "a learner is never counted",
     LearnerNeverCampaigns = "a learner never campaigns",
+    LifeIdsUnique = "no id of a life is used twice",
     NoNeedlessRebuild = "a whole disk needs no rebuild",
     LevelStatusCorrect = "level status is correct",
     LogTimeMonotonic = "log time is monotonic",
@@ -53,7 +54,11 @@ properties! {
 }
 
 /// The model's other properties, and why a recording does not show whether they hold.
-pub const NOT_CHECKED: [(&str, &str); 9] = [
+pub const NOT_CHECKED: [(&str, &str); 10] = [
+    (
+        "a partition is founded once",
+        "it compares two replicas at the same moment, and event logs have no moment in common",
+    ),
     (
         "a sick leader steps down",
         "it is one step of the core, and each step is compared with the core's",

@@ -31,8 +31,8 @@ use super::replica::ModelNode;
 use client_replies::Asked;
 use history::History;
 use katakv_core::{
-    Base, Effect, Entry, EntryId, Epoch, Index, Input, Log, Members, Message, NodeId, REPLICAS, Record,
-    Regroup, RequestBody, Role,
+    Base, Effect, Entry, EntryId, Epoch, Index, Input, Log, Members, Membership, Message, NodeId, REPLICAS,
+    Record, Regroup, RequestBody, Role,
 };
 use katakv_node::event_log::Checksum;
 use leader_acks::LeaderAcks;
@@ -49,7 +49,7 @@ pub struct Before {
     last: EntryId,
     epoch: Epoch,
     is_transferring: bool,
-    is_voter: bool,
+    membership: Membership,
     is_new: bool,
     compacted: EntryId,
     receives_message: bool,
@@ -83,7 +83,7 @@ impl Before {
             last: node.log().last(),
             epoch: node.epoch(),
             is_transferring: node.transfer_target().is_some(),
-            is_voter: node.membership().is_voter(),
+            membership: node.membership(),
             is_new: node.is_new(),
             compacted: node.log().compacted(),
             receives_message: matches!(input, Input::Receive { .. }),

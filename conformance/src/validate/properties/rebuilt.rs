@@ -6,14 +6,19 @@ use super::list::{BrokenProperty, CheckCounts, Property};
 use crate::validate::by_node::ByNode;
 use crate::validate::replica::ModelNode;
 use katakv_core::{Effect, Index, Log, Membership, Message, NodeId, Payload, Role};
+use std::collections::BTreeSet;
 
-/// The rebuild id of each replica that is not a voter again.
 #[derive(Default)]
-pub struct Rebuilding(ByNode<Option<u64>>);
+pub struct Rebuilding {
+    /// The rebuild id of each replica that is not a voter again.
+    ids: ByNode<Option<u64>>,
+    /// Those that replicas have chosen in recorded steps.
+    chosen: BTreeSet<u64>,
+}
 
 impl Rebuilding {
     pub fn restarted(&mut self, node: &ModelNode, must_trust: bool) {
-        let rebuilding = &mut self.0[node.id()];
+        let rebuilding = &mut self.ids[node.id()];
         match node.membership() {
             Membership::Learner { rebuild_id } => *rebuilding = Some(rebuild_id),
             Membership::Original | Membership::Rebuilt { .. } if must_trust => *rebuilding = None,
@@ -22,12 +27,12 @@ impl Rebuilding {
     }
 
     pub fn has(&self, node: NodeId) -> bool {
-        self.0[node].is_some()
+        self.ids[node].is_some()
     }
 
     /// The entry at `index` is committed in the replica's log. It may be the one that promotes it.
     pub fn committed(&mut self, node: &ModelNode, index: Index) {
-        self.0[node.id()].take_if(|rebuild_id| {
+        self.ids[node.id()].take_if(|rebuild_id| {
             let promote = Payload::Promote {
                 rebuild_id: *rebuild_id,
             };
@@ -40,24 +45,31 @@ impl Rebuilding {
     /// A restarted replica hears from a peer that it lacks something. A voter becomes a learner, and a learner takes
     /// another rebuild id.
     pub fn begun(&mut self, step: &StepTaken<'_>) {
-        let known = &mut self.0[step.node.id()];
+        let known = &mut self.ids[step.node.id()];
         if let Membership::Learner { rebuild_id } = step.node.membership()
-            && (step.before.is_voter || known.is_some())
+            && (step.before.membership.is_voter() || known.is_some())
         {
             *known = Some(rebuild_id);
         }
     }
 
-    pub fn check(&self, step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
+    pub fn check(&mut self, step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
         let id = step.node.id();
+        if let now @ Membership::Learner { rebuild_id } = step.node.membership()
+            && now != step.before.membership
+        {
+            checks.require(Property::LifeIdsUnique, self.chosen.insert(rebuild_id), || {
+                format!("{id} begins a life with the id {rebuild_id}, which an earlier one had")
+            })?;
+        }
         let has_reason = step.before.is_new || step.before.joins || step.before.dismissal.is_some();
-        if step.before.is_voter && !has_reason && !step.replicas.restored[step.node.id()] {
+        if step.before.membership.is_voter() && !has_reason && !step.replicas.restored[step.node.id()] {
             let stays = step.node.membership().is_voter();
             checks.require(Property::NoNeedlessRebuild, stays, || {
                 format!("{id} becomes a learner, with everything on its disk that it had synced")
             })?;
         }
-        if self.0[step.node.id()].is_none() {
+        if self.ids[step.node.id()].is_none() {
             return Ok(());
         }
         let sent = || {
@@ -66,7 +78,12 @@ impl Rebuilding {
                 _ => None,
             })
         };
-        let votes = sent().any(|message| matches!(message, Message::Vote { .. } | Message::PreVoted { .. }));
+        let votes = sent().any(|message| {
+            matches!(
+                message,
+                Message::Vote { .. } | Message::VoteFor { .. } | Message::PreVoted { .. }
+            )
+        });
         let counts =
             sent().any(|message| matches!(message, Message::Appended { .. } | Message::Confirmed { .. }));
         let follows = matches!(step.node.role(), Role::Follower { .. });

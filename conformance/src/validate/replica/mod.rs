@@ -19,6 +19,7 @@ use katakv_core::{
     Snapshot, SnapshotData, Sound, Timer, step,
 };
 use katakv_model_lib::DynRules;
+use katakv_model_lib::mutants::Former;
 use katakv_model_lib::process::panic_guard::guard_panic;
 use katakv_model_lib::proof::refinement::{self, Cause, View};
 use katakv_node::event_log::Checksum;
@@ -49,19 +50,11 @@ pub struct ReplayedReplica {
     pub has_moved: bool,
 }
 
-/// The protocol of event logs up to version 8.
-struct TrustsEmptyDisk;
-
-impl Rules for TrustsEmptyDisk {
-    fn doubts_empty_disk(&self) -> bool {
-        false
-    }
-}
-
 /// The protocol of an event log of this version.
 pub fn rules_of(version: u32) -> &'static dyn Rules {
     match version {
-        ..=8 => &TrustsEmptyDisk,
+        ..=8 => &Former::OF_0_1_0,
+        9 => &Former::OF_0_2_0,
         _ => &Sound,
     }
 }

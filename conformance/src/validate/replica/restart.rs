@@ -53,7 +53,7 @@ impl KeptPromises {
     pub fn allow(&self, to: NodeId, message: &Message) -> bool {
         let HardState { epoch, vote, .. } = self.hard;
         let is_kept = match message {
-            Message::Vote { .. } => vote == Some(to),
+            Message::Vote { .. } | Message::VoteFor { .. } => vote == Some(to),
             Message::Appended { matched, .. } => *matched <= self.last,
             Message::RequestVote { .. }
             | Message::Append { .. }

@@ -15,10 +15,14 @@ pub const FIRST: WireVersion = WireVersion(frame::VERSION);
 /// The version that has introduced greetings, `katakv upgrade finish`, and changes of the layout.
 pub const UPGRADES: WireVersion = WireVersion(13);
 
+/// The version that has introduced foundings, and votes that name their log.
+#[doc(hidden)]
+pub const FOUNDINGS: WireVersion = WireVersion(14);
+
 /// What this program speaks. A new message, entry or file format gets a new version: see `specs/upgrades.md`.
 pub const SPOKEN: WireVersions = WireVersions {
     oldest: FIRST,
-    newest: UPGRADES,
+    newest: FOUNDINGS,
 };
 
 /// How long a greeting may be, or a hello.

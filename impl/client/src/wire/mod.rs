@@ -37,6 +37,8 @@ pub use katakv_codec::Items;
 pub use layout::LayoutChange;
 #[doc(hidden)]
 pub use layout::{LAYOUT_FOLLOWS, LAYOUT_WAIT, PeerNote};
+#[doc(hidden)]
+pub use peer::Introduction;
 pub use peer::{NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 pub use reply::{ClientReply, Elections, QuarantinePage, Response, ServerFrame};
 pub use request::{ClientFrame, ClientRequest};
@@ -44,7 +46,7 @@ pub use role::{InvalidRole, Role};
 pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
 #[doc(hidden)]
-pub use upgrade::{UpgradeFrame, UpgradeReply, UpgradeRequest};
+pub use upgrade::{Hindrances, UpgradeFrame, UpgradeReply, UpgradeRequest};
 
 /// Its name before 0.1.0.
 #[deprecated(note = "use `InvalidClusterId`")]

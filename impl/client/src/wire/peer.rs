@@ -2,7 +2,7 @@
 
 use super::Items;
 use crate::span::{PARENTS_MAX, ParentSpan};
-use katakv_core::{Epoch, EpochHistory, Message, Partition, bounded_list};
+use katakv_core::{Epoch, EpochHistory, Message, Origin, Partition, bounded_list};
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// A protocol message of one partition.
@@ -30,6 +30,15 @@ impl PeerFrame {
             spans: Vec::new(),
         }
     }
+}
+
+/// The first frame after the hello, between nodes that speak version 14. It comes again when it changes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Introduction {
+    pub origin: Origin,
+    /// Whether nodes or placement have ever changed.
+    pub has_changed: bool,
 }
 
 /// Any frame from one node to another, after the hello.

@@ -33,6 +33,9 @@ pub enum UpgradeRequest {
     Layout { later_than: Option<u64> },
     /// To the leader that makes the change, or to a router. It needs the role `admin`.
     Change(LayoutChange),
+    /// What keeps replicas from counting. A node answers for itself, a router for all nodes. A program before version 14 closes
+    /// the connection.
+    Hindrances,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +47,18 @@ pub enum UpgradeReply {
     Layout(ClusterId, Box<Layout>),
     /// Ask another node.
     Refused(Refusal),
+    Hindrances(Vec<Hindrances>),
+}
+
+/// What keeps the replicas of a node from counting. Each text names the other nodes, and says what the operator can do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Hindrances {
+    pub node: NodeId,
+    /// They wait for an answer.
+    pub waits: Option<String>,
+    /// They have met another history.
+    pub stopped: Option<String>,
 }
 
 /// Which program a node runs, and which version it uses. With them comes what a [`Status`](super::Status) of 0.1.0 has

@@ -58,6 +58,7 @@
 pub(crate) mod checkpoint;
 pub(crate) mod error;
 pub(crate) mod follower_lag;
+pub(crate) mod founding_file;
 pub(crate) mod initialize;
 pub(crate) mod inspect;
 #[doc(hidden)]

@@ -4,10 +4,10 @@ use super::connection::Shared;
 use crate::peers::peers_of;
 use crate::snapshots::IncomingPart;
 use katakv_client::stream::WriteHalf;
-use katakv_client::wire::greeting::{FIRST, UPGRADES};
+use katakv_client::wire::greeting::{FIRST, FOUNDINGS, UPGRADES};
 use katakv_client::wire::health::ANSWER_FOLLOWS;
 use katakv_client::wire::limits::{self, LimitError, kib};
-use katakv_client::wire::{NodeFrame, PeerNote, SnapshotPart, frame};
+use katakv_client::wire::{Introduction, NodeFrame, PeerNote, SnapshotPart, frame};
 use katakv_core::{Entry, EntryId, Message, NodeId, PARTITIONS};
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;
@@ -44,18 +44,33 @@ pub(crate) async fn read(
     // After the older connection is closed: what the peer had sent there must not follow its questions here.
     shared.inbox.connected(from);
     let mut was_low = false;
-    let mut is_peer = false;
+    let (mut is_peer, mut is_introduced) = (false, false);
+    let standing = &shared.health.standing;
     while !reader.fill_buf().await?.is_empty() {
         let frame: NodeFrame = match frame::decode_buffered(&mut reader, frame::FRAME_BYTES_MAX) {
             Some(frame) => frame.map_err(frame::FrameError::from)?,
             None => match frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
+                Some(frame) if frame.version == FOUNDINGS => {
+                    let Introduction { origin, has_changed } = frame.decode_as(FOUNDINGS)?;
+                    standing.hear(from, Some(origin), has_changed).await?;
+                    is_introduced = true;
+                    continue;
+                }
                 Some(frame) if frame.version == UPGRADES => {
-                    match frame.decode_as(UPGRADES)? {
+                    let note = frame.decode_as(UPGRADES)?;
+                    // A program that cannot introduce itself begins with its layout, if that has changed.
+                    if !std::mem::replace(&mut is_introduced, true) {
+                        standing
+                            .hear(from, None, matches!(note, PeerNote::Layout(_)))
+                            .await?;
+                    }
+                    match note {
                         PeerNote::Health(question) => {
                             let mut bytes = vec![ANSWER_FOLLOWS];
                             frame::encode_as(UPGRADES, &mut bytes, &shared.health.answer(question));
                             writer.write_all(&bytes).await?;
                         }
+                        PeerNote::Layout(_) if standing.is_stranger(from) => {}
                         PeerNote::Layout(layout) => shared.layout.merge(&layout),
                     }
                     continue;
@@ -64,9 +79,16 @@ pub(crate) async fn read(
                 None => break,
             },
         };
+        // Its connection stays, because a new one would say the same.
+        if is_introduced && !standing.admits(from) {
+            continue;
+        }
         is_peer = is_peer || peers_of(&shared.config, &shared.layout.now()).contains(&from);
         if !is_peer {
             return Err(ConnectionError::NotAPeer(from));
+        }
+        if !std::mem::replace(&mut is_introduced, true) {
+            standing.hear(from, None, false).await?;
         }
         let is_low = shared.disk_space.is_low();
         if is_low != was_low {

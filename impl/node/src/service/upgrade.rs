@@ -35,6 +35,10 @@ pub(super) async fn execute(
                 .await;
             used.map_err(|error| Error::unanswered(error, true))?;
         }
+        UpgradeRequest::Hindrances => {
+            let own = shared.health.standing.hindrances(shared.config.id);
+            return Ok(UpgradeReply::Hindrances(vec![own]));
+        }
         UpgradeRequest::Layout { later_than } => return Ok(layout::layout(shared, later_than).await),
         UpgradeRequest::Change(change) => {
             as_admin()?;

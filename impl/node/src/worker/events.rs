@@ -83,7 +83,7 @@ impl Worker {
     }
 
     /// Handles a peer's message. One that no well-behaved peer sends changes nothing, and closes the
-    /// connection.
+    /// connection. One of another history stops the partition.
     fn handle_message(
         &mut self,
         from: NodeId,
@@ -106,7 +106,7 @@ impl Worker {
             self.disk_space.must_drop(&frame.message, epoch)
                 || self.backpressure.drops(self.driver.stores(), &frame.message)
         };
-        if connection.is_closed() || must_drop(&frame) {
+        if connection.is_closed() || self.health.standing.stops(frame.partition) || must_drop(&frame) {
             self.discard_snapshot(&frame);
             return Ok(());
         }
@@ -122,6 +122,11 @@ impl Worker {
                 Ok(())
             }
             Err(HandleError::Store(error)) => Err(ServeError::Store(error)),
+            // The connection stays: the next one would let the partition go on.
+            Err(HandleError::Violation(Violation::ContradictsCommitted(_))) => {
+                self.health.standing.contradict(from, partition);
+                Ok(())
+            }
             Err(error @ (HandleError::Violation(_) | HandleError::Limit(_))) => {
                 refuse(from, partition, error, connection);
                 Ok(())
@@ -182,6 +187,9 @@ impl Worker {
         wait_ms: u32,
         reply_slot: ReplySlot,
     ) {
+        if self.health.standing.stops(partition) {
+            return reply_slot.reply(Refusal::NotLeader { leader: None });
+        }
         if !self.has_room_for_ttl_keys(partition, &body) {
             return reply_slot.reply(Refusal::TooManyTtlKeys);
         }

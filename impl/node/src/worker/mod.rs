@@ -15,7 +15,7 @@
 //! `start.rs` starts the workers. `timers.rs` are the replicas' timers, `ttl.rs` expires keys, and
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
-//! `lag.rs` knows whether a follower is far behind. `first_start.rs` lets new replicas wait for their peers.
+//! `lag.rs` knows whether a follower is far behind. `lives.rs` holds back replicas that may not go on.
 //! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
 //! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
@@ -28,11 +28,11 @@ mod compaction;
 pub(crate) mod deferred;
 mod effects;
 mod events;
-mod first_start;
 mod held_appends;
 mod idle;
 mod lag;
 mod leaders;
+mod lives;
 mod moves;
 mod repeated_acks;
 mod scans;
@@ -63,7 +63,6 @@ use balance::Balance;
 use batches::Batches;
 use compaction::CompactionProgress;
 use deferred::{DeferredRequest, DeferredRequests};
-use first_start::FirstStart;
 use idle::PacedTimers;
 use katakv_core::{Input, PARTITIONS, Partition, Refusal, Request, RequestId, Role};
 use katakv_storage::wal::WalHandle;
@@ -99,7 +98,7 @@ struct Worker {
     held_appends: held_appends::HeldAppends,
     repeated_acks: RepeatedAcks,
     timers: PacedTimers,
-    first_start: FirstStart,
+    lives: lives::Lives,
     /// Wakes the worker at the next deadline. It stays registered: a new timer for each iteration would wake
     /// the runtime each time.
     alarm: Pin<Box<Sleep>>,
@@ -157,6 +156,7 @@ impl Worker {
     /// One iteration. It ends early if the worker has to stop.
     fn iterate(&mut self, events: impl Iterator<Item = Event>) -> Result<ControlFlow<()>, ServeError> {
         self.backpressure.begin_iteration();
+        self.follow_standing()?;
         // Messages and synced records are inputs at once, requests join a batch.
         for event in events {
             if let Event::Stop = event {
@@ -307,16 +307,9 @@ impl Worker {
     fn fire_timers(&mut self) -> Result<(), ServeError> {
         let now = Instant::now();
         while let Some((partition, timer)) = self.timers.pop_due(now) {
-            let Some(missing) = self.first_start.waits_for(self.driver.node(partition), now) else {
-                self.handle(partition, Input::Timeout(timer))?;
-                continue;
-            };
-            self.timers.arm(&self.driver, &self.health, partition, timer, now);
-            for peer in missing {
-                self.handle(partition, Input::Connected { peer })?;
-            }
+            self.fire(partition, timer)?;
         }
-        self.first_start.report(&self.driver);
+        self.report_doubts();
         Ok(())
     }
 

@@ -8,6 +8,7 @@ use katakv_client::placement::{IDS_MAX, KnownLayout, Layout, ListedNode, NODES_M
 use katakv_client::wire::{Error, LayoutChange, UpgradeReply};
 use katakv_core::{Group, Index, Input, NodeId, PARTITIONS, Partition, Refusal, Regroup};
 use katakv_platform::{self as platform, Mechanism};
+use rand::Rng;
 
 /// What a worker keeps about moves.
 #[derive(Debug)]
@@ -20,13 +21,11 @@ pub(super) struct Moves {
 }
 
 impl Moves {
-    pub(super) fn new(layout: KnownLayout, node: NodeId) -> Moves {
-        // Two nodes may start at the same moment.
-        let start_id = (platform::unix_time().as_nanos() as u64) << 8 | u64::from(node.0);
+    pub(super) fn new(layout: KnownLayout) -> Moves {
         Moves {
             layout,
             published: Default::default(),
-            start_id,
+            start_id: platform::rng().random(),
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Starts the workers: opens the node, and divides its partitions among several tasks.
 
 use super::compaction::{CompactionProgress, WalUsage};
-use super::first_start::FirstStart;
 use super::leaders::{Leaders, Watchers};
+use super::lives::Lives;
 use super::moves::Moves;
 use super::timers::{Pace, Timers};
 use super::{
@@ -140,6 +140,8 @@ pub(super) fn open(
     let count = inbox.workers();
     let mut outputs = Vec::new();
     let (driver, wal) = Driver::open(&config.data, config.driver(), &mut outputs)?;
+    let links = (inbox.clone(), peer_connections.clone(), layout.clone());
+    health.standing.open(&config, &driver, links)?;
     let usage = Arc::new(WalUsage::new(count, config.checkpoint_bytes, wal.bytes()));
     let mut recorder = match &config.record {
         Some(record) => Recorder::start(record, &config.driver(), &driver)?,
@@ -186,12 +188,12 @@ pub(super) fn open(
         active_transfers: Arc::clone(&active_transfers),
         scans: scans.clone(),
         open_scans: [0; PARTITIONS as usize],
-        first_start: FirstStart::new(&driver, Driver::waits_for_all(&config.data)),
+        lives: Lives::new(&driver),
         driver,
         wal: Arc::clone(&wal),
         events,
         peer_connections: peer_connections.clone(),
-        moves: Moves::new(layout.clone(), config.id),
+        moves: Moves::new(layout.clone()),
         rates: Arc::clone(&rates),
         held_appends: BTreeMap::new(),
         repeated_acks: RepeatedAcks::new(config.timing.heartbeat),

@@ -43,6 +43,7 @@ use crate::ops::http::{self, HttpState, NodeProbe};
 use crate::ops::report_ready;
 use katakv_client::client::{ClientOptions, Cluster, ReadPreference};
 use katakv_client::security;
+use katakv_client::wire::greeting::UPGRADES;
 use katakv_net::accept;
 use katakv_net::admission::Admission;
 use katakv_net::capacity::Capacity;
@@ -65,6 +66,7 @@ use katakv_redis::{Gateway, RedisNodes};
 pub use katakv_redis::{Reads, RedisSettings};
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -189,6 +191,14 @@ async fn run(
     let state = version_file::read(&config.data)?;
     let upgrade = Upgrade::new(config.data.clone(), config.driver().identity(), state);
     tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
+    tasks.spawn(Arc::clone(&health.standing).run());
+    tasks.spawn({
+        let (upgrade, standing) = (Arc::clone(&upgrade), Arc::clone(&health.standing));
+        async move {
+            upgrade.outgrows(UPGRADES).await;
+            standing.names_votes.store(true, Ordering::Relaxed);
+        }
+    });
     let connect = {
         let (own, credentials, inbox) = ((config.cluster, config.id), credentials.clone(), inbox.clone());
         let node = (Arc::clone(&upgrade), Arc::clone(&health), cluster.known.clone());

@@ -25,7 +25,7 @@ pub(crate) struct InitArgs {
     node: NodeArgs,
     #[command(flatten)]
     credentials: CredentialsArgs,
-    /// Begin a new cluster only when all other replicas have said that they are new, too
+    /// Found a new cluster only when all other nodes have said that they are new, too
     ///
     /// Without this, two new nodes begin after five seconds without the third, which may have the data of two lost disks.
     /// Use it wherever a script runs `init` on each empty disk.

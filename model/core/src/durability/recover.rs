@@ -207,6 +207,7 @@ impl<L: Log> Recovery<L> {
             role: Role::Follower { leader: None },
             staged: None,
             moves: Default::default(),
+            lives: Default::default(),
         };
         node.read_members();
         Ok(node)

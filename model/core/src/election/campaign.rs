@@ -48,7 +48,19 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.arm(Timer::Election);
         self.promise_anew(Index::ZERO);
         let epoch = self.node.epoch();
-        self.send(from, Message::Vote { epoch });
+        let vote = match self.node.lives.names_votes && self.rules.names_votes() {
+            true => Message::VoteFor { epoch, last },
+            false => Message::Vote { epoch },
+        };
+        self.send(from, vote);
+    }
+
+    /// A vote for the log that ends at `last`. An earlier life of this replica may have asked for it, in the same epoch.
+    pub(crate) fn on_vote_for(&mut self, from: NodeId, last: EntryId) {
+        match self.rules.counts_vote(last, self.node.log.last()) {
+            true => self.on_vote(from),
+            false => self.remember(from, true, Index::ZERO),
+        }
     }
 
     /// A durable vote in this epoch, from a peer or from this replica's own disk.

@@ -1,52 +1,41 @@
-//! A replica that restarts asks its peers what it had promised to them.
+//! A replica that starts doubts its disk, until the members have said what it had promised to them.
 //!
-//! A disk can go back to an earlier state: somebody restores yesterday's copy of a directory or of a volume, or
-//! a disk loses writes that it had reported as synced. The replica then lacks votes and acknowledgements that
-//! others count on. It cannot see that by itself, because an earlier state looks like any other. But its peers
-//! remember what it had promised to them.
+//! A disk can go back to an earlier state: somebody restores yesterday's copy of a volume, or a disk loses writes that it
+//! had reported as synced. An earlier state looks like any other, but the peers remember.
 //!
 //! ```text
 //!   n2 had acknowledged e1:9 to n0. It restarts, and its log ends at e1:7.
 //!
 //!   n2 → n0   Restarted
 //!   n0 → n2   Promised: durable up to e1:9; my log ends at e1:12
-//!   n2        does not have e1:9. It is a learner from now on, as after a lost disk.
+//!   n2        does not have e1:9. Its next life begins.
 //! ```
 //!
-//! - Until both peers have answered, the replica promises nothing: it does not vote, campaign, acknowledge or
-//!   confirm. It does follow its leader and extend its log.
-//! - It compares each answer with what it *found* on its disk. What it has learned since proves nothing.
-//! - A promise counts only in its epoch. A replica that is in a later epoch may have truncated what it had
-//!   acknowledged before.
-//! - A peer may be down. After [`Limits::recall_attempts`](crate::Limits::recall_attempts) election timeouts the
-//!   replica goes on without its answer. It asks again when the peer connects, and may become a learner then. By
-//!   now the answer may be about promises that it has made since, so these count as well.
-//!
-//! A learner asks as well: its disk may have gone back to a state from before its promotion. It cannot say which of the
-//! promises it made after that, so the first answer begins another rebuild, whatever it says. Until then it reports
-//! nothing about its disk, and no entry promotes it.
-//!
-//! **The id of such a rebuild is new.** It is the last entry in the log of the peer that has answered, or in its own if
-//! that goes further. The promotion that follows is a later entry, and both peers have it on their disks
-//! before it makes the replica a voter. So when the replica forgets something once more, the logs of both
-//! peers end later than this time.
-//!
-//! Peers keep promises in memory. What remains undetected is listed in `specs/rebuild.md`.
+//! - In doubt, the replica follows its leader and promises nothing.
+//! - **The doubt survives a restart.** Each start asks again, and what the replica has stored in between excuses nothing:
+//!   see [`keeps`].
+//! - **Only members end it.** The replica asks those of its log, those that an answer names, and whoever sends it a message.
+//!   A learner may have forgotten who the members are, so it does not answer.
+//! - A member may be down. Once a quorum has answered, the replica waits for
+//!   [`Limits::recall_attempts`](crate::Limits::recall_attempts) election timeouts, and then goes on. It asks again when
+//!   the peer connects, and may begin another life then.
+//! - A learner's disk may have gone back to before its promotion. So the first answer begins another life, whatever it says.
 //!
 //! An answer must include every promise that has arrived. So the caller must not deliver a message that the
 //! replica has sent before its restart after the question that it has sent since. A node does this by closing
 //! a peer's older connection when the peer opens a new one.
 
-use crate::life::promotion::rebuild_id_after;
+use crate::election::campaign::insert;
 use crate::step::Step;
 use crate::{
-    Branch, Config, EntryId, Epoch, EpochHistory, HardState, Index, Log, Membership, Message, Node, NodeId,
-    Promise, REPLICAS, Rules, Store, Timer,
+    Branch, Config, EntryId, EpochHistory, HardState, Index, Log, Members, Message, Node, NodeId, Promise,
+    REPLICAS, Rules, Store, Timer,
 };
 use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-/// What a replica has found on its disk, until both peers have said what it had promised to them.
+/// What a replica has found on its disk, until the members have said what it had promised to them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Recall {
     /// Of a new replica: what it may have had, by the answers so far.
@@ -60,6 +49,12 @@ pub(crate) struct Recall {
     /// Where members change: for everybody else whom it asks, whether the answer is missing.
     #[serde(default, with = "crate::vocabulary::in_text")]
     others: BTreeMap<NodeId, bool>,
+    /// Who has answered as a member, in order.
+    #[serde(default, with = "crate::vocabulary::in_text")]
+    witnesses: Vec<NodeId>,
+    /// The end of the freshest log that an answer has named, with the members of that log.
+    #[serde(default, with = "crate::vocabulary::in_text")]
+    freshest: Option<(EntryId, Members)>,
 }
 
 impl Recall {
@@ -71,6 +66,8 @@ impl Recall {
             unanswered: [true; REPLICAS - 1],
             attempts: 0,
             others: BTreeMap::new(),
+            witnesses: Vec::new(),
+            freshest: None,
         })
     }
 
@@ -88,22 +85,28 @@ impl Recall {
 
     /// Renames the members. `exchanged`: the peers change places.
     pub(crate) fn rename_nodes(&mut self, name: impl Fn(NodeId) -> NodeId, exchanged: bool) {
-        self.hard.vote = self.hard.vote.map(name);
+        self.hard.vote = self.hard.vote.map(&name);
+        self.witnesses.iter_mut().for_each(|peer| *peer = name(*peer));
+        self.witnesses.sort();
         if exchanged {
             self.unanswered.reverse();
         }
     }
 }
 
-/// Whether a replica with this state and the log `epoch_at` keeps a promise.
-fn keeps(promise: &Promise, hard: &HardState, epoch_at: impl Fn(Index) -> Option<Epoch>) -> bool {
-    if promise.epoch != hard.epoch {
-        return promise.epoch < hard.epoch;
-    }
-    // With any vote on its disk it cannot vote again.
-    let has_vote = !promise.voted || hard.vote.is_some();
+/// Whether a replica with this state and this log keeps a promise.
+///
+/// A vote binds only in its epoch. An acknowledged entry may be committed, so no later epoch excuses its loss. Only an
+/// entry of a later epoch does: its leader had all that was committed.
+fn keeps<R: Rules + ?Sized>(rules: &R, promise: &Promise, hard: &HardState, log: &EpochHistory) -> bool {
     let durable = promise.durable;
-    has_vote && epoch_at(durable.index) == Some(durable.epoch)
+    let has_entries = log.epoch_at(durable.index) == Some(durable.epoch) || log.last().epoch > durable.epoch;
+    match promise.epoch.cmp(&hard.epoch) {
+        Ordering::Less => has_entries || !rules.acknowledgements_outlast_epoch(),
+        // With any vote on its disk it cannot vote again.
+        Ordering::Equal => has_entries && (!promise.voted || hard.vote.is_some()),
+        Ordering::Greater => false,
+    }
 }
 
 impl<L, S> Node<L, S> {
@@ -131,12 +134,23 @@ impl<L, S> Node<L, S> {
     }
 }
 
-impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// Whether this replica votes, campaigns, acknowledges entries and confirms leaders.
-    pub(crate) fn may_promise(&self) -> bool {
-        self.rules.is_voter(self.node.membership()) && self.has_recalled()
+impl<L: Log, S> Node<L, S> {
+    /// Whether the next election timeout brings it nearer to going on without an answer. That takes a quorum of answers, among
+    /// the members of the freshest log that it knows of.
+    #[doc(hidden)]
+    pub fn waits_out<R: Rules + ?Sized>(&self, rules: &R) -> bool {
+        self.recall.as_ref().is_some_and(|recall| {
+            let fresher = recall.freshest.filter(|(last, _)| *last >= self.log.last());
+            let members = fresher.map_or(self.members(), |(_, members)| members);
+            let has_quorum =
+                members.quorum(|member| member == self.id() || recall.witnesses.contains(&member));
+            let is_alone = self.config.peers.iter().all(|peer| self.asks(*peer));
+            rules.waits_out(has_quorum, self.is_new() && is_alone)
+        })
     }
+}
 
+impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Whether it knows what it had promised before it restarted, or has waited long enough.
     pub(crate) fn has_recalled(&self) -> bool {
         let recall = self.node.recall.as_ref().filter(|_| self.node.is_recalling());
@@ -173,7 +187,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// An election timeout has passed, and answers are missing.
     pub(crate) fn ask_again(&mut self) {
         self.rules.reached(Branch::AskedAgain);
-        let counts = !self.is_new_and_alone();
+        let counts = self.node.waits_out(self.rules);
         if let Some(recall) = &mut self.node.recall {
             recall.attempts = recall.attempts.saturating_add(counts.into());
         }
@@ -191,10 +205,15 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             && self.node.config.limits.recall_attempts > 0
         {
             let epoch = self.node.epoch();
-            self.node.promise_mut(peer).add(Promise {
+            let durable = EntryId::new(of, durable);
+            let known = self.node.promise_mut(peer);
+            if known.epoch < epoch && !self.rules.acknowledgements_outlast_epoch() {
+                *known = Promise::default();
+            }
+            known.add(Promise {
                 epoch,
                 voted,
-                durable: EntryId::new(of, durable),
+                durable,
             });
         }
     }
@@ -215,11 +234,12 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// A peer has restarted.
+    /// A peer has restarted. A dismissed replica names its successors, although it is a learner.
     pub(crate) fn on_restarted(&mut self, from: NodeId) {
         let (epoch, promise) = (self.node.epoch(), self.node.promise_of(from));
-        let last = self.node.log.last();
-        let answer = match self.node.group().map(|group| group.members) {
+        let (last, members) = (self.node.log.last(), self.node.group().map(|group| group.members));
+        let is_dismissed = self.node.is_vacant() && members.is_some();
+        let answer = match members {
             Some(members) => Message::PromisedAmong {
                 epoch,
                 promise,
@@ -228,36 +248,52 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             },
             None => Message::Promised { epoch, promise, last },
         };
-        self.send(from, answer);
+        if is_dismissed || self.rules.is_witness(self.node.membership()) {
+            self.send(from, answer);
+        }
     }
 
-    /// A peer whose log ends at `last` says what this replica had promised to it.
-    pub(crate) fn on_promised(&mut self, from: NodeId, promise: Promise, last: EntryId) {
-        let (is_voter, is_recalling) = (self.node.membership().is_voter(), self.node.is_recalling());
-        let keeps_now = keeps(&promise, &self.node.hard, |index| self.node.log.epoch_at(index));
-        let Some(recall) = &self.node.recall else {
+    /// A peer whose log ends at `last`, and has these `members`, says what this replica had promised to it.
+    pub(crate) fn on_promised(
+        &mut self,
+        from: NodeId,
+        promise: Promise,
+        last: EntryId,
+        members: Option<Members>,
+    ) {
+        let node = &*self.node;
+        let Some(recall) = &node.recall else {
             return self.rules.reached(Branch::RecalledAlready);
         };
-        let has_kept = match promise.epoch > recall.hard.epoch && !is_recalling {
-            // From an epoch that it has forgotten, or from one that began since.
-            true => keeps_now,
-            false => keeps(&promise, &recall.hard, |index| recall.log.epoch_at(index)),
+        // It is compared with what was found on the disk, unless it may be of an epoch that has begun since.
+        let has_kept = match promise.epoch > recall.hard.epoch && !node.is_recalling() {
+            true => keeps(
+                self.rules,
+                &promise,
+                &node.hard,
+                &node.log.epoch_history(node.log.last().index),
+            ),
+            false => keeps(self.rules, &promise, &recall.hard, &recall.log),
         };
         // A learner may lack promises that this peer does not know of.
-        if !is_voter || !has_kept {
-            return self.rebuild_itself(last);
+        if !node.membership().is_voter() || !has_kept {
+            return self.has_forgotten(last);
         }
-        self.answered(from);
+        self.answered(from, last, members);
         self.end_recall();
     }
 
-    pub(super) fn answered(&mut self, peer: NodeId) {
+    pub(super) fn answered(&mut self, peer: NodeId, last: EntryId, members: Option<Members>) {
         if let Some(recall) = &mut self.node.recall {
             if let Some(place) = self.node.config.place_of(peer) {
                 recall.unanswered[place] = false;
             }
             if self.node.moves.start_id.is_some() || recall.others.contains_key(&peer) {
                 recall.others.insert(peer, false);
+            }
+            if members.is_none_or(|members| members.contains(peer)) {
+                insert(&mut recall.witnesses, peer);
+                recall.freshest = recall.freshest.max(members.map(|members| (last, members)));
             }
         }
     }
@@ -267,21 +303,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.node.recall.take_if(|recall| recall.missing() == 0);
     }
 
-    /// The disk has gone back: the replica lacks a promise, or may lack one. It becomes a learner with the log that it
-    /// has. The entries in it are real, and a learner may begin with any of them.
-    pub(super) fn rebuild_itself(&mut self, last_of_peer: EntryId) {
+    /// The replica lacks a promise, or may lack one.
+    pub(super) fn has_forgotten(&mut self, last_of_peer: EntryId) {
         self.rules.reached(Branch::PromiseForgotten);
-        self.become_learner(last_of_peer);
-    }
-
-    /// Begins a rebuild of its own, when a peer's log ends at `last_of_peer`.
-    pub(crate) fn become_learner(&mut self, last_of_peer: EntryId) {
-        self.follow(None);
-        // Held votes and acknowledgements must not be sent: a learner makes no promises.
-        self.node.sync_queue.forget_held();
-        let rebuild_id = rebuild_id_after(last_of_peer.max(self.node.log.last()), self.node.start_id());
-        self.node.hard.membership = Membership::Learner { rebuild_id };
-        self.persist_hard();
-        self.node.recall = None;
+        self.begin_life(last_of_peer);
     }
 }

@@ -1,18 +1,16 @@
-//! A replica whose disk is empty finds out whether its cluster is new, too.
+//! The doubt of a replica whose disk is empty: the disk is a new one, or a lost one.
 //!
-//! An empty disk is a new one or a lost one, and whoever has started the replica may be wrong about that. If the peers
-//! have restarted, they do not remember its promises either (`recall.rs`). But they have their logs.
+//! If the peers have restarted, they do not remember its promises (`doubt.rs`). But they have their logs.
 //!
-//! - A new replica asks its peers, as every replica that starts. It takes nothing else from a peer that has not answered,
-//!   and nothing from anybody while it waits. So its disk stays empty, and after a crash it is new again.
-//! - **If a peer has an entry, the cluster has begun.** The replica becomes a learner, as after `katakv rebuild`.
+//! - A new replica takes nothing else from a peer that has not answered, and nothing from anybody while it waits. So its disk
+//!   stays empty, and after a crash it is new again.
+//! - **Any sign that the partition has begun makes it a learner**: a peer's entry, a peer's group, or the word of its node.
 //! - Otherwise it has acknowledged nothing that counts. It may have voted, but in no later epoch than its peers are in: a
 //!   candidate syncs its epoch before it asks. So it enters the latest of these, with its vote spent.
-//! - A cluster may begin with two replicas. So after [`Limits::recall_attempts`](crate::Limits::recall_attempts) election
-//!   timeouts one answer is enough. That is wrong if both disks are lost ones, and the third replica is away. A caller
-//!   that would rather wait gives a new replica no timeouts.
+//! - To go on without an answer is wrong if two disks are lost ones. So it gets no election timeouts unless its node allows
+//!   that (`founding.rs`).
 //!
-//! A new cluster cannot end up with two learners: an entry needs a leader, and that leader and its voter are not new.
+//! A new partition cannot end up with two learners: an entry needs a leader, and that leader and its voter are not new.
 
 use crate::step::Step;
 use crate::{EntryId, Epoch, HardState, Log, Message, Node, NodeId, Rules, Store};
@@ -25,7 +23,7 @@ impl<L, S> Node<L, S> {
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    fn is_new(&self) -> bool {
+    pub(super) fn is_new(&self) -> bool {
         self.node.is_new() && self.rules.doubts_empty_disk()
     }
 
@@ -45,7 +43,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             // A dismissed peer has an empty log, too, but it knows of a group.
             Message::Promised { epoch, last, .. } | Message::PromisedAmong { epoch, last, .. } => {
                 self.enter_epoch(epoch);
-                self.rebuild_itself(last);
+                self.has_forgotten(last);
             }
             // It has gone on without this peer, and its timer does not ask any more.
             _ if !self.node.is_recalling() => self.on_connected(from),
@@ -57,14 +55,16 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if let Some(recall) = &mut self.node.recall {
             recall.hard.epoch = recall.hard.epoch.max(epoch);
         }
-        self.answered(from);
+        self.answered(from, EntryId::ZERO, None);
         self.begin_if_new();
         self.end_recall();
     }
 
-    /// Whether it is new and no peer has answered. Then no time is long enough: alone it could not begin anyway.
-    pub(crate) fn is_new_and_alone(&self) -> bool {
-        self.is_new() && self.node.config.peers.iter().all(|peer| self.node.asks(*peer))
+    /// The node knows that its cluster had begun without this disk.
+    pub(crate) fn on_begun(&mut self) {
+        if self.is_new() {
+            self.has_forgotten(EntryId::ZERO);
+        }
     }
 
     /// If it is new and waits no longer, it enters the latest epoch of which it has heard.

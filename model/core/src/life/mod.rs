@@ -1,3 +1,74 @@
+//! May this replica count? One rule answers that. `specs/rebuild.md` has the argument.
+//!
+//! **A replica votes, campaigns, acknowledges and confirms only in a *life* of which it has forgotten nothing.** Whatever
+//! may have made it forget ends the life. The next one begins as a learner, with an id that never comes again, and counts
+//! once an entry with that id is committed.
+//!
+//! ```text
+//!                        the members say that it lacks nothing
+//!   start --> in doubt ------------------------------------------> voter
+//!                |                                                 |   ^
+//!                | it lacks something                    dismissed |   | an entry with its id is committed
+//!                v                                                 |   |
+//!             learner <--------------------------------------------+   |
+//!       (also: rebuilt, or a newcomer) --------------------------------+
+//! ```
+//!
+//! - this file: the rule ([`Step::may_promise`]), and the one way into the next life ([`Step::begin_life`])
+//! - `doubt.rs`: a replica that starts asks the members what it had promised; `empty_disk.rs`: if it has no record
+//! - `promotion.rs`: how a learner becomes a voter
+//! - `founding.rs`: the first life. A node decides once whether it founds its cluster, and tells foundings apart
+//! - `faults.rs`: the faults that all of this survives
+
 pub(crate) mod doubt;
 mod empty_disk;
+pub(crate) mod faults;
+pub(crate) mod founding;
 pub(crate) mod promotion;
+
+use crate::step::Step;
+use crate::{EntryId, Log, Membership, Node, Rules, Store};
+use serde::{Deserialize, Serialize};
+
+/// What the caller has given a replica for its lives, since it started.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Lives {
+    /// The id of its next life. The ids of one start count up from a random number.
+    pub(crate) next_id: Option<u64>,
+    /// Whether its peers understand a vote that names a log.
+    pub(crate) names_votes: bool,
+}
+
+impl<L: Log, S> Node<L, S> {
+    /// An id for a caller that gives no random number: the later of two ends of logs. Three fixed peers all have the
+    /// promotion that follows, so no later life of a voter gets the same id. Where members change, that is not enough.
+    fn id_by_logs(&self, last_of_peer: EntryId) -> u64 {
+        let last = last_of_peer.max(self.log.last());
+        let of_log = (last.epoch.0 << 40).wrapping_add(last.index.0);
+        of_log.wrapping_add(self.start_id().unwrap_or(0))
+    }
+}
+
+impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
+    /// Whether this replica votes, campaigns, acknowledges entries and confirms leaders.
+    pub(crate) fn may_promise(&self) -> bool {
+        self.rules.is_voter(self.node.membership()) && self.has_recalled()
+    }
+
+    /// Ends its life, and begins the next one as a learner. The log stays: its entries are real, and a learner may begin with
+    /// any of them. `last_of_peer` is the latest entry that a peer has named.
+    pub(crate) fn begin_life(&mut self, last_of_peer: EntryId) {
+        self.follow(None);
+        // Held votes and acknowledgements are promises of the life that ends.
+        self.node.sync_queue.forget_held();
+        let unused = self.node.lives.next_id;
+        let id = self.rules.life_id(unused, self.node.id_by_logs(last_of_peer));
+        // 0 stands for no rebuild.
+        self.node.lives.next_id = unused.map(|id| id.max(1).wrapping_add(1));
+        self.node.hard.membership = Membership::Learner {
+            rebuild_id: id.max(1),
+        };
+        self.persist_hard();
+        self.node.recall = None;
+    }
+}

@@ -1,19 +1,8 @@
-//! How a replica that has lost its disk becomes a voter again.
+//! How a learner becomes a voter. It joins as a new server would (thesis, §4.2.1).
 //!
-//! It joins as a new server would (thesis, §4.2.1). To ask its peers what it had promised would not be safe:
-//! their answers may be older than its promises (Michael et al. 2017, *Recovering Shared Objects Without
-//! Stable Storage*).
-//!
-//! The replica begins with an empty disk, as a *learner* with a *rebuild id* of its own. A learner takes
-//! entries and snapshots, and reports how far it is. It does not vote or campaign, and its copies do not
-//! count. Once its leader hears of it, the leader appends a promotion: an entry `E` that names the rebuild
-//! id. **The learner becomes a voter when `E` is committed in its log.** What it promises from then on is
-//! held until `E` is on its disk.
-//!
-//! `specs/rebuild.md` says why this is safe. Only a learner's messages carry a rebuild id, so no other replica has
-//! to know who is being rebuilt.
-//!
-//! Only one replica may be rebuilt at a time: a second loss would take the second of three copies.
+//! A learner takes entries and snapshots, and reports how far it is. Its messages carry the id of its life, the *rebuild id*.
+//! Once its leader hears of it, the leader appends a promotion: an entry `E` that names this id. **The learner becomes a
+//! voter when `E` is committed in its log.** What it promises from then on is held until `E` is on its disk.
 
 use crate::step::Step;
 use crate::{Branch, EntryId, HardState, Index, Log, Membership, NodeId, Payload, Record, Rules, Store};
@@ -30,13 +19,6 @@ pub fn rebuild(rebuild_id: u64) -> Record {
     }
 }
 
-/// The id of a rebuild that a replica begins by itself, when no log that it knows goes beyond `last` (see
-/// `recall.rs`). Ids of `katakv rebuild` are random, so they differ from it.
-pub(crate) fn rebuild_id_after(last: EntryId, start_id: Option<u64>) -> u64 {
-    let of_log = (last.epoch.0 << 40).wrapping_add(last.index.0);
-    of_log.wrapping_add(start_id.unwrap_or(0)).max(1)
-}
-
 /// The first entry after `after` that promotes the learner of this rebuild.
 pub(crate) fn promotion(log: &impl Log, rebuild_id: u64, after: Index) -> Option<Index> {
     let after = after.max(log.compacted().index);
@@ -48,6 +30,24 @@ pub(crate) fn promotion(log: &impl Log, rebuild_id: u64, after: Index) -> Option
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
+    /// The leader has committed up to `commit`. If that includes its promotion, a learner becomes a voter, unless it
+    /// has restarted and still asks: it may have been a voter before.
+    pub(crate) fn commit_to(&mut self, commit: Index) {
+        let known = self.node.commit;
+        self.node.commit = known.max(commit);
+        if let Membership::Learner { rebuild_id } = self.node.membership()
+            && self.has_recalled()
+            && let Some(promoted_at) = promotion(&self.node.log, rebuild_id, known)
+            && self.rules.promotes(promoted_at, self.node.commit)
+        {
+            self.rules.reached(Branch::LearnerPromoted);
+            self.node.hard.membership = Membership::Rebuilt { rebuild_id };
+            // It may have voted in this epoch before it was rebuilt. Now it cannot vote in it again.
+            self.node.hard.vote = self.node.hard.vote.or(self.node.leader());
+            self.persist_hard();
+        }
+    }
+
     /// A learner has the leader's log up to `reached`. This may be late: it may be a voter by now.
     pub(crate) fn on_learner_appended(&mut self, from: NodeId, rebuild_id: u64, reached: Index) {
         if self.node.progress_of(from).is_none() {

@@ -52,7 +52,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// A replica without any record becomes vacant. It has never promised anything.
     pub(crate) fn join(&mut self, start_id: u64) {
         self.node.allow_moves(start_id);
-        self.become_learner(EntryId::ZERO);
+        self.begin_life(EntryId::ZERO);
         self.persist_base(nothing(None));
     }
 
@@ -94,7 +94,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if self.node.is_vacant() || !self.rules.obeys_dismissal(self.node.log.last(), at) {
             return self.rules.reached(Branch::DismissalLate);
         }
-        self.become_learner(at);
+        self.begin_life(at);
         let group = Group {
             at: at.index,
             members,

@@ -167,10 +167,10 @@ impl<L: Log, S> Node<L, S> {
     /// Lets a replica that has just started take part in moves: it takes messages from nodes that its log does not name. All
     /// replicas of the partition need this, at each start.
     ///
-    /// `start_id` becomes a part of each rebuild id that it chooses. It should be random, or the time in nanoseconds: where
-    /// members change, the end of a peer's log is not enough to make such an id new.
+    /// `start_id` must be random. The ids of its next lives count up from it, and none may come twice in a partition.
     pub fn allow_moves(&mut self, start_id: u64) {
         self.moves.start_id = Some(start_id);
+        self.lives.next_id = Some(start_id);
         self.read_members();
     }
 

@@ -42,6 +42,12 @@ pub enum Regroup {
         /// As there.
         start_id: u64,
     },
+    /// A random number for the ids of its next lives, as from [`Node::allow_moves`], for a replica that takes no part in moves.
+    Seed(u64),
+    /// Every replica of the partition understands [`Message::VoteFor`](crate::Message::VoteFor). This is needed at each start.
+    NameVotes,
+    /// The cluster had begun without this disk. If the replica is still [new](Node::is_new), it becomes a learner.
+    Begun,
 }
 
 impl<L, S> Node<L, S> {
@@ -57,6 +63,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         match wish {
             Regroup::Allow { start_id } => self.node.allow_moves(start_id),
             Regroup::Join { start_id } if self.node.hard == HardState::default() => self.join(start_id),
+            Regroup::Seed(random) => self.node.lives.next_id = Some(random),
+            Regroup::NameVotes => self.node.lives.names_votes = true,
+            Regroup::Begun => self.on_begun(),
             _ if !self.may_regroup() => {}
             Regroup::Move { from, to } => {
                 let is_joint = false;
@@ -130,6 +139,9 @@ impl fmt::Display for Regroup {
             Regroup::Move { from, to } => write!(f, "move from {from} to {to}"),
             Regroup::Allow { .. } => f.write_str("take part in moves"),
             Regroup::Join { .. } => f.write_str("wait for a leader"),
+            Regroup::Seed(_) => f.write_str("take a random number"),
+            Regroup::NameVotes => f.write_str("name the log in each vote"),
+            Regroup::Begun => f.write_str("believe that the cluster has begun"),
             Regroup::Undo => f.write_str("undo the move"),
             Regroup::Note(note) => write!(f, "keep a note of {} bytes", note.len()),
         }

@@ -1,6 +1,5 @@
 //! The follower's side of replication (Raft §5.3).
 
-use crate::life::promotion::promotion;
 use crate::replication::log::last_up_to_epoch;
 use crate::step::Step;
 use crate::{
@@ -39,24 +38,6 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.commit_to(self.rules.follower_commit(commit, matched));
         self.remember(from, true, durable.min(matched));
         self.acknowledge(from, epoch, matched);
-    }
-
-    /// The leader has committed up to `commit`. If that includes its promotion, a learner becomes a voter, unless it
-    /// has restarted and still asks: it may have been a voter before.
-    pub(crate) fn commit_to(&mut self, commit: Index) {
-        let known = self.node.commit;
-        self.node.commit = known.max(commit);
-        if let Membership::Learner { rebuild_id } = self.node.membership()
-            && self.has_recalled()
-            && let Some(promoted_at) = promotion(&self.node.log, rebuild_id, known)
-            && self.rules.promotes(promoted_at, self.node.commit)
-        {
-            self.rules.reached(Branch::LearnerPromoted);
-            self.node.hard.membership = Membership::Rebuilt { rebuild_id };
-            // It may have voted in this epoch before it was rebuilt. Now it cannot vote in it again.
-            self.node.hard.vote = self.node.hard.vote.or(self.node.leader());
-            self.persist_hard();
-        }
     }
 
     /// Tells the leader that this log is equal to its own up to `matched`.

@@ -80,8 +80,8 @@ pub struct Limits {
     pub clients_max: u32,
     /// How many keys one entry expires at most. Replicas may differ: the entry names the number.
     pub expired_max: u32,
-    /// For how many election timeouts a restarted replica waits to hear from its peers what it had promised to
-    /// them; 0 to never ask. Without it, a disk that has gone back to an earlier state is not noticed.
+    /// For how many election timeouts a restarted replica waits to hear from the other peers what it had promised to
+    /// them, once a quorum has answered; 0 to never ask. Without it, a disk that has gone back to an earlier state is not noticed.
     pub recall_attempts: u32,
 }
 

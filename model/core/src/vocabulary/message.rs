@@ -146,6 +146,13 @@ pub enum Message {
         /// The members as of that entry.
         members: Members,
     },
+    /// `Vote`, with the log that it is for. It is sent after [`Regroup::NameVotes`](crate::Regroup::NameVotes).
+    VoteFor {
+        /// The epoch of the election.
+        epoch: Epoch,
+        /// The last entry that the request has named.
+        last: EntryId,
+    },
 }
 
 impl Message {
@@ -154,6 +161,7 @@ impl Message {
         match self {
             Message::RequestVote { epoch, .. }
             | Message::Vote { epoch }
+            | Message::VoteFor { epoch, .. }
             | Message::Append { epoch, .. }
             | Message::Appended { epoch, .. }
             | Message::Rejected { epoch, .. }
@@ -194,6 +202,7 @@ impl fmt::Display for Message {
             Message::PreVoted { .. } => write!(f, "PreVoted {epoch}"),
             Message::RequestVote { last, .. } => write!(f, "RequestVote {epoch} last {last}"),
             Message::Vote { .. } => write!(f, "Vote {epoch}"),
+            Message::VoteFor { last, .. } => write!(f, "Vote {epoch} for {last}"),
             Message::Append {
                 prev,
                 commit,

@@ -11,19 +11,18 @@ pub struct Promise {
     pub epoch: Epoch,
     /// Whether it voted in that epoch, as far as the peer knows.
     pub voted: bool,
-    /// Its log had the entries of the epoch's leader up to this one.
+    /// The highest entry that its disk had, in that epoch or an earlier one.
     pub durable: EntryId,
 }
 
 impl Promise {
-    /// Adds a later one.
+    /// Adds one of the same epoch or a later one.
     pub(crate) fn add(&mut self, later: Promise) {
-        if later.epoch > self.epoch {
-            *self = later;
-        } else if later.epoch == self.epoch {
-            self.voted |= later.voted;
-            self.durable = self.durable.max(later.durable);
-        }
+        *self = Promise {
+            voted: later.voted || (self.voted && self.epoch == later.epoch),
+            durable: self.durable.max(later.durable),
+            ..later
+        };
     }
 }
 

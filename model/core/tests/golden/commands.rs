@@ -219,6 +219,15 @@ pub enum Command {
     /// A replica is told to begin as a vacant one.
     Join(Name),
 
+    /// A replica gets a random number for the ids of its lives: `seed n2 70`.
+    Seed(Name, u64),
+
+    /// All replicas are told that a vote may name a log.
+    NameVotes,
+
+    /// A replica is told that its cluster has begun without its disk.
+    Begun(Name),
+
     /// Asks a leader for a move: `move n0 from=n2 to=n3`.
     Move {
         at: Name,

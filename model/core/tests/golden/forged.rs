@@ -22,6 +22,10 @@ impl FromStr for Forged {
                 last: last.parse::<Id>()?.0,
             },
             ["Vote", of] => Message::Vote { epoch: epoch(of)? },
+            ["Vote", of, "for", last] => Message::VoteFor {
+                epoch: epoch(of)?,
+                last: last.parse::<Id>()?.0,
+            },
             [
                 "Append",
                 of,

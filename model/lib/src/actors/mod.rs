@@ -27,7 +27,7 @@ use crate::search::stateright_model::{SystemModel, listed, picture};
 use crate::transitions::action::Action;
 use crate::transitions::perform::Transition;
 use crate::transitions::step::Step;
-use crate::transitions::system::{MEMBERS, NEWCOMER, System};
+use crate::transitions::system::{MEMBERS, System};
 use crate::world::client::CLIENT;
 use crate::world::ledger::Ledger;
 use crate::world::network::NetworkKind;
@@ -70,9 +70,9 @@ impl Actors {
             router,
             ..
         } = system.empty();
-        let count = match system.scope.moves {
-            0 => MEMBERS.len() + usize::from(client.is_some()) + usize::from(router.is_some()),
-            _ => usize::from(NEWCOMER.0) + 1,
+        let count = match system.scope.newcomers().last() {
+            None => MEMBERS.len() + usize::from(client.is_some()) + usize::from(router.is_some()),
+            Some(last) => usize::from(last.0) + 1,
         };
         let inner = ActorModel::new((), ledger)
             .actors((0..count).map(|_| Process(Arc::clone(&system))))
@@ -145,15 +145,15 @@ impl Actors {
 
     fn view(&self, actors: &ProcessStates) -> State {
         let process = |node: NodeId| actors.actor_states.get(usize::from(node.0)).map(|state| &**state);
+        let replica = |node| match process(node) {
+            Some(ProcessState::Replica(step)) => Arc::clone(&step.replica),
+            _ => unreachable!("{node} is a replica"),
+        };
+        let mut newcomers = self.system.scope.newcomers().map(replica);
         State {
-            replicas: MEMBERS.map(|member| match process(member) {
-                Some(ProcessState::Replica(step)) => Arc::clone(&step.replica),
-                _ => unreachable!("the members are replicas"),
-            }),
-            newcomer: match process(NEWCOMER) {
-                Some(ProcessState::Replica(step)) => Some(Arc::clone(&step.replica)),
-                _ => None,
-            },
+            replicas: MEMBERS.map(replica),
+            newcomer: newcomers.next(),
+            further: newcomers.collect(),
             network: network::from_stateright(&self.system, &actors.network),
             ledger: Arc::clone(&actors.history),
             client: match process(CLIENT) {

@@ -4,7 +4,7 @@ use super::recorded::{RecordedStep, short};
 use crate::trace::records::{joined, node_name};
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
-use crate::transitions::system::{MEMBERS, NEWCOMER, System};
+use crate::transitions::system::{NODES, System};
 use crate::world::client::CLIENT;
 use crate::world::network::{Envelope, Msg, NetworkKind};
 use katakv_core::{Effect, Input, Message, NodeId};
@@ -96,11 +96,7 @@ impl SentMessages {
     /// Those of real nodes.
     pub(super) fn between(members: &[NodeId]) -> SentMessages {
         SentMessages {
-            lanes: MEMBERS
-                .into_iter()
-                .chain([NEWCOMER])
-                .zip(members.iter().copied())
-                .collect(),
+            lanes: NODES.into_iter().zip(members.iter().copied()).collect(),
             ..SentMessages::new(NetworkKind::Ordered)
         }
     }

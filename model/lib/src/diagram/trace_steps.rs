@@ -8,7 +8,7 @@ use crate::trace::state_table::{ROWS, StateTable};
 use crate::trace::{ReplayError, Trace};
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
-use crate::transitions::system::{MEMBERS, NEWCOMER, System};
+use crate::transitions::system::{NODES, System};
 use crate::world::client::CLIENT;
 use crate::world::ledger::Ack;
 use crate::world::state::State;
@@ -84,7 +84,7 @@ impl BandRole {
 impl TraceSteps {
     /// The lanes of the replicas, from the left. Each has the id that the model has there.
     pub(super) fn lanes(&self) -> impl Iterator<Item = NodeId> + use<> {
-        MEMBERS.into_iter().chain([NEWCOMER]).take(self.members.len())
+        NODES.into_iter().take(self.members.len())
     }
 
     /// Prepares `trace`.

@@ -18,6 +18,10 @@ mod snapshots;
 mod votes;
 mod writes;
 
+#[doc(hidden)]
+pub use recalls::former::Former;
+pub(crate) use recalls::former::RULES_OF_0_2_0;
+
 use crate::search::recoverability;
 use crate::world::replica::DynRules;
 
@@ -128,6 +132,12 @@ pub const ALL: &[Mutant] = &[
     recalls::rebuild_id_used_again::MUTANT,
     recalls::empty_disks::INIT_IS_BELIEVED,
     recalls::empty_disks::EMPTY_DISK_VOTES_AGAIN,
+    recalls::former::LEARNER_IS_A_WITNESS,
+    recalls::former::FOUNDERS_BEGIN_AGAIN,
+    recalls::former::LATER_EPOCH_EXCUSES,
+    recalls::former::LIFE_ID_FROM_LOGS,
+    recalls::former::OLD_VOTE_COUNTS,
+    RULES_OF_0_2_0,
     moves::quorums::OLD_GROUP_ELECTS,
     moves::quorums::NEW_GROUP_ELECTS,
     moves::quorums::NEW_GROUP_COMMITS,

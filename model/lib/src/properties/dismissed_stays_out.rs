@@ -53,13 +53,14 @@ fn disturbs(step: &Step<'_>) -> bool {
 
 /// A voter is dismissed, although the last committed group has it, and its own log shows that.
 fn leaves_unasked(step: &Step<'_>) -> bool {
-    let Some((_, to, Message::Dismissed { .. })) = step.delivered() else {
+    let Some((from, to, Message::Dismissed { at, members, .. })) = step.delivered() else {
         return false;
     };
     let own = step.before.replica(to).node();
-    let last = nodes(step.before)
-        .filter_map(MemNode::committed_group)
-        .max_by_key(|group| group.at);
-    let is_member = last.is_none_or(|group| group.members.counts(to) && own.log().last().index >= group.at);
+    let committed = nodes(step.before).filter_map(MemNode::committed_group);
+    // Perhaps only the sender knew that its group is committed.
+    let forgotten = (step.before.ledger.has_lost_disk(from)).then_some((at.index, *members));
+    let last = (committed.map(|group| (group.at, group.members)).chain(forgotten)).max_by_key(|(at, _)| *at);
+    let is_member = last.is_none_or(|(at, members)| members.counts(to) && own.log().last().index >= at);
     step.becomes_learner() && is_member
 }

@@ -1,18 +1,21 @@
 use super::steps::StepProperty;
+use crate::transitions::step::Step;
 use crate::world::state::State;
-use katakv_core::{Log, Message, NodeId};
+use katakv_core::{HardState, Log, MemLog, Message, NodeId, Promise, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "forgotten promises never count",
     description: "A replica whose disk lacks a vote or an acknowledgement that a peer remembers does not vote, \
-        campaign, acknowledge entries or confirm a leader.",
+        campaign, acknowledge entries or confirm a leader. A candidate counts no vote that it has asked for in an \
+        earlier life.",
     source: "Raft §5, figure 2: votes and logs are persistent. A disk that goes back breaks this assumption",
-    violation: "a replica has made a promise, although its disk lacks an earlier one",
+    violation: "a replica has made a promise, although its disk lacks an earlier one, or counts a vote for a log that it had in an earlier life",
     holds: |_, step| {
         let promises = |message: &Message| {
             matches!(
                 message,
                 Message::Vote { .. }
+                    | Message::VoteFor { .. }
                     | Message::PreVoted { .. }
                     | Message::RequestVote { .. }
                     | Message::Appended { .. }
@@ -25,23 +28,41 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
             let was_voter = step.before.replica(node).node().membership().is_voter();
             was_voter && has_forgotten(step.before, node)
         };
-        !step.sends(promises) || !(has_forgotten(&step.transition.state, node) || had_forgotten())
+        let counts_old_vote =
+            is_vote_for_another_log(step) && step.roles().is_some_and(|(before, after)| before != after);
+        !counts_old_vote
+            && (!step.sends(promises) || !(has_forgotten(&step.transition.state, node) || had_forgotten()))
     },
 };
 
-/// Whether a replica lacks something that a peer remembers. It may lack what it had acknowledged in an earlier
-/// epoch: a later leader may have truncated that.
+/// Whether a candidate gets a vote of its epoch, for another log than it has.
+fn is_vote_for_another_log(step: &Step<'_>) -> bool {
+    let Some((_, to, Message::VoteFor { epoch, last })) = step.delivered() else {
+        return false;
+    };
+    let node = step.before.replica(to).node();
+    matches!(node.role(), Role::Candidate { .. }) && node.epoch() == *epoch && node.log().last() != *last
+}
+
+/// Whether a replica lacks something that a peer remembers.
 pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node).node();
-    let (hard, log) = (replica.hard(), replica.log());
     // A dismissed replica gives up what it had acknowledged.
-    let mut peers = state
-        .all()
-        .filter(|_| !replica.is_vacant() || state.newcomer.is_none());
-    peers.any(|peer| {
-        let promise = peer.node().promise_of(node);
-        let lacks_vote = promise.voted && hard.vote.is_none();
-        let lacks_entry = log.epoch_at(promise.durable.index) != Some(promise.durable.epoch);
-        promise.epoch > hard.epoch || (promise.epoch == hard.epoch && (lacks_vote || lacks_entry))
+    (!replica.is_vacant() || state.newcomer.is_none())
+        && lacks_promise(state, node, replica.hard(), replica.log())
+}
+
+/// The same for a disk with this state and log. It may lack an entry that a later leader has replaced.
+pub(crate) fn lacks_promise(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> bool {
+    state.all().any(|peer| {
+        let Promise {
+            epoch,
+            voted,
+            durable,
+        } = peer.node().promise_of(node);
+        let lacks_vote = epoch == hard.epoch && voted && hard.vote.is_none();
+        let lacks_entry =
+            log.epoch_at(durable.index) != Some(durable.epoch) && log.last().epoch <= durable.epoch;
+        epoch > hard.epoch || lacks_vote || lacks_entry
     })
 }

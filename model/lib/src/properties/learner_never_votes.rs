@@ -10,7 +10,11 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     violation: "a replica that has lost its disk has granted a vote or a pre-vote before it was a voter \
         again",
     holds: |_, step| {
-        !step.sends(|message| matches!(message, Message::Vote { .. } | Message::PreVoted { .. }))
-            || !is_learner(&step.transition.state, step.action.node())
+        !step.sends(|message| {
+            matches!(
+                message,
+                Message::Vote { .. } | Message::VoteFor { .. } | Message::PreVoted { .. }
+            )
+        }) || !is_learner(&step.transition.state, step.action.node())
     },
 };

@@ -19,6 +19,7 @@ mod dismissed_stays_out;
 mod election_safety;
 mod exactly_once;
 mod forgotten_promises_never_count;
+mod founded_once;
 mod groups_never_decide_apart;
 mod leader_acks_bounded;
 mod leader_acks_durable;
@@ -28,6 +29,7 @@ mod learner_never_campaigns;
 mod learner_never_counted;
 mod learner_never_votes;
 mod level_status_correct;
+mod life_ids_unique;
 mod linearizable;
 mod log_matching;
 mod log_time_monotonic;
@@ -63,7 +65,8 @@ pub mod witnesses;
 use crate::transitions::system::System;
 use crate::world::state::State;
 pub(crate) use cache::PropertyCache;
-pub(crate) use queries::holds_write;
+pub(crate) use forgotten_promises_never_count::lacks_promise;
+pub(crate) use queries::{holds_write, is_member};
 pub(crate) use steps::{broken, demands_effect};
 
 /// What must hold in every state.
@@ -132,6 +135,8 @@ pub const ALL: &[Property] = &[
     Property::of_step::<15>(),
     groups_never_decide_apart::PROPERTY,
     moving_loses_nothing::PROPERTY,
+    life_ids_unique::PROPERTY,
+    founded_once::PROPERTY,
     steps_refine::PROPERTY,
 ];
 

@@ -37,6 +37,18 @@ pub(super) fn last_committed_members(state: &State) -> Members {
         .map_or(Members::new(MEMBERS), |group| group.members)
 }
 
+/// Whether `node` is in the last committed group, or in a later one of any log.
+pub(crate) fn is_member(state: &State, node: NodeId) -> bool {
+    let committed = nodes(state)
+        .filter_map(MemNode::committed_group)
+        .map(|group| group.at)
+        .max();
+    let mut later = nodes(state)
+        .filter_map(MemNode::group)
+        .filter(|group| Some(group.at) > committed);
+    last_committed_members(state).contains(node) || later.any(|group| group.members.contains(node))
+}
+
 /// Those that lead, each in its epoch.
 pub(super) fn leaders(state: &State) -> impl Iterator<Item = (&MemNode, &Leadership)> {
     nodes(state).filter_map(|node| match node.role() {

@@ -1,4 +1,4 @@
-use super::queries::{entries, holds_write, leaders, quorum_acks, synced_copies, write_text};
+use super::queries::{entries, holds_write, is_member, leaders, quorum_acks, synced_copies, write_text};
 use super::{Property, State, System};
 use crate::world::ledger::Ack;
 use crate::world::replica::Replica;
@@ -60,12 +60,14 @@ fn copies_promised(system: &System, state: &State, ack: &Ack) -> usize {
         let node = replica.node();
         let has_recovered = node.membership().is_voter() && !node.is_recalling();
         let lacks_it = || !holds_write(system, state, replica.disk().log(), ack);
-        (state.ledger.is_rebuilding(node.id()) && !follows_promotion(system, state, replica, ack))
-            || (state.ledger.has_gone_back(node.id()) && !has_recovered && lacks_it())
+        let has_lost_it = (state.ledger.is_rebuilding(node.id())
+            && !follows_promotion(system, state, replica, ack))
+            || (state.ledger.has_gone_back(node.id()) && !has_recovered && lacks_it());
+        has_lost_it && is_member(state, node.id())
     };
     // Disks that are lost together get one excuse. So such a scope shows what the promise does not cover.
     let excused_max = if system.scope.losses_at_once { 1 } else { REPLICAS };
-    copies - state.all().filter(is_excused).take(excused_max).count()
+    copies.saturating_sub(state.all().filter(is_excused).take(excused_max).count())
 }
 
 /// Whether the write comes after the entry that promotes this learner. Then its lost disk did not have it.

@@ -239,6 +239,16 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
             Seen::InStep(|step| step.sends(|message| matches!(message, Message::Dismissed { .. }))),
         ),
         subject(
+            &["no id of a life is used twice"],
+            |scope| scope.losses.0 > 0 || scope.moves > 0,
+            witness("a replica begins a second life"),
+        ),
+        subject(
+            &["a partition is founded once"],
+            |scope| scope.losses.0 > 0 && scope.moves > 0,
+            witness("a new founder finds that its partition has moved"),
+        ),
+        subject(
             &[refinement::NAME],
             always,
             Seen::InState(|system, _| system.checks_refinement),

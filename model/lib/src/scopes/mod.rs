@@ -23,15 +23,15 @@ const FILES: &[(&str, &str)] = &files! {
     "versions" "fate" "reads" "read-rounds" "read-maintenance" "read-crash" "transfer"
     "transfers-and-elections" "sick-leader" "quarantine" "quarantine-snapshot" "refusals" "rebuild"
     "rebuild-crash" "rebuild-reads" "rebuild-twice" "rebuild-snapshot" "rebuild-damage" "rebuild-quorum"
-    "rebuild-maintenance" "restored" "restored-later" "restored-twice" "recall" "recall-snapshot"
+    "rebuild-maintenance" "restored" "restored-later" "restored-twice" "restored-crash" "recall" "recall-snapshot"
     "recall-unanswered" "init" "init-early" "init-twice" "first-start"
     "retries" "client-evicted" "retried-conflict" "retried-crash" "retried-duplicating"
     "retried-rebuild" "retried-restored" "retried-transfer" "increments" "increments-crash" "retried-snapshot"
     "retried-refusals" "router" "expiry" "clocks" "expiry-crash" "expiry-snapshot"
     "move" "move-joint" "move-failover" "move-undone" "move-leader" "move-back" "move-crash" "move-unsynced"
-    "move-rebuild" "move-restored"
+    "move-rebuild" "move-restored" "moved-init" "moved-away"
     "move-reads" "move-expiry" "move-production" "move-writes" "move-retried" "move-snapshot" "move-cancelled" "move-rivals"
-    "production" "two-failovers" "production-storm"
+    "production" "two-failovers" "production-storm" "forgetting-storm"
 };
 
 static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {

@@ -19,7 +19,7 @@ use std::ops::ControlFlow;
 
 /// How many unique states a search for a mutant visits before it gives up. The frontier holds whole states,
 /// about 2 KiB each.
-pub const UNIQUE_MAX: usize = 2_000_000;
+pub const UNIQUE_MAX: usize = 5_000_000;
 
 /// The result of a search.
 #[derive(Default)]

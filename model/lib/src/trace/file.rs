@@ -67,7 +67,7 @@ impl Trace {
         }
         let text = text_file::read(path, bytes_max).map_err(cannot_read)?;
         let traces = match text_file::is_json(&text) {
-            true => parse_json(&text),
+            true => parse_json(&text).map(super::json::under_their_rules),
             false if text.trim().is_empty() => Ok(Vec::new()),
             false => text::parse(&text),
         };

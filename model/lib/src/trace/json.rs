@@ -1,14 +1,42 @@
 //! Traces as JSON. Messages have gained fields over the releases, which an older file lacks.
 
 use super::Trace;
+use crate::mutants::RULES_OF_0_2_0;
+use crate::scopes;
+use crate::transitions::system::System;
+use katakv_core::Sound;
 use serde::Deserialize;
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 impl Trace {
     /// Reads a trace. If its steps lack fields, each stands for the possible action that has all its other fields.
     pub fn from_json(json: &Value) -> Result<Trace, serde_json::Error> {
         Trace::deserialize(json).or_else(|error| complete(json).ok_or(error))
     }
+}
+
+/// Gives a trace that is possible only under the rules of 0.2.0 the mutant that has them.
+pub(super) fn under_their_rules(mut traces: Vec<Trace>) -> Vec<Trace> {
+    let mut systems = BTreeMap::new();
+    for trace in traces.iter_mut().filter(|trace| trace.mutant.is_none()) {
+        let both = systems.entry(trace.scope.clone()).or_insert_with(|| {
+            // Elsewhere no replica asks about its promises, or chooses an id.
+            let scope =
+                scopes::find(&trace.scope).filter(|it| it.limits.recall_attempts > 0 || it.moves > 0)?;
+            Some([
+                System::new(scope, &Sound),
+                System::new(scope, RULES_OF_0_2_0.rules),
+            ])
+        });
+        if let Some([today, former]) = both
+            && trace.replay(today).is_err()
+            && trace.replay(former).is_ok()
+        {
+            trace.mutant = Some(RULES_OF_0_2_0.name.to_owned());
+        }
+    }
+    traces
 }
 
 fn complete(json: &Value) -> Option<Trace> {

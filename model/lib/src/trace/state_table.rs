@@ -308,10 +308,10 @@ mod tests {
         let state = system.initial();
         let node = serde_json::to_value(state.replicas[0].node()).expect("a node is JSON");
         for (part, shown) in [
-            // `config` stays the same for as long as the replica exists.
+            // `config` and `lives` are what the replica was given at its start.
             (
                 "",
-                "commit config hard log moves promises recall role staged store sync_queue",
+                "commit config hard lives log moves promises recall role staged store sync_queue",
             ),
             ("/hard", "epoch membership vote"),
             ("/sync_queue", "durable held in_flight"),

@@ -104,7 +104,23 @@ pub(super) fn parse(text: &str) -> Result<Vec<Trace>, Unreadable> {
     Ok(traces)
 }
 
+/// A trace may be from 0.2.0. Without a mutant it then gets the one with the rules of that release. With one, its sentences may
+/// have other numbers where these rules differ.
 fn parse_one(lines: &[Numbered<'_>]) -> Result<Trace, Unreadable> {
+    parse_under(lines, None, essence).or_else(|error| {
+        let former = match mutant(lines) {
+            Ok(None) => parse_under(lines, Some(mutants::RULES_OF_0_2_0.name), essence),
+            _ => parse_under(lines, None, essence_in_0_2_0),
+        };
+        former.or(Err(error))
+    })
+}
+
+/// What is compared of a sentence.
+type Essence = fn(&str) -> String;
+
+/// `rules` is the mutant if the lines name none.
+fn parse_under(lines: &[Numbered<'_>], rules: Option<&str>, essence: Essence) -> Result<Trace, Unreadable> {
     let scope = lines.iter().find_map(|(number, line)| match line {
         Line::Scope(name) => Some((*number, *name)),
         _ => None,
@@ -113,7 +129,7 @@ fn parse_one(lines: &[Numbered<'_>]) -> Result<Trace, Unreadable> {
     let (scope_line, name) = scope.ok_or_else(|| Unreadable::at(1, ReplayError::NoTrace, hint))?;
     let unknown = |why| Unreadable::instead(scope_line, ReplayError::UnknownScope(name.to_owned()), why);
     let scope = scopes::by_name(name).map_err(unknown)?;
-    let mut trace = Trace::new(scope.name, mutant(lines)?, Vec::new());
+    let mut trace = Trace::new(scope.name, mutant(lines)?.or(rules), Vec::new());
     let system = trace.system().expect("both names are known");
     let mut state = system.initial();
     for (number, line) in lines.iter().copied() {
@@ -129,7 +145,7 @@ fn parse_one(lines: &[Numbered<'_>]) -> Result<Trace, Unreadable> {
             return Err(Unreadable::too_long(number));
         }
         let performed = |action: &Action| Some((action.clone(), system.perform(&state, action)?.state));
-        match meant(sentence, &enabled, &state).and_then(performed) {
+        match meant(sentence, &enabled, &state, essence).and_then(performed) {
             Some((action, next)) => {
                 trace.steps.push(action);
                 state = next;
@@ -180,7 +196,7 @@ fn mutant(lines: &[Numbered<'_>]) -> Result<Option<&'static str>, Unreadable> {
 }
 
 /// The one action that a sentence describes: in full, or as the Explorer abbreviates it.
-fn meant<'a>(sentence: &str, enabled: &'a [Action], state: &State) -> Option<&'a Action> {
+fn meant<'a>(sentence: &str, enabled: &'a [Action], state: &State, essence: Essence) -> Option<&'a Action> {
     let unnumbered =
         sentence.trim_start_matches(|letter: char| letter.is_ascii_digit() || "-*".contains(letter));
     let typed = essence(unnumbered);
@@ -198,4 +214,12 @@ fn essence(sentence: &str) -> String {
     let sentence = sentence.replace("->", "→").replace("=>", "→").to_lowercase();
     let letters = sentence.trim_end().trim_end_matches('.').chars();
     letters.filter(|letter| !letter.is_whitespace()).collect()
+}
+
+/// The same without the entry of a promise, and without a rebuild id.
+fn essence_in_0_2_0(sentence: &str) -> String {
+    let words = Vec::from_iter(sentence.split_whitespace());
+    let differs = |place: usize| matches!(words[..place], [.., "rebuild"] | [.., "durable", "up", "to"]);
+    let kept = (0..words.len()).filter(|place| !differs(*place));
+    essence(&kept.map(|place| words[place]).collect::<String>())
 }

@@ -24,16 +24,13 @@ impl System {
     }
 
     pub(crate) fn enabled_besides_deliveries(&self, state: &State, actions: &mut Vec<Action>) {
-        let is_whole = state.all().all(|replica| is_whole(replica, &state.ledger));
         for replica in state.all() {
             let node = replica.node().id();
             self.enabled_at_disk_and_timer(replica, &state.ledger, actions);
             self.enabled_requests(replica, &state.ledger, actions);
             self.enabled_faults(replica, &state.ledger, actions);
-            self.enabled_moves(replica, &state.ledger, actions);
-            if is_whole || self.scope.losses_at_once {
-                self.enabled_losses(replica, &state.ledger, actions);
-            }
+            self.enabled_moves(replica, state, actions);
+            self.enabled_losses(replica, &state.ledger, actions);
             if self.may_get_client_request(state, replica) {
                 actions.push(Action::ClientRequest { node });
             }
@@ -41,6 +38,9 @@ impl System {
                 let no_ops = self.no_ops_at(replica, state).into_iter();
                 actions.extend(no_ops.map(|input| Action::NoOp { node, input }));
             }
+        }
+        if self.scope.losses.0 > 0 {
+            actions.retain(|action| self.assumes(state, action));
         }
         if let (Some(router), Some(resets)) = (&state.router, self.scope.router) {
             let published = state.ledger.published.iter();
@@ -67,9 +67,9 @@ impl System {
             }
             Timer::Heartbeat => ledger.heartbeats < self.scope.heartbeats,
         };
-        // A replica that asks for its promises asks again, and goes on without an answer. Where disks go back, that is
-        // not safe.
-        if may_fire && (self.scope.unanswered || !replica.node().is_recalling()) {
+        // A replica in doubt asks again. That is bounded by the pre-votes, or by the time that it waits.
+        let is_bounded = || self.scope.limits.pre_vote || replica.node().waits_out(self.rules.rules());
+        if may_fire && (!replica.node().is_recalling() || (self.scope.unanswered && is_bounded())) {
             actions.push(Action::Timeout { node, timer });
         }
     }
@@ -153,7 +153,7 @@ impl System {
         let is_possible = |loss: &Loss| match loss {
             Loss::Disk | &Loss::ALL_RECORDS => true,
             Loss::Record => replica.disk().before(DAMAGE_DEPTH).is_some(),
-            Loss::Latest(records) => may_go_back(replica, *records),
+            Loss::Latest(records) => may_go_back(ledger, replica, *records),
         };
         let losses = losses.iter().copied().filter(is_possible);
         actions.extend(losses.map(|loss| Action::Lose { node, loss }));
@@ -174,20 +174,13 @@ impl System {
     }
 }
 
-/// Whether a replica does not lack anything that an earlier loss has taken. Otherwise the next loss could take the last
-/// copy.
-fn is_whole(replica: &Replica, ledger: &Ledger) -> bool {
-    let node = replica.node();
-    let has_recovered = || node.membership().is_voter() && !node.is_recalling();
-    !ledger.is_rebuilding(node.id()) && (!ledger.has_gone_back(node.id()) || has_recovered())
-}
-
 /// Whether a disk may go back by so many records. Not if the replica had led in the epoch to which it goes back:
 /// nobody else may know yet what it had on its own disk (`specs/rebuild.md`).
-fn may_go_back(replica: &Replica, records: u8) -> bool {
-    let own = Some(replica.node().id());
-    replica
-        .disk()
-        .before(records)
-        .is_some_and(|earlier| earlier.state().0.vote != own)
+/// A rebuild's first record stays: without it the disk is an empty one.
+fn may_go_back(ledger: &Ledger, replica: &Replica, records: u8) -> bool {
+    let own = replica.node().id();
+    replica.disk().before(records).is_some_and(|earlier| {
+        let (hard, _) = earlier.state();
+        hard.vote != Some(own) && !(ledger.is_rebuilding(own) && hard.membership.is_voter())
+    })
 }

@@ -5,6 +5,7 @@
 //! | `system` | a scope with the rules that it runs under, and its initial state |
 //! | `action` | the actions |
 //! | `enabled`, `idempotent`, `no_op` | which actions are possible; of them, idempotent writes, and no-ops |
+//! | `moves`, `faults` | the same for moves; which faults may overlap |
 //! | `event` | what an action gives to a replica |
 //! | `perform` | one transition |
 //! | `step_cache` | steps of single replicas, each computed once |
@@ -14,6 +15,7 @@
 pub(crate) mod action;
 pub(crate) mod enabled;
 pub(crate) mod event;
+pub(crate) mod faults;
 pub(crate) mod idempotent;
 pub(crate) mod moves;
 pub(crate) mod no_op;

@@ -1,33 +1,37 @@
-//! Moves in the model: a fourth node, and an operator who wants it to replace a replica, or changes their mind.
+//! Moves in the model: further nodes, and an operator who wants one to replace a replica, or changes their mind.
 
 use crate::transitions::action::Action;
 use crate::transitions::system::{MEMBERS, NEWCOMER, System};
-use crate::world::ledger::Ledger;
 use crate::world::replica::Replica;
 use crate::world::scope::Stage;
 use crate::world::state::State;
 use katakv_core::{NodeId, Regroup, Role, Timer};
+use std::sync::Arc;
 
 impl System {
     /// What the operator may ask of a leader. Where the leader may not do it, nothing changes, and no budget is spent.
-    pub(crate) fn enabled_moves(&self, replica: &Replica, ledger: &Ledger, actions: &mut Vec<Action>) {
-        let (node, members) = (replica.node().id(), replica.node().members());
-        if self.scope.moves == 0 || !matches!(replica.node().role(), Role::Leader(_)) {
+    pub(crate) fn enabled_moves(&self, replica: &Replica, state: &State, actions: &mut Vec<Action>) {
+        if self.scope.moves == 0 {
             return;
         }
+        let (node, members, ledger) = (replica.node().id(), replica.node().members(), &state.ledger);
         let mut ask = |wish| actions.push(Action::Regroup { node, wish });
-        let outsider = MEMBERS
-            .into_iter()
-            .chain([NEWCOMER])
-            .find(|other| !members.contains(*other));
-        match outsider {
-            Some(to) if ledger.moves < self.scope.moves => {
-                let leaving = self.scope.leaving.iter().copied().map(NodeId);
-                leaving
-                    .filter(|from| members.contains(*from))
-                    .for_each(|from| ask(Regroup::Move { from, to }));
+        // A node may hear from any other one that the layout has changed, or never.
+        if replica.node().is_new() && state.all().any(|other| other.node().committed_group().is_some()) {
+            ask(Regroup::Begun);
+        }
+        match members.moving {
+            _ if !matches!(replica.node().role(), Role::Leader(_)) => {}
+            None if ledger.moves < self.scope.moves => {
+                let nodes = MEMBERS.into_iter().chain(self.scope.newcomers());
+                for to in nodes.filter(|other| !members.contains(*other)) {
+                    let leaving = self.scope.leaving.iter().copied().map(NodeId);
+                    leaving
+                        .filter(|from| members.contains(*from))
+                        .for_each(|from| ask(Regroup::Move { from, to }));
+                }
             }
-            None if ledger.undos < self.scope.undos => ask(Regroup::Undo),
+            Some(_) if ledger.undos < self.scope.undos => ask(Regroup::Undo),
             _ => {}
         }
     }
@@ -58,5 +62,32 @@ impl System {
             // The newcomer has to hear that its promotion is committed.
             _ => (state.replica(node).node().members().moving).map(|_| Action::Timeout { node, timer }),
         }
+    }
+
+    /// What the prelude does next, until the moves that the scope begins after are over. No message is in flight.
+    pub(super) fn towards_moved(&self, state: &State) -> Option<Action> {
+        let leader = state
+            .all()
+            .map(|replica| replica.node())
+            .find(|node| node.serving())?;
+        let (node, members) = (leader.id(), leader.committed_members());
+        let mut moves = MEMBERS
+            .into_iter()
+            .rev()
+            .zip(self.scope.newcomers())
+            .take(self.scope.moved.into());
+        let (from, to) = moves.find(|(from, _)| !state.replica(*from).node().is_vacant())?;
+        let timeout = |node, timer| Action::Timeout { node, timer };
+        let knows = |replica: &Arc<Replica>| {
+            !members.contains(replica.node().id()) || replica.node().commit() == leader.commit()
+        };
+        Some(match members.moving {
+            None if members.contains(from) => Action::Regroup {
+                node,
+                wish: Regroup::Move { from, to },
+            },
+            None if state.all().all(knows) => timeout(from, Timer::Election),
+            _ => timeout(node, Timer::Heartbeat),
+        })
     }
 }

@@ -16,7 +16,7 @@ use crate::properties;
 use crate::transitions::action::Action;
 use crate::transitions::step::Step;
 use crate::transitions::step_cache::ReplicaStep;
-use crate::transitions::system::{NEWCOMER, System};
+use crate::transitions::system::{IDS, System};
 use crate::world::client::{CLIENT, FIRST_READ};
 use crate::world::network::{Envelope, Msg, NetworkKind};
 use crate::world::replica::Event;
@@ -155,8 +155,8 @@ impl System {
 
 fn drop_dead_messages(next: &mut State) {
     let has_moves = next.newcomer.is_some();
-    let mut is_vacant = [false; NEWCOMER.0 as usize + 1];
-    let mut durable = [Epoch::ZERO; NEWCOMER.0 as usize + 1];
+    let mut is_vacant = [false; IDS];
+    let mut durable = [Epoch::ZERO; IDS];
     for replica in next.all() {
         durable[usize::from(replica.node().id().0)] = replica.disk().hard().epoch;
         is_vacant[usize::from(replica.node().id().0)] = replica.node().is_vacant();

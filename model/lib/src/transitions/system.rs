@@ -28,6 +28,12 @@ pub const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
 /// The node that is no member at first, in scopes with moves. The id before it is the client's.
 pub const NEWCOMER: NodeId = NodeId(4);
 
+/// Every id that a replica can have.
+pub(crate) const NODES: [NodeId; 6] = [NodeId(0), NodeId(1), NodeId(2), NEWCOMER, NodeId(5), NodeId(6)];
+
+/// How long an array is that has a place for each of them, by id.
+pub(crate) const IDS: usize = NODES.len() + 1;
+
 /// A second key, which some writes change besides the first one or instead of it.
 pub(crate) const OTHER_KEY: &str = "other";
 
@@ -90,8 +96,8 @@ impl System {
     }
 
     /// The same system, in which each step must refine the proved protocol. `check` searches such systems. Mutants are
-    /// searched without it: it would catch many of them first, and no longer show which guarantee they break. The proof has
-    /// no moves, so a scope with them stays as it is.
+    /// searched without it: it would catch many of them first, and no longer show which guarantee they break. That text of
+    /// the proof has no moves, so a scope with them stays as it is.
     pub fn with_refinement(self) -> System {
         System {
             checks_refinement: self.scope.moves == 0,
@@ -201,6 +207,7 @@ impl System {
                 .map(|(action, _)| action)
                 .or_else(|| registers.then_some(Action::Register { node: NodeId(0) }))
                 .or_else(|| self.towards_stage(&state))
+                .or_else(|| self.towards_moved(&state))
                 .filter(|_| !self.is_at_stage(&state));
         }
         (steps, state)
@@ -208,9 +215,11 @@ impl System {
 
     /// Three replicas with empty disks, before the prelude.
     pub fn empty(&self) -> State {
+        let mut newcomers = self.scope.newcomers().map(|id| Arc::new(self.first_start(id)));
         let mut state = State {
             replicas: MEMBERS.map(|id| Arc::new(self.first_start(id))),
-            newcomer: (self.scope.moves > 0).then(|| Arc::new(self.first_start(NEWCOMER))),
+            newcomer: newcomers.next(),
+            further: newcomers.collect(),
             network: Network::new(self.scope.network),
             ledger: Arc::new(Ledger {
                 history: (self.scope.reads > 0).then(History::new),
@@ -236,10 +245,14 @@ impl System {
             .any(|loss| ![Loss::Disk, Loss::ALL_RECORDS].contains(loss));
         let (start_id, limits) = (first_start_id(id), self.scope.limits);
         let new = |members| Replica::new(Config::new(id, members, limits), corruptible);
-        match id {
-            NEWCOMER => new([MEMBERS[0], MEMBERS[1], id]).moving(Regroup::Join { start_id }),
-            _ if self.scope.moves > 0 => new(MEMBERS).moving(Regroup::Allow { start_id }),
-            _ => new(MEMBERS),
+        let replica = match id {
+            _ if self.scope.moves == 0 => new(MEMBERS),
+            _ if MEMBERS.contains(&id) => new(MEMBERS).moving(Regroup::Allow { start_id }),
+            _ => new([MEMBERS[0], MEMBERS[1], id]).moving(Regroup::Join { start_id }),
+        };
+        match self.scope.names_votes() {
+            true => replica.moving(Regroup::NameVotes),
+            false => replica,
         }
     }
 

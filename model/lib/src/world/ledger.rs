@@ -218,8 +218,8 @@ impl Ledger {
         let renamed = MEMBERS.map(|member| (sets >> member.0 & 0x0101_0101) << name(member).0);
         let rest = u32::from_le_bytes([self.router_resets, self.reset_within_session.into(), low, high]);
         hasher.write_u64(u64::from(renamed.iter().sum::<u32>()) << 32 | u64::from(rest));
-        // The newcomer is in none of the renamed sets.
-        let of_moves = (self.moves, self.undos, sets >> NEWCOMER.0 & 0x0101_0101);
+        // The newcomers are in none of the renamed sets.
+        let of_moves = (self.moves, self.undos, sets >> NEWCOMER.0 & 0x0707_0707);
         if of_moves != (0, 0, 0) {
             of_moves.hash(&mut hasher);
         }

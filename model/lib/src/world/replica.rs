@@ -7,8 +7,8 @@ use crate::transitions::action::{Loss, StoreAfterCrash};
 use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
 use katakv_core::{
-    Config, Effect, EntryId, Epoch, Input, MemLog, MemStore, Message, Node, NodeId, Promise, Regroup, Sound,
-    Timer, rebuild, recover, step,
+    Base, Config, Effect, EntryId, Epoch, Input, MemLog, MemStore, Membership, Message, Node, NodeId,
+    Promise, Record, Regroup, Sound, Timer, rebuild, recover, step,
 };
 use std::sync::Arc;
 
@@ -27,7 +27,20 @@ pub struct Replica {
     /// How a step of it has left the proved protocol, if one has.
     departure: Option<Arc<str>>,
     clock_ms: u64,
+    past: Past,
     digests: [u64; 2],
+}
+
+/// What an observer knows of a replica's earlier starts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Past {
+    /// The id of each life that it has begun.
+    lives: Vec<u64>,
+    /// The number of the last loss that it has suffered, among those of all replicas.
+    loss: u64,
+    /// Only kept where disks go back.
+    has_crashed: bool,
+    names_votes: bool,
 }
 
 /// What can happen to a replica.
@@ -53,7 +66,7 @@ pub enum Event {
     Tick,
 }
 
-/// The start id of a replica until its disk is lost or goes back. A crash alone needs no new one.
+/// The start id of a replica at its first start.
 pub fn first_start_id(node: NodeId) -> u64 {
     (u64::from(node.0) + 1) * 1000
 }
@@ -79,6 +92,7 @@ impl Replica {
             refused: false,
             departure: None,
             clock_ms: 0,
+            past: Past::default(),
             digests: [0; 2],
         }
         .with_digests()
@@ -125,6 +139,30 @@ impl Replica {
     /// How a step of it has left the proved protocol, if one has and its system checks that.
     pub fn departure(&self) -> Option<&str> {
         self.departure.as_deref()
+    }
+
+    /// The id of each life that it has begun.
+    pub(crate) fn lives(&self) -> &[u64] {
+        &self.past.lives
+    }
+
+    /// Whether it has ever crashed, in a scope where disks go back.
+    pub(crate) fn has_crashed(&self) -> bool {
+        self.past.has_crashed
+    }
+
+    /// What it is told after a restart, besides its start id. In place of a random number it gets one that no replica has used.
+    #[doc(hidden)]
+    pub fn first_inputs(&self) -> impl Iterator<Item = Input> + use<> {
+        let first = match self.node.start_id() {
+            Some(_) => Some(first_start_id(self.node.id())),
+            None => (self.node.config().limits.recall_attempts > 0).then_some((self.past.loss + 1) * 1000),
+        };
+        let seed = first.map(|first| Regroup::Seed(first + self.past.lives.len() as u64));
+        let wishes = seed
+            .into_iter()
+            .chain(self.past.names_votes.then_some(Regroup::NameVotes));
+        wishes.map(Input::Regroup)
     }
 
     pub(crate) fn view(&self) -> View {
@@ -187,6 +225,7 @@ impl Replica {
             }
             Input::Synced(count) => self.disk.sync(*count as usize),
             Input::Compact { .. } => self.flushed = self.node.store().clone(),
+            Input::Regroup(Regroup::NameVotes) => self.past.names_votes = true,
             _ => {}
         }
         // A failed assertion of the protocol is a finding like any other: it gets a path, not a backtrace.
@@ -194,6 +233,18 @@ impl Replica {
         if guard_panic(|| rules.step(&mut self.node, input.clone(), effects)).is_none() {
             self.node = before;
             self.refused = true;
+        } else if let Membership::Learner { rebuild_id } = self.node.membership() {
+            // The id itself does not show it, if it is the last one again.
+            let empties = |effect: &Effect| {
+                matches!(effect, Effect::Persist(Record { base: Some(Base::Installed(snapshot)), .. })
+                    if snapshot.last() == EntryId::ZERO)
+            };
+            if before.membership() != self.node.membership()
+                || (before.is_recalling() && !self.node.is_recalling())
+                || effects.iter().any(empties)
+            {
+                self.past.lives.push(rebuild_id);
+            }
         }
     }
 
@@ -202,6 +253,7 @@ impl Replica {
             StoreAfterCrash::Kept => self.node.store().clone(),
             StoreAfterCrash::Lost => self.flushed.clone(),
         };
+        self.past.has_crashed = self.disk.is_corruptible();
         let mut found = self.disk.crash(usize::from(keep));
         rules.edit_recovery(&mut found);
         let start_id = self.node.start_id();
@@ -217,6 +269,9 @@ impl Replica {
     fn connect(&mut self, rules: &DynRules, start_id: Option<u64>, effects: &mut Vec<Effect>) {
         if let Some(start_id) = start_id {
             self.node.allow_moves(start_id);
+        }
+        for input in self.first_inputs() {
+            step(&Sound, &mut self.node, input, effects);
         }
         let asks = self.node.config().limits.recall_attempts > 0;
         for peer in self.node.peers().filter(|_| asks) {
@@ -239,10 +294,12 @@ impl Replica {
         let mut found = cut.unwrap_or_else(|| {
             self.disk = Disk::new(config.limits.quarantine, self.disk.is_corruptible());
             self.disk.append(rebuild(rebuild_id));
+            self.past.lives.push(rebuild_id);
             self.disk.crash(1)
         });
         rules.edit_recovery(&mut found);
         self.flushed = MemStore::default();
+        self.past.loss = rebuild_id;
         let start_id = self.node.start_id().map(|start_id| start_id + 100 * rebuild_id);
         self.node = found
             .finish(config, MemStore::default(), effects)
@@ -266,7 +323,7 @@ impl Replica {
         let findings = u8::from(self.refused) | u8::from(self.departure.is_some()) << 1;
         let without_names = digest(&(
             (self.node.log(), self.node.store(), &self.flushed),
-            (self.timer, findings, self.clock_ms),
+            (self.timer, findings, self.clock_ms, &self.past),
         ));
         let mut names = self.node.without_data();
         if names.start_id().is_some() {

@@ -1,10 +1,11 @@
 //! A scope: the bounded part of an infinite world that a search covers.
 
 use crate::transitions::action::{Loss, StoreAfterCrash};
+use crate::transitions::system::NEWCOMER;
 use crate::world::client::Script;
 use crate::world::network::NetworkKind;
 use crate::world::scope_set::ScopeSet;
-use katakv_core::{AckLevel, Limits};
+use katakv_core::{AckLevel, Limits, NodeId};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
@@ -62,8 +63,7 @@ pub struct Scope {
     /// What a crash may do to the applied store.
     #[serde(deserialize_with = "leaked")]
     pub stores: &'static [StoreAfterCrash],
-    /// Whether a restarted replica may go on before its peers have said what it had promised. Only where no disk
-    /// goes back.
+    /// Whether a restarted replica may go on before all its peers have said what it had promised.
     pub unanswered: bool,
     /// Heartbeat timeouts.
     pub heartbeats: u8,
@@ -81,14 +81,23 @@ pub struct Scope {
     pub recoverability: bool,
     /// Whether every replica gets, in every state, what must change nothing.
     pub no_ops: bool,
-    /// How many disks are lost, and in which ways. A second one is lost only when the first replica is a
-    /// voter again.
+    /// How many disks are lost, and in which ways. They, and crashes, keep to the assumptions about faults.
     #[serde(deserialize_with = "losses")]
     pub losses: (u8, &'static [Loss]),
-    /// Whether the next disk may be lost before that. This is beyond the promises, and shows why.
+    /// Whether faults may go beyond those assumptions. That shows why they are needed.
     pub losses_at_once: bool,
-    /// Moves of a replica to the one node of four that is no member. They need `symmetry=false`.
+    /// If there are any: the ids of the only replicas that lose a disk, crash, or suspect their first leader.
+    #[serde(default, deserialize_with = "leaked")]
+    pub unsteady: &'static [u8],
+    /// Moves of a replica to a node that is no member. They need `symmetry=false`.
     pub moves: u8,
+    /// How many nodes there are where replicas move: four to six.
+    #[serde(default = "base_nodes")]
+    pub nodes: u8,
+    /// How many of the moves are over when the scope begins: from n2 to n4, from n1 to n5, and from n0 to n6. Those who have
+    /// left know it. What these moves have spent of the budgets is spent.
+    #[serde(default)]
+    pub moved: u8,
     /// The ids of the replicas that may leave.
     #[serde(deserialize_with = "leaked")]
     pub leaving: &'static [u8],
@@ -120,6 +129,10 @@ pub struct Scope {
 
 fn quick() -> ScopeSet {
     ScopeSet::Quick
+}
+
+fn base_nodes() -> u8 {
+    Scope::BASE.nodes
 }
 
 fn base_stop() -> Stop {
@@ -231,7 +244,10 @@ impl Scope {
         no_ops: false,
         losses: (0, &[]),
         losses_at_once: false,
+        unsteady: &[],
         moves: 0,
+        nodes: 4,
+        moved: 0,
         leaving: &[2],
         undos: 0,
         stage: None,
@@ -316,6 +332,21 @@ impl Scope {
                         && self.leaving.first() == Some(&0)),
                 "a `stage` needs a `start` with a leader, and `leaving` begins with 1 or 2, or with 0 at stage=Joint",
             ),
+            (
+                self.unsteady.is_empty() || (self.losses.0 > 0 && !self.symmetry),
+                "`unsteady` needs `losses` and `symmetry=false`",
+            ),
+            (
+                self.nodes == 4 || (self.moves > 0 && (4..=6).contains(&self.nodes)),
+                "`nodes` are 4 to 6, and need `moves`",
+            ),
+            (
+                self.moved == 0
+                    || (self.moved <= self.moves.min(self.nodes.saturating_sub(3))
+                        && self.start != Start::Fresh
+                        && self.stage.is_none()),
+                "`moved` needs as many `moves`, three more `nodes`, a `start` with a leader, and no `stage`",
+            ),
             ((1..=100).contains(&self.epochs), "a scope has 1 to 100 `epochs`"),
             (!self.batches.contains(&0), "each of the `batches` has a write"),
             (self.ttl != Some(0), "a `ttl` is at least 1, or none"),
@@ -337,6 +368,20 @@ impl Scope {
             ),
         ];
         rules.into_iter().find(|(holds, _)| !holds).map(|(_, why)| why)
+    }
+
+    /// The nodes that are no members at first, from [`NEWCOMER`] on.
+    #[doc(hidden)]
+    pub fn newcomers(&self) -> impl Iterator<Item = NodeId> + use<> {
+        let count = if self.moves > 0 { self.nodes - 3 } else { 0 };
+        (NEWCOMER.0..NEWCOMER.0 + count).map(NodeId)
+    }
+
+    /// Whether votes name the log that they are for. Elsewhere that is implied: a candidate asks twice in one epoch only after
+    /// a lost disk, and three fixed peers promote it only in an epoch that they all are in.
+    #[doc(hidden)]
+    pub fn names_votes(&self) -> bool {
+        self.moves > 0 && self.losses.0 > 0
     }
 
     /// The bounds: every field that differs from [`Scope::BASE`].

@@ -26,6 +26,8 @@ pub struct State {
     pub replicas: [Arc<Replica>; REPLICAS],
     /// The replica on [`NEWCOMER`], in scopes with moves.
     pub newcomer: Option<Arc<Replica>>,
+    /// Those on the nodes after it.
+    pub(crate) further: Vec<Arc<Replica>>,
     /// The messages in flight.
     pub network: Network,
     /// What clients were answered, and the budgets.
@@ -51,18 +53,20 @@ impl State {
     pub(crate) fn find(&self, node: NodeId) -> Option<&Arc<Replica>> {
         match node {
             NEWCOMER => self.newcomer.as_ref(),
+            NodeId(later) if node > NEWCOMER => self.further.get(usize::from(later - NEWCOMER.0 - 1)),
             founder => self.replicas.get(usize::from(founder.0)),
         }
     }
 
     /// Every replica, in the order of their ids.
     pub fn all(&self) -> impl Iterator<Item = &Arc<Replica>> + Clone {
-        self.replicas.iter().chain(&self.newcomer)
+        self.replicas.iter().chain(&self.newcomer).chain(&self.further)
     }
 
     pub(crate) fn replace(&mut self, replica: Arc<Replica>) {
         match replica.node().id() {
             NEWCOMER => self.newcomer = Some(replica),
+            later if later > NEWCOMER => self.further[usize::from(later.0 - NEWCOMER.0 - 1)] = replica,
             founder => self.replicas[usize::from(founder.0)] = replica,
         }
     }
@@ -133,8 +137,10 @@ impl State {
             replicas[usize::from(name(config.id).0)] = replica.digests()[exchanged];
         }
         let newcomer = self.newcomer.as_ref().map_or(0, |replica| replica.digests()[0]);
+        let newcomers =
+            (self.further.iter()).fold(newcomer, |others, replica| mix([others, replica.digests()[0]]));
         let read_by_properties = mix([
-            mix(replicas) ^ newcomer,
+            mix(replicas) ^ newcomers,
             self.ledger_digest,
             self.ledger.digest_renamed(name),
             self.client.as_ref().map_or(0, digest),

@@ -12,7 +12,7 @@ use katakv_core::{NodeId, UpgradeState};
 use std::time::Duration;
 
 /// How long a node may take to say its versions.
-const VERSIONS_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const VERSIONS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a router asks a node for the time.
 const CLOCK_READ_EVERY: Duration = Duration::from_secs(10);
 
@@ -26,6 +26,7 @@ impl Cluster {
             UpgradeRequest::FinishWithout(node) => {
                 return self.finish_upgrade(Some(node)).await.map(UpgradeReply::Cluster);
             }
+            UpgradeRequest::Hindrances => return Ok(UpgradeReply::Hindrances(self.hindrances().await)),
             UpgradeRequest::Layout { .. } => self.refresh_layout().await?,
             UpgradeRequest::Change(change) => self.change_layout(change).await?,
             UpgradeRequest::Promise(_) | UpgradeRequest::Use(_) => {

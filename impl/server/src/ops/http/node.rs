@@ -50,6 +50,7 @@ impl NodeProbe {
 
     /// The metrics, if the workers answer in time.
     pub(super) async fn metrics(&self) -> Option<String> {
+        self.metrics.stands(&self.health.standing);
         Some(self.metrics.text(&self.gather().await?))
     }
 
@@ -58,8 +59,16 @@ impl NodeProbe {
         if let Some(ailment) = self.health.ailment() {
             return Some(format!("this node is sick: {ailment}"));
         }
+        let standing = &self.health.standing;
+        if let Some(why) = standing.stopped() {
+            return Some(format!("this node {why}"));
+        }
+        let with_cause = |why| match standing.waits() {
+            Some(cause) => format!("{why}. This node {cause}"),
+            None => why,
+        };
         match self.gather().await {
-            Some(partitions) => why_not_ready(&partitions),
+            Some(partitions) => why_not_ready(&partitions).map(with_cause),
             None => Some("the workers do not answer".to_owned()),
         }
     }

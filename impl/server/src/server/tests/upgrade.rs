@@ -4,9 +4,11 @@ use super::connections::peer_hello;
 use super::{CLUSTER, Cluster, bind, closed, connect, guarded};
 use crate::server::ServerConfig;
 use katakv_client::client::{Client, ClientOptions, Error, Session, UpgradeStep};
-use katakv_client::wire::frame;
-use katakv_client::wire::greeting::{FIRST, Greeting, Release, SPOKEN};
-use katakv_core::{AckLevel, NodeId, UpgradeState, WireVersion, WireVersions};
+use katakv_client::wire::greeting::{FIRST, FOUNDINGS, Greeting, Release, SPOKEN};
+use katakv_client::wire::{Introduction, frame};
+use katakv_core::{
+    AckLevel, EntryId, Epoch, Index, Message, NodeId, Origin, UpgradeState, WireVersion, WireVersions,
+};
 use katakv_node::driver::{Driver, version_file};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -231,4 +233,20 @@ async fn a_node_tells_its_versions_to_a_program_that_it_cannot_talk_to() {
         closed(&mut stream).await;
     }
     cluster.stop_all().await;
+}
+
+#[test]
+fn what_version_14_adds_keeps_its_bytes() {
+    let introduction = Introduction {
+        origin: Origin::unnamed(),
+        has_changed: true,
+    };
+    let mut bytes = Vec::new();
+    frame::encode_as(FOUNDINGS, &mut bytes, &introduction);
+    assert_eq!(bytes, [7, 0, 0, 0, 14, 2, 0, 0, 1, 1, 1]);
+
+    let (epoch, last) = (Epoch(3), EntryId::new(Epoch(2), Index(5)));
+    bytes.clear();
+    frame::encode(&mut bytes, &Message::VoteFor { epoch, last });
+    assert_eq!(bytes, [5, 0, 0, 0, 12, 17, 3, 2, 5]);
 }

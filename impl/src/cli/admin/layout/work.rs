@@ -332,7 +332,7 @@ impl<'a> Work<'a> {
                 error => error.into(),
             })?;
         print::note(format_args!(
-            "the nodes use version {UPGRADES} from now on, and cannot go back to an older program"
+            "the nodes use their newest version from now on, and cannot go back to an older program"
         ));
         Ok(())
     }

@@ -7,13 +7,15 @@ use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::{former, print};
 use katakv_client::client::Error;
+use katakv_client::wire::Hindrances;
 use katakv_server::ops::status;
+use serde_json::Value;
 
 /// Show who leads each partition, and how far each node is
 ///
 /// The table has four positions of each replica: the last entry in its log, the last one on disk, the last
 /// one that it knows to be committed, and the last one applied. Below are the disk use of each node, the
-/// followers that are behind, and acknowledged entries that only the leader has, and what moves. Last come the program of
+/// followers that are behind, and acknowledged entries that only the leader has, what moves, and which nodes wait or have stopped. Last come the program of
 /// each node, the nodes that are sick, and what an upgrade waits for. Exit code 5 if no node answers.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -40,10 +42,11 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     if cluster.nodes.iter().all(Option::is_none) {
         return Err(no_answer(&cluster.failures.join("; ")));
     }
-    let known = client.versions().await;
+    let (known, hindrances) = tokio::join!(client.versions(), client.hindrances());
     if args.json {
         let mut json = status::json(&cluster);
         versions::add_json(&mut json, known.as_ref().ok());
+        add_hindrances(&mut json, &hindrances);
         status::add_layout(&mut json, layout.as_ref());
         former::add_status_keys(&mut json);
         return print::result(json);
@@ -53,10 +56,25 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         |known| versions::table(&known),
     );
     print::result(format_args!(
-        "{}\n{}",
+        "{}{}\n{}",
         table::of(&cluster, layout.as_ref()),
+        hindrances.iter().flat_map(lines).collect::<String>(),
         versions.trim_end()
     ))
+}
+
+/// `stopped: n0 has stopped p3 ...`
+fn lines(Hindrances { node, waits, stopped }: &Hindrances) -> impl Iterator<Item = String> {
+    let texts = [("stopped", stopped), ("waiting", waits)].into_iter();
+    texts.filter_map(move |(kind, text)| Some(format!("{kind}: {node} {}\n", text.as_ref()?)))
+}
+
+fn add_hindrances(status: &mut Value, all: &[Hindrances]) {
+    for (place, node) in status["nodes"].as_array_mut().into_iter().flatten().enumerate() {
+        let own = all.iter().find(|of| usize::from(of.node.0) == place);
+        node["stopped"] = own.and_then(|own| own.stopped.clone()).into();
+        node["waiting"] = own.and_then(|own| own.waits.clone()).into();
+    }
 }
 
 fn no_answer(attempts: &str) -> CliError {

@@ -1,6 +1,6 @@
 //! The versions in a cluster, its sick nodes, and what an upgrade waits for: as text, and as JSON.
 
-use katakv_client::wire::greeting::Greeting;
+use katakv_client::wire::greeting::{FOUNDINGS, Greeting};
 use katakv_client::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use katakv_core::Ailment;
 use serde_json::{Value, json};
@@ -48,7 +48,13 @@ fn waits_for(versions: &ClusterVersions) -> Option<String> {
         true => "Every node can still go back to an older program".to_owned(),
         false => format!("These cannot go back any more: {}", promised.join(", ")),
     };
-    Some(format!("version {version} waits for {whom}. {way_back}"))
+    let open = match version {
+        FOUNDINGS => {
+            "\nuntil then: a node with an older program can join, and may lose writes after a lost disk; see specs/upgrades.md"
+        }
+        _ => "",
+    };
+    Some(format!("version {version} waits for {whom}. {way_back}{open}"))
 }
 
 /// Adds them to the JSON of a status. What is not known is `null`.

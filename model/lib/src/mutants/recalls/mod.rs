@@ -1,6 +1,7 @@
 //! Replicas that restart, and ask what they had promised.
 
 pub(super) mod empty_disks;
+pub(super) mod former;
 pub(super) mod one_answer_is_enough;
 pub(super) mod rebuild_id_used_again;
 pub(super) mod restarts_without_asking;

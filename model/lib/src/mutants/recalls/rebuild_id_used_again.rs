@@ -1,6 +1,5 @@
-use crate::mutants::protocol::{MemNode, Protocol};
 use crate::mutants::{Killer, Mutant};
-use katakv_core::{EntryId, Input, Message};
+use katakv_core::Rules;
 
 struct RebuildIdUsedAgain;
 
@@ -10,20 +9,11 @@ pub(in crate::mutants) const MUTANT: Mutant = Mutant {
     source: "one replica is rebuilt at a time, so one id seems enough",
     scope: "restored-twice",
     rules: &RebuildIdUsedAgain,
-    killed_by: Killer::Properties(&[
-        "quorum acknowledgements durable",
-        "forgotten promises never count",
-    ]),
+    killed_by: Killer::Properties(&["no id of a life is used twice", "quorum acknowledgements durable"]),
 };
 
-impl Protocol for RebuildIdUsedAgain {
-    fn edit_input(&self, _: &MemNode, input: &mut Input) {
-        if let Input::Receive {
-            message: Message::Promised { last, .. },
-            ..
-        } = input
-        {
-            *last = EntryId::ZERO;
-        }
+impl Rules for RebuildIdUsedAgain {
+    fn life_id(&self, _: Option<u64>, _: u64) -> u64 {
+        1
     }
 }

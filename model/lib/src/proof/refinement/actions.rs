@@ -166,7 +166,7 @@ impl<'a> Step<'a> {
         let is_elected = before.votes.is_some() && after.leadership.is_some();
         let votes = self
             .sent()
-            .any(|(_, message)| matches!(message, Message::Vote { .. }));
+            .any(|(_, message)| matches!(message, Message::Vote { .. } | Message::VoteFor { .. }));
         let gives_up = before.leadership.is_some() && after.leadership.is_none()
             || before.votes.is_some() && after.votes.is_none() && !is_elected
             || before.favours.is_some() && after.favours.is_none() && !votes;
@@ -252,7 +252,7 @@ impl<'a> Step<'a> {
                 Message::RequestVote { last, .. } => {
                     self.claim(does, "requested", &[id, epoch, (*last).into()])?
                 }
-                Message::Vote { .. } => {
+                Message::Vote { .. } | Message::VoteFor { .. } => {
                     self.favour(to)?;
                     self.node.take("vote", &[to.into()])?;
                     self.claim(does, "voted", &[id, epoch, to.into()])?;

@@ -107,7 +107,9 @@ impl<'a> Claims<'a> {
             ("requested", _, Message::RequestVote { last, .. }) => {
                 arguments == [sender, Epoch(epoch), Entry(*last)]
             }
-            ("voted", _, Message::Vote { .. }) => arguments == [sender, Epoch(epoch), self.replica.id.into()],
+            ("voted", _, Message::Vote { .. } | Message::VoteFor { .. }) => {
+                arguments == [sender, Epoch(epoch), self.replica.id.into()]
+            }
             ("offered", &[Epoch(of), Entry(entry)], _) => of == epoch && is_offered(entry),
             ("acknowledged", &[node, Epoch(of), Entry(entry)], Message::Appended { matched, .. }) => {
                 (node, of) == (sender, epoch)

@@ -81,7 +81,7 @@ impl View {
         }
         for (to, message) in node.held_messages() {
             match message {
-                Message::Vote { .. } => favours = Some(to),
+                Message::Vote { .. } | Message::VoteFor { .. } => favours = Some(to),
                 Message::Appended { matched, .. } => held = held.max(Some(*matched)),
                 _ => {}
             }

@@ -2,7 +2,7 @@
 
 use super::{Step, Witness};
 use crate::properties::learner_is_promoted::passed_over;
-use crate::properties::queries::leaders;
+use crate::properties::queries::{leaders, nodes};
 use crate::transitions::action::{Action, Loss};
 use katakv_core::{Index, Log, Membership, Message};
 
@@ -38,10 +38,25 @@ pub(super) const WITNESSES: &[Witness] = &[
                 )
         },
     ),
+    Witness::in_state(
+        "a replica begins a second life",
+        "no id of a life is used twice",
+        |_, state| state.all().any(|replica| replica.lives().len() > 1),
+    ),
     Witness::in_step(
         "a new replica finds that its cluster has begun",
         "a whole disk needs no rebuild",
         |step| step.becomes_learner() && step.replica().is_some_and(|(before, _)| before.node().is_new()),
+    ),
+    Witness::in_step(
+        "a new founder finds that its partition has moved",
+        "a partition is founded once",
+        |step| {
+            let has_moved = nodes(step.before).any(|node| node.committed_group().is_some());
+            has_moved
+                && step.becomes_learner()
+                && step.replica().is_some_and(|(before, _)| before.node().is_new())
+        },
     ),
     Witness::in_step(
         "a restarted replica has kept its promises",
@@ -75,7 +90,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     ),
     Witness::in_step("a rebuilt replica votes", "a learner never votes", |step| {
         matches!(step.memberships(), Some((_, Membership::Rebuilt { .. })))
-            && step.sends(|message| matches!(message, Message::Vote { .. }))
+            && step.sends(|message| matches!(message, Message::Vote { .. } | Message::VoteFor { .. }))
     }),
     Witness::in_step(
         "a learner is asked for its vote",

@@ -40,7 +40,7 @@ kinds! {
     /// Messages between replicas.
     MessageKind of Message {
         PreVote, PreVoted, RequestVote, Vote, Append, Appended, Rejected, Snapshot, Confirm, Confirmed,
-        TimeoutNow, LearnerAppended, LearnerRejected, Restarted, Promised, PromisedAmong, Dismissed,
+        TimeoutNow, LearnerAppended, LearnerRejected, Restarted, Promised, PromisedAmong, Dismissed, VoteFor,
     }
 }
 

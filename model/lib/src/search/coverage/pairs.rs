@@ -115,8 +115,8 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "disk that goes back",
-        &["crash", "store behind its log"],
-        "the peers of such a replica must not have restarted: they keep its promises in memory",
+        &["store behind its log"],
+        "such a disk takes its store with it, and the replica applies its log again",
     ),
     (
         "disk that goes back",
@@ -202,8 +202,11 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         registrations,
         moves,
         leaving: _,
+        nodes: _,
+        moved: _,
         undos: _,
         stage: _,
+        unsteady: _,
     } = scope;
     let Limits {
         // Bounds of queues, windows and messages: a small one only lets more happen in a small scope.

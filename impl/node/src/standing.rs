@@ -1,0 +1,278 @@
+//! Where this node stands in its cluster: of which founding it is, whom its replicas wait for, and whether it has met another
+//! history. The core's [`Founding`] decides. This makes that durable, tells the peers, and explains it to the operator.
+
+use crate::config::ServerConfig;
+use crate::driver::{Driver, OpenError, founding_file};
+use crate::inbox::Inbox;
+use crate::peer_connection::PeerConnection;
+use crate::peers::Peers;
+use katakv_client::placement::KnownLayout;
+use katakv_client::wire::{Hindrances, Introduction};
+use katakv_core::{Arrival, Founding, NodeId, Origin, Partition};
+use katakv_platform::{Watched, blocking};
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+/// How often a node that is new counts the time that it has waited.
+const TICK: Duration = Duration::from_millis(250);
+/// After how many of these it says for whom it waits: shortly before new nodes lose patience.
+const TICKS_UNTIL_WARNING: u32 = 16;
+
+/// See the module. Before the node has opened its data, nothing is stopped or held back.
+#[derive(Debug, Default)]
+pub struct Standing {
+    opened: OnceLock<Opened>,
+    /// Whether any partition is stopped. Each message and request asks.
+    is_stopped: AtomicBool,
+    /// Whether the node uses the version in which votes name their log.
+    pub names_votes: AtomicBool,
+    /// For each replica in doubt: who has not answered.
+    pub(crate) awaited: Mutex<BTreeMap<Partition, Vec<NodeId>>>,
+}
+
+#[derive(Debug)]
+struct Opened {
+    own: NodeId,
+    dir: PathBuf,
+    inbox: Inbox,
+    peers: Peers,
+    layout: KnownLayout,
+    founding: Watched<Founding>,
+    /// Locked from reading the state until the new one is there.
+    changing: tokio::sync::Mutex<()>,
+}
+
+impl Standing {
+    /// The node has opened its data.
+    pub(crate) fn open(
+        &self,
+        config: &ServerConfig,
+        driver: &Driver,
+        (inbox, peers, layout): (Inbox, Peers, KnownLayout),
+    ) -> Result<(), OpenError> {
+        let origin = founding_file::open(&config.data, driver)?;
+        let sharing = config.peers().map(|(peer, _)| peer);
+        let founding = Founding::new(config.id, origin, sharing, Driver::waits_for_all(&config.data));
+        self.opened.get_or_init(|| Opened {
+            own: config.id,
+            dir: config.data.clone(),
+            inbox,
+            peers,
+            layout,
+            founding: Watched::new(founding),
+            changing: Default::default(),
+        });
+        Ok(())
+    }
+
+    fn ask<T>(&self, question: impl FnOnce(&Founding) -> T) -> Option<T> {
+        self.opened.get().map(|opened| question(&opened.founding.now()))
+    }
+
+    /// What a connection to a peer begins with.
+    pub(crate) fn introduce_to(&self, peer: &PeerConnection) {
+        if let Some(opened) = self.opened.get() {
+            let founding = opened.founding.now();
+            peer.introduce(&opened.introduction(&founding));
+        }
+    }
+
+    /// Whether the messages of `peer` are taken.
+    pub(crate) fn admits(&self, peer: NodeId) -> bool {
+        self.ask(|founding| founding.admits(peer)).unwrap_or(true)
+    }
+
+    /// Whether `peer` is of another founding.
+    pub(crate) fn is_stranger(&self, peer: NodeId) -> bool {
+        self.ask(|founding| founding.strangers().any(|stranger| stranger == peer)) == Some(true)
+    }
+
+    /// Whether replicas with an empty disk become learners.
+    pub(crate) fn is_successor(&self) -> bool {
+        self.ask(Founding::arrival) == Some(Some(Arrival::Successor))
+    }
+
+    /// Whether they get election timeouts.
+    pub(crate) fn lets_new_replicas_go_on(&self) -> bool {
+        self.ask(Founding::lets_new_replicas_go_on).unwrap_or(true)
+    }
+
+    /// Whether the replica of `partition` must do nothing.
+    pub(crate) fn stops(&self, partition: Partition) -> bool {
+        self.is_stopped.load(Ordering::Acquire)
+            && self
+                .ask(|founding| founding.stopped_by(partition))
+                .flatten()
+                .is_some()
+    }
+
+    /// A peer has introduced itself. `None`: its program cannot.
+    pub(crate) async fn hear(
+        self: &Arc<Self>,
+        peer: NodeId,
+        origin: Option<Origin>,
+        has_changed: bool,
+    ) -> io::Result<()> {
+        // If a greeting has failed, the peer takes this node for such a program. Then both must do so, or they would be strangers.
+        let connection = self.opened.get().and_then(|opened| opened.peers.get(peer));
+        let origin = origin.filter(|_| !connection.is_some_and(|it| it.cannot_introduce()));
+        self.change(move |founding| founding.hear(peer, origin.clone(), has_changed))
+            .await
+    }
+
+    /// A message of `peer` contradicts what is committed in `partition`.
+    pub(crate) fn contradict(&self, peer: NodeId, partition: Partition) {
+        self.update(|founding| founding.contradict(peer, partition));
+    }
+
+    /// Makes the next origin durable, then tells the peers, and only then acts on it. After an error all is as it was.
+    async fn change(self: &Arc<Self>, change: impl Fn(&mut Founding) + Send + 'static) -> io::Result<()> {
+        let standing = Arc::clone(self);
+        // It runs to its end, even if the connection that has caused it is closed.
+        let changed = tokio::spawn(async move {
+            let Some(opened) = standing.opened.get() else {
+                return Ok(());
+            };
+            let _one_at_a_time = opened.changing.lock().await;
+            let before = opened.founding.now().clone();
+            let mut next = before.clone();
+            change(&mut next);
+            if next.origin() != before.origin() {
+                let (dir, origin) = (opened.dir.clone(), next.origin().clone());
+                blocking(move || founding_file::write(&dir, &origin)).await?;
+            }
+            standing.update(change);
+            if before.arrival() != next.arrival() {
+                tracing::info!(arrival = ?next.arrival(), "this node knows how its cluster was founded");
+                // What they have asked until now was dropped.
+                opened
+                    .peers
+                    .all()
+                    .iter()
+                    .for_each(|peer| opened.inbox.connected(peer.peer));
+            }
+            Ok(())
+        });
+        changed.await?
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Founding)) {
+        let Some(opened) = self.opened.get() else { return };
+        let before = self.stopped();
+        opened.founding.change(|founding| {
+            let origin = founding.origin().clone();
+            change(founding);
+            if *founding.origin() != origin {
+                let introduction = opened.introduction(founding);
+                opened
+                    .peers
+                    .all()
+                    .iter()
+                    .for_each(|peer| peer.introduce(&introduction));
+            }
+            let is_stopped = Partition::all().any(|partition| founding.stopped_by(partition).is_some());
+            self.is_stopped.store(is_stopped, Ordering::Release);
+            true
+        });
+        match self.stopped() {
+            same if same == before => {}
+            Some(why) => tracing::error!("this node {why}"),
+            None => tracing::info!("no peer has another history any more"),
+        }
+    }
+
+    /// Counts the time while the node may found its cluster, or a partition.
+    pub async fn run(self: Arc<Self>) {
+        let is_over = |founding: &Founding| {
+            founding.lets_new_replicas_go_on() || founding.arrival().is_some_and(|it| it != Arrival::Founder)
+        };
+        for tick in 1.. {
+            tokio::time::sleep(TICK).await;
+            if let Err(error) = self
+                .change(|founding| founding.wait(TICK.as_millis() as u64))
+                .await
+            {
+                tracing::warn!(%error, "cannot found the cluster yet");
+            }
+            if let Some(why) = self.waits().filter(|_| tick == TICKS_UNTIL_WARNING) {
+                tracing::warn!("this node {why}");
+            }
+            if tick >= TICKS_UNTIL_WARNING && self.ask(is_over) != Some(false) {
+                return;
+            }
+        }
+    }
+
+    /// For `katakv status`.
+    pub(crate) fn hindrances(&self, node: NodeId) -> Hindrances {
+        let (waits, stopped) = (self.waits(), self.stopped());
+        Hindrances { node, waits, stopped }
+    }
+
+    /// Whom the node or its replicas wait for, if anybody. The subject of the sentence is the node.
+    pub fn waits(&self) -> Option<String> {
+        let opened = self.opened.get()?;
+        let founding = opened.founding.now();
+        let (silent, joining) = (list(founding.silent()), list(founding.joining()));
+        match (founding.origin(), joining, silent) {
+            (Origin::New { .. }, Some(joining), _) => Some(format!(
+                "is new, but {joining} says that the cluster has begun. Start a node that has its data. If there is none, \
+                 empty all directories and run `katakv init` on each"
+            )),
+            (Origin::New { .. }, None, Some(silent)) => Some(format!(
+                "is new, and founds a cluster when {silent} can be reached and is new, too. Start it"
+            )),
+            (Origin::New { .. }, None, None) => Some(
+                "is new, and its peers have another placement. Give all nodes the same configuration"
+                    .to_owned(),
+            ),
+            (Origin::Known(..), ..) => {
+                let awaited = self.awaited.lock();
+                let peers = list(BTreeSet::from_iter(awaited.values().flatten().copied()))?;
+                Some(format!(
+                    "does not count in {} until {peers} says what it had promised. Start that node; one that is being rebuilt \
+                     cannot say it. If two disks of a partition are lost for good, use `katakv recover`",
+                    list(awaited.keys())?
+                ))
+            }
+            _ => Some(
+                "has no data, and waits to be reached by a node that has. Start the other nodes".to_owned(),
+            ),
+        }
+    }
+
+    /// Which partitions it has stopped and why, if any. The subject of the sentence is the node.
+    pub fn stopped(&self) -> Option<String> {
+        let opened = self.opened.get()?;
+        let founding = opened.founding.now();
+        let by = |partition| founding.stopped_by(partition);
+        let peers = BTreeSet::from_iter(Partition::all().filter_map(by).chain(founding.strangers()));
+        let (peers, own) = (list(peers)?, opened.own);
+        Some(format!(
+            "has stopped {} and keeps its data, because {peers} has another history than {own}. Keep a copy of all directories: \
+             `katakv recover` reads either history. Then rebuild the nodes of the wrong one; if one stays away, restart the others",
+            list(Partition::all().filter(|partition| by(*partition).is_some()))?
+        ))
+    }
+}
+
+impl Opened {
+    fn introduction(&self, founding: &Founding) -> Introduction {
+        Introduction {
+            origin: founding.origin().clone(),
+            has_changed: self.layout.now().version() > 0,
+        }
+    }
+}
+
+/// `n1, n2`, unless there is none.
+fn list(all: impl IntoIterator<Item: Display>) -> Option<String> {
+    let all = Vec::from_iter(all.into_iter().map(|one| one.to_string()));
+    (!all.is_empty()).then(|| all.join(", "))
+}

@@ -1,0 +1,82 @@
+//! What a worker's replicas get from the node's [`Standing`](crate::standing::Standing), and what they report to it. The
+//! core's `life/` says why.
+
+use super::Worker;
+use crate::driver::Driver;
+use crate::error::ServeError;
+use katakv_core::{Input, NodeId, PARTITIONS, Partition, Regroup, Timer};
+use std::sync::atomic::Ordering;
+
+#[derive(Debug)]
+pub(super) struct Lives {
+    /// The partitions whose replicas are still in doubt, and whether each had an empty disk.
+    in_doubt: Vec<(Partition, bool)>,
+    /// By partition: whether its replica was told to name the log in its votes.
+    names_votes: [bool; PARTITIONS as usize],
+    has_said_that_it_is_late: bool,
+}
+
+impl Lives {
+    pub(super) fn new(driver: &Driver) -> Lives {
+        let with_disk = |partition| (partition, driver.node(partition).is_new());
+        Lives {
+            in_doubt: driver.partitions().map(with_disk).collect(),
+            names_votes: Default::default(),
+            has_said_that_it_is_late: false,
+        }
+    }
+}
+
+impl Worker {
+    /// Gives the replicas what the node has decided. It comes before the messages that the decision has let in.
+    pub(super) fn follow_standing(&mut self) -> Result<(), ServeError> {
+        for partition in self.driver.partitions() {
+            let (standing, replica) = (&self.health.standing, self.driver.node(partition));
+            let names_votes = &mut self.lives.names_votes[usize::from(partition.0)];
+            let inputs = [
+                (replica.is_new() && standing.is_successor()).then_some(Input::Regroup(Regroup::Begun)),
+                (standing.names_votes.load(Ordering::Relaxed) && !std::mem::replace(names_votes, true))
+                    .then_some(Input::Regroup(Regroup::NameVotes)),
+                (standing.stops(partition) && replica.leader() == Some(replica.id()))
+                    .then_some(Input::StepDown),
+            ];
+            for input in inputs.into_iter().flatten() {
+                self.handle(partition, input)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A timer has fired. A replica that must not go on only asks again, if it has a question.
+    pub(super) fn fire(&mut self, partition: Partition, timer: Timer) -> Result<(), ServeError> {
+        let (standing, replica) = (&self.health.standing, self.driver.node(partition));
+        let missing: Vec<NodeId> = match () {
+            () if standing.stops(partition) => Vec::new(),
+            () if replica.is_new() && !standing.lets_new_replicas_go_on() => replica.unanswered().collect(),
+            () => return self.handle(partition, Input::Timeout(timer)),
+        };
+        let now = tokio::time::Instant::now();
+        self.timers.arm(&self.driver, &self.health, partition, timer, now);
+        (missing.into_iter()).try_for_each(|peer| self.handle(partition, Input::Connected { peer }))
+    }
+
+    /// Says whom the replicas in doubt wait for, and once if the cluster had begun without this directory.
+    pub(super) fn report_doubts(&mut self) {
+        let mut is_late = false;
+        self.lives.in_doubt.retain(|(partition, was_new)| {
+            let (replica, mut awaited) = (self.driver.node(*partition), self.health.standing.awaited.lock());
+            is_late |= *was_new && !replica.membership().is_voter();
+            match replica.is_recalling() {
+                true => awaited.insert(*partition, replica.unanswered().collect()),
+                false => awaited.remove(partition),
+            };
+            replica.is_recalling() || replica.is_new()
+        });
+        if is_late && !std::mem::replace(&mut self.lives.has_said_that_it_is_late, true) {
+            tracing::warn!(
+                "this node is new, but its cluster has begun: it is rebuilt from the other nodes, and votes when it has \
+                 all data. That needs both other replicas with their data: see `katakv status`"
+            );
+        }
+    }
+}

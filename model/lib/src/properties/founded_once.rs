@@ -1,0 +1,25 @@
+use super::queries::{MemNode, nodes};
+use super::{Property, State, System};
+use katakv_core::{EntryId, Log, Membership};
+
+pub(super) const PROPERTY: Property = Property {
+    name: "a partition is founded once",
+    description: "Once a partition has other members than its founders, no founder that has lost its disk takes the partition \
+        for a new one. Two that did would begin a second history.",
+    source: "the cluster id and the bootstrap snapshot of Kafka's KRaft",
+    why,
+};
+
+fn why(_: &System, state: &State) -> Option<String> {
+    let founds = |node: &&MemNode| {
+        state.ledger.has_lost_disk(node.id())
+            && node.membership() == Membership::Original
+            && node.log().last() == EntryId::ZERO
+            && !node.is_recalling()
+    };
+    let witness = nodes(state).find(|node| node.committed_group().is_some())?;
+    let (founder, witness) = (nodes(state).find(founds)?.id(), witness.id());
+    Some(format!(
+        "{founder} votes as a founder with an empty log, although {witness} has committed a later group"
+    ))
+}

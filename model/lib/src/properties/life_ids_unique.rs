@@ -1,0 +1,23 @@
+use super::{Property, State, System};
+
+pub(super) const PROPERTY: Property = Property {
+    name: "no id of a life is used twice",
+    description: "Each time that a replica begins as a learner, it takes an id that no replica has had. Otherwise an old \
+        promotion could make it a voter, although it has forgotten what it has promised since.",
+    source: "Michael et al. 2017, Recovering Shared Objects Without Stable Storage; the directory id of Kafka's KRaft",
+    why,
+};
+
+fn why(_: &System, state: &State) -> Option<String> {
+    let lives = || {
+        state
+            .all()
+            .flat_map(|replica| replica.lives().iter().map(|id| (replica.node().id(), id)))
+    };
+    lives().enumerate().find_map(|(place, (node, id))| {
+        let (first, _) = lives().take(place).find(|(_, earlier)| *earlier == id)?;
+        Some(format!(
+            "a life of {first} and a life of {node} both have the id {id}"
+        ))
+    })
+}
