@@ -4,6 +4,9 @@ Usage: rolling.py OLD NEW, where each is a folder with the program `katakv`. It 
 """
 
 import json
+import shutil
+import signal
+import subprocess
 import sys
 import tempfile
 import threading
@@ -19,6 +22,8 @@ from redis.retry import Retry
 #: How many more writes each client makes after each step.
 WRITES_IN_A_STEP = 10
 REDIS_PORT = 7300
+#: So many values of 64 KiB keep a newcomer busy for some seconds.
+BALLAST = 64
 
 
 def is_level(partition: Any) -> bool:
@@ -62,6 +67,7 @@ class Upgrade:
     def __init__(self, cluster: Cluster, old: Path, new: Path) -> None:
         self.cluster, self.old, self.new = cluster, old, new
         self.loads: list[Load] = []
+        self.release = run(old, "--version").stdout.split()[1]
 
     def start(self, process: int, katakv: Path) -> None:
         redis_port = ["--redis", self.cluster.address(REDIS_PORT)] if process == ROUTER else []
@@ -90,16 +96,20 @@ class Upgrade:
         return run(self.new, "upgrade", "finish", "--timeout-ms", 60_000, *self.cluster.by_router, code=code).stderr
 
     def roll(self) -> None:
-        check("is katakv 0.1.0" in self.finish(1), "an old router is named as such")
-        self.restart(ROUTER, self.new)
-        self.restart(0, self.new)
+        if self.release == "0.1.0":
+            check("is katakv 0.1.0" in self.finish(1), "an old router is named as such")
+            self.restart(ROUTER, self.new)
+            self.restart(0, self.new)
+        else:
+            self.begin_with_moves_and_learners()
         self.waits_for(["n1", "n2"])
         self.restart(1, self.new)
         self.restart(2, self.new)
         self.waits_for(["operator"])
         self.restart(1, self.old)
         self.waits_for(["n1"])
-        check("waits for n1, which runs 0.1.0" in self.finish(1), "an old node keeps the upgrade from its end")
+        waits = f"waits for n1, which runs {self.release}"
+        check(waits in self.finish(1), "an old node keeps the upgrade from its end")
         self.restart(1, self.new)
         self.waits_for(["operator"])
         self.finish(0)
@@ -108,19 +118,59 @@ class Upgrade:
 
         self.cluster.stop(2)
         refused = run(self.old, "serve", *self.cluster.options(2), code=1).stderr
-        check("format version 3 is not 2" in refused, f"the old program refuses the data now: {refused}")
+        why = "format version 3 is not 2" if self.release == "0.1.0" else f"katakv {self.release} reads up to"
+        check(why in refused, f"the old program refuses the data now: {refused}")
         self.start(2, self.new)
         self.step("the old program has refused n2")
         self.replace_and_return()
         self.restart(ROUTER, self.old)
 
+    def move(self, partition: int, giver: int, taker: int) -> list[object]:
+        """The command for it."""
+        return [self.cluster.katakv, "move", f"p{partition}", "--from", giver, "--to", taker, *self.cluster.by_router]
+
+    def begin_with_moves_and_learners(self) -> None:
+        """The old program moves partitions. It begins a move to n3 and a rebuild of n0, which the new one ends."""
+        cluster = self.cluster
+        cluster.add(3)
+        for partition in 0, 1:
+            run(*self.move(partition, 2, 3))
+        self.step("two partitions have moved to n3")
+        self.restart(ROUTER, self.new)
+
+        # Too much to copy at once. The keys are in p6.
+        ballast = "".join(json.dumps({"key": f"{{first}}{key}", "value": "v" * 65536}) + "\n" for key in range(BALLAST))
+        run(self.old, "import", "-", *cluster.by_router, text=ballast)
+        slowly = [str(word) for word in [*self.move(6, 1, 3), "--rate-mib", 1]]
+        with subprocess.Popen(slowly, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as command:
+            until("n3 catches up", lambda: "n3, which catches up" in run(self.old, "status", *cluster.by_router).stdout)
+            command.kill()
+        cluster.stop(ADDED + 3)
+        self.start(ADDED + 3, self.new)
+        until("the move is over", lambda: not cluster.status()["moves"])
+        self.step("n3 has caught up with the new program")
+        for key in range(BALLAST):
+            run(self.old, "delete", f"{{first}}{key}", *cluster.by_router)
+
+        cluster.stop(0)
+        shutil.rmtree(cluster.folder / "node0")
+        run(self.old, "rebuild", *cluster.options(0))
+        self.start(0, self.old)
+        cluster.stop(0, signal.SIGKILL)
+        self.start(0, self.new)
+        self.step("n0 is rebuilt with the new program")
+
     def replace_and_return(self) -> None:
         """All partitions leave n2. They come back, because a router of 0.1.0 knows only the nodes of its configuration."""
         self.cluster.katakv = self.new
-        self.cluster.add(3)
+        if self.release == "0.1.0":
+            self.cluster.add(3)
+        else:
+            for partition, founder in (0, 2), (1, 2), (6, 1):
+                run(*self.move(partition, 3, founder))
         for giver, taker in (2, 3), (3, 2):
             for partition in range(10):
-                run(self.new, "move", f"p{partition}", "--from", giver, "--to", taker, *self.cluster.by_router)
+                run(*self.move(partition, giver, taker))
             self.step(f"the partitions have moved to n{taker}")
         run(self.new, "node", "remove", 3, *self.cluster.by_router)
         self.cluster.stop(ADDED + 3)

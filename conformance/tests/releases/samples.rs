@@ -1,7 +1,9 @@
 //! The samples of a release, unpacked, and a cluster that serves data directories.
 
 use katakv::client::{Client, ClientOptions, ClusterId, NodeId, Partition, Session};
+use katakv::config::ConfigFile;
 use katakv::loopback::unused_addresses;
+use katakv::node::driver::Driver;
 use katakv::server::{self, ServerConfig};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -57,8 +59,9 @@ pub fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     contents.collect()
 }
 
-/// Three nodes in this process. They end when it is dropped.
+/// Nodes in this process. They end when it is dropped.
 pub struct Nodes {
+    /// Of the founders.
     pub addresses: [SocketAddr; 3],
     _tasks: JoinSet<()>,
 }
@@ -74,6 +77,23 @@ impl Nodes {
         }
         Nodes {
             addresses,
+            _tasks: tasks,
+        }
+    }
+
+    /// Serves the first `count` nodes in `dir`, at the addresses that they know: those of its `cluster.toml`, and of their layout.
+    pub fn serve_where_they_were(dir: &Path, count: u8) -> Nodes {
+        let text = std::fs::read_to_string(dir.join("cluster.toml")).unwrap();
+        let (file, mut tasks) = (text.parse::<ConfigFile>().unwrap(), JoinSet::new());
+        for id in 0..count {
+            let data = dir.join(format!("node{id}"));
+            Driver::accept_moved(&data).unwrap();
+            let config = file.server(NodeId(id), data);
+            tasks.spawn(async { server::serve(config, std::future::pending()).await.unwrap() });
+        }
+        let addresses = Vec::from_iter(text.split('"').filter_map(|word| word.parse().ok()));
+        Nodes {
+            addresses: addresses.try_into().unwrap(),
             _tasks: tasks,
         }
     }

@@ -19,6 +19,47 @@ fn since_0_1_0() -> impl Iterator<Item = Samples> {
     RELEASES[1..].iter().map(|release| Samples::of(release))
 }
 
+/// The releases in which partitions move.
+fn since_0_2_0() -> impl Iterator<Item = Samples> {
+    since_0_1_0().skip(1)
+}
+
+#[tokio::test]
+async fn a_cluster_whose_partitions_have_moved_serves_every_key_and_its_event_logs_are_valid() {
+    for samples in since_0_2_0() {
+        let (expected, report) = (
+            &samples.expected["moved"],
+            validate(&samples.path("moved/events")).unwrap(),
+        );
+        assert_eq!(
+            (Some(report.events as u64), report.skipped),
+            (expected["events"].as_u64(), 0)
+        );
+        let nodes = Nodes::serve_where_they_were(&samples.path("moved"), 4);
+        nodes.assert_keys(&expected["data"]).await;
+    }
+}
+
+#[test]
+fn scope_files_open_and_so_do_traces_with_restarts_and_moves() {
+    for samples in since_0_2_0() {
+        let files = crate::samples::files(&samples.path("scopes"));
+        assert!(files.len() > 80);
+        for file in files.keys() {
+            let scope = katakv_model::scopes::chosen(file.to_str().unwrap(), "");
+            assert!(scope.is_ok(), "{}: {scope:?}", file.display());
+        }
+        for scope in ["restored", "init-early", "move-back", "move-restored"] {
+            let traces = traces::load(&samples.path(&format!("{scope}.jsonl"))).unwrap();
+            assert!(traces.len() >= 20, "{scope}");
+            for trace in traces {
+                let states = trace.replay(&trace.system().unwrap());
+                assert!(states.is_ok(), "{trace:?}: {:?}", states.err());
+            }
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_data_directory_serves_every_key_and_its_sessions_and_its_quarantine() {
     for samples in since_0_1_0() {
@@ -191,7 +232,7 @@ fn an_event_log_from_before_0_1_0_is_refused_with_both_versions() {
         .unwrap_err()
         .to_string();
     assert!(
-        error.contains("version 3, where this build reads up to 9"),
+        error.contains("version 3, where this build reads up to 10"),
         "{error}"
     );
 }

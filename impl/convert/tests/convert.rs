@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[allow(dead_code, reason = "these tests use a part of it")]
 #[path = "../../../conformance/tests/releases/samples.rs"]
 mod samples;
 
