@@ -60,6 +60,25 @@ fn all_text_is_inside_the_picture() {
 }
 
 #[test]
+fn six_nodes_have_six_lanes_at_equal_distances() {
+    let svg = diagram::picture(&TraceSteps::of(&walk("moved-away", 3, 0)).expect("the trace replays"));
+    let head = |node: &str| {
+        let mut tags = between(&svg, "<text", "/text>");
+        number(
+            tags.find(|tag| tag.ends_with(&format!(">{node}<"))).expect(node),
+            "x",
+        )
+    };
+    let lanes = ["n0", "n1", "n2", "n4", "n5", "n6"].map(head);
+    let distance = lanes[1] - lanes[0];
+    assert!(
+        lanes.windows(2).all(|pair| pair[1] - pair[0] == distance),
+        "{lanes:?}"
+    );
+    assert!(svg.contains("Start: n4 leads"));
+}
+
+#[test]
 fn a_page_has_a_row_for_each_step() {
     let trace = walk("duplicating", 200, 4);
     let page = diagram::page(&TraceSteps::of(&trace).expect("the trace replays"));

@@ -175,7 +175,7 @@ impl RealCluster {
     }
 
     /// Takes from the model which faults may come in `state`.
-    pub fn assume(&mut self, system: &System, state: &State) {
+    pub(crate) fn assume(&mut self, system: &System, state: &State) {
         self.enabled_steps.assume(system, state);
     }
 

@@ -175,8 +175,7 @@ fn departure(system: &System, states: &[State], actions: &[Action]) -> Option<us
     let outcome = |system: &System, before, action| {
         let transition = system.perform(before, action)?;
         Some((
-            transition.state.replicas,
-            transition.state.newcomer,
+            Vec::from_iter(transition.state.all().cloned()),
             transition.effects,
         ))
     };
@@ -200,7 +199,7 @@ fn sessions(system: &System, state: &State, violated: u64) -> Vec<String> {
         return Vec::new();
     }
     let session = |ack: &Ack| {
-        let answers = state.replicas.each_ref().map(|replica| {
+        let answers = state.all().map(|replica| {
             let node = replica.node();
             let words = |answer| match (answer, node.store().get(system.key())) {
                 (SessionRead::Answer, Some(found)) => String::from_utf8_lossy(&found.value).into_owned(),
@@ -220,14 +219,14 @@ fn sessions(system: &System, state: &State, violated: u64) -> Vec<String> {
         format!(
             "The session that wrote v{} reads: {}.",
             ack.write,
-            answers.join("; ")
+            Vec::from_iter(answers).join("; ")
         )
     };
     state.ledger.acks.iter().map(session).collect()
 }
 
 fn initial_text(state: &State) -> String {
-    let leader = state.replicas.iter().find(|replica| replica.node().serving());
+    let leader = state.all().find(|replica| replica.node().serving());
     match leader.map(|leader| leader.node()) {
         Some(leader) => format!(
             "Start: {} leads epoch {} and serves",

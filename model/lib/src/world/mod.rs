@@ -7,7 +7,7 @@
 //! | `network` | messages in flight |
 //! | `client`, `router` | the client actor, and the router between it and the replicas |
 //! | `ledger`, `history` | what clients were answered, and how much of the scope's budgets is spent |
-//! | `scope`, `scope_set` | what bounds a search |
+//! | `scope`, `scope_rules`, `scope_set` | what bounds a search |
 //! | `facts` | a state as plain values, for questions and other tools |
 //! | `renaming` | new names for the replicas |
 //! | `digest` | hashing |
@@ -23,5 +23,6 @@ pub(crate) mod renaming;
 pub(crate) mod replica;
 pub(crate) mod router;
 pub(crate) mod scope;
+mod scope_rules;
 pub(crate) mod scope_set;
 pub(crate) mod state;

@@ -105,7 +105,8 @@ impl Layout {
     pub(super) fn lane(&self, node: NodeId) -> i32 {
         match node {
             CLIENT => MARGIN + NUMBERS + CLIENT_LANE / 2,
-            NodeId(place) => self.first_lane + REPLICA_WIDTH * i32::from(place).min(self.replicas - 1),
+            // The clients have the id after the founders.
+            NodeId(id) => self.first_lane + REPLICA_WIDTH * (i32::from(id) - i32::from(node > CLIENT)),
         }
     }
 

@@ -80,6 +80,7 @@ impl Rules for OldVoteCounts {
 }
 
 /// The protocol of an earlier release. Its traces and event logs follow it.
+#[doc(hidden)]
 pub struct Former {
     doubts_empty_disk: bool,
 }

@@ -1,0 +1,102 @@
+//! Which bounds go together.
+
+use super::scope::{Scope, Stage, Start};
+use crate::transitions::action::Loss;
+
+impl Scope {
+    /// Why the model cannot have these bounds, if it cannot.
+    pub(crate) fn contradiction(&self) -> Option<&'static str> {
+        let (limits, is_registered) = (self.limits, self.start == Start::Registered);
+        let script = self
+            .client
+            .map_or((0, 0), |script| (script.writes.len(), script.reads));
+        let writes = script.0.max(self.writes.into()) + usize::from(self.transactions);
+        let only_puts = !(is_registered || self.deletes || self.increments || self.ttl.is_some());
+        let sizes = [
+            limits.window,
+            limits.append_entries_max,
+            limits.append_bytes_max,
+            limits.uncommitted_max,
+            limits.clients_max,
+            limits.expired_max,
+        ];
+        let rules = [
+            (
+                self.client.is_none() || writes > 0,
+                "a `client` needs a write to read",
+            ),
+            (
+                self.reads == 0 || (self.client.is_none() && self.transactions == 0 && only_puts),
+                "`reads` go only with puts that stay: not with a client, transactions, deletes, increments, a TTL, or \
+                 start=Registered",
+            ),
+            (
+                is_registered || (self.retries == 0 && self.registrations == 0 && !self.counts),
+                "`retries`, `registrations` and `counts` need start=Registered",
+            ),
+            (
+                self.router.is_none() || self.client.is_some(),
+                "a `router` needs a `client`",
+            ),
+            (
+                script.0 == 0 || (writes == script.0 && self.writes == 0 && !is_registered),
+                "a `client` that writes is the only writer: its `writes` are a list, as in client={writes=[Quorum],reads=1}",
+            ),
+            (
+                writes <= 8 && self.reads.max(script.1) <= 8,
+                "a scope has at most 8 writes and 8 reads",
+            ),
+            (
+                self.moves == 0 || (!self.symmetry && self.router.is_none()),
+                "`moves` need symmetry=false, and no `router`",
+            ),
+            (
+                self.moves > 0 || (self.undos == 0 && self.stage.is_none()),
+                "`undos` and a `stage` need `moves`",
+            ),
+            (
+                self.stage.is_none()
+                    || (self.start != Start::Fresh && matches!(self.leaving, [1 | 2, ..]))
+                    || (self.start != Start::Fresh
+                        && self.stage == Some(Stage::Joint)
+                        && self.leaving.first() == Some(&0)),
+                "a `stage` needs a `start` with a leader, and `leaving` begins with 1 or 2, or with 0 at stage=Joint",
+            ),
+            (
+                self.unsteady.is_empty() || (self.losses.0 > 0 && !self.symmetry),
+                "`unsteady` needs `losses` and `symmetry=false`",
+            ),
+            (
+                self.nodes == 4 || (self.moves > 0 && (4..=6).contains(&self.nodes)),
+                "`nodes` are 4 to 6, and need `moves`",
+            ),
+            (
+                self.moved == 0
+                    || (self.moved <= self.moves.min(self.nodes.saturating_sub(3))
+                        && self.start != Start::Fresh
+                        && self.stage.is_none()),
+                "`moved` needs as many `moves`, three more `nodes`, a `start` with a leader, and no `stage`",
+            ),
+            ((1..=100).contains(&self.epochs), "a scope has 1 to 100 `epochs`"),
+            (!self.batches.contains(&0), "each of the `batches` has a write"),
+            (self.ttl != Some(0), "a `ttl` is at least 1, or none"),
+            (
+                !self.losses.1.contains(&Loss::Latest(0)),
+                "a disk goes back by at least one record",
+            ),
+            (
+                !(self.batches.is_empty() || self.levels.is_empty() || self.stores.is_empty()),
+                "`batches`, `levels` and `stores` are not empty",
+            ),
+            (
+                !sizes.contains(&0),
+                "`window`, and the limits of appends, uncommitted entries, clients and expired keys, are at least 1",
+            ),
+            (
+                !limits.pre_vote || self.pre_votes > 0 || self.transfers > 0 || self.start != Start::Fresh,
+                "with `pre_vote`, an election needs `pre_votes`",
+            ),
+        ];
+        rules.into_iter().find(|(holds, _)| !holds).map(|(_, why)| why)
+    }
+}
