@@ -29,7 +29,7 @@ const FILES: &[(&str, &str)] = &files! {
     "retried-rebuild" "retried-restored" "retried-transfer" "increments" "increments-crash" "retried-snapshot"
     "retried-refusals" "router" "expiry" "clocks" "expiry-crash" "expiry-snapshot"
     "move" "move-joint" "move-failover" "move-undone" "move-leader" "move-back" "move-crash" "move-unsynced"
-    "move-rebuild" "move-restored" "moved-init" "moved-away"
+    "move-rebuild" "move-restored" "moved-failover" "moved-init" "moved-away"
     "move-reads" "move-expiry" "move-production" "move-writes" "move-retried" "move-snapshot" "move-cancelled" "move-rivals"
     "production" "two-failovers" "production-storm" "forgetting-storm"
 };

@@ -78,6 +78,7 @@ async fn a_serving_node_is_alive_and_ready_and_has_metrics() {
     let metrics = metrics(&cluster, leader).await;
     let serving = format!("katakv_serving{{partition=\"{}\"}} 1", partition.0);
     assert_line(&metrics, &serving);
+    assert_line(&metrics, "katakv_partitions_stopped 0");
     assert_line(&metrics, "katakv_request_seconds_count{kind=\"write\"} 1");
     assert_line(
         &metrics,
