@@ -97,7 +97,15 @@ def test_a_copy_from_before_the_moves_is_found_out(cluster):
     cluster.stop(2, signal.SIGKILL)
     shutil.rmtree(cluster.folder / "node2")
     (cluster.folder / "copy").rename(cluster.folder / "node2")
+    # The former members answer first.
+    members = [cluster.processes[ADDED + node] for node in (3, 4)]
+    for member in members:
+        member.send_signal(signal.SIGSTOP)
     cluster.start(2, "--moved")
+    until("n2 counts elsewhere", lambda: 'katakv_voter{partition="7"} 1' in page(cluster, 2, "/metrics")[1])
+    assert 'katakv_voter{partition="6"} 0' in page(cluster, 2, "/metrics")[1]
+    for member in members:
+        member.send_signal(signal.SIGCONT)
     write(cluster, "all")
     assert_kept(cluster, "all")
 
