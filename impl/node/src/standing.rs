@@ -189,8 +189,11 @@ impl Standing {
 
     /// Counts the time while the node may found its cluster, or a partition.
     pub async fn run(self: Arc<Self>) {
+        // It knows its founding, and time changes nothing any more.
         let is_over = |founding: &Founding| {
-            founding.lets_new_replicas_go_on() || founding.arrival().is_some_and(|it| it != Arrival::Founder)
+            let mut later = founding.clone();
+            later.wait(u64::MAX);
+            founding.arrival().is_some() && later == *founding
         };
         for tick in 1.. {
             tokio::time::sleep(TICK).await;
@@ -200,7 +203,9 @@ impl Standing {
             {
                 tracing::warn!(%error, "cannot found the cluster yet");
             }
-            if let Some(why) = self.waits().filter(|_| tick == TICKS_UNTIL_WARNING) {
+            if tick == TICKS_UNTIL_WARNING
+                && let Some(why) = self.waits()
+            {
                 tracing::warn!("this node {why}");
             }
             if tick >= TICKS_UNTIL_WARNING && self.ask(is_over) != Some(false) {
