@@ -94,7 +94,7 @@ fn every_bound_can_be_changed() {
                 .iter()
                 .filter_map(|value| scopes::chosen(name, &format!("{key}={value}").replace('"', "")).ok())
             {
-                scope.stop.states_max = 100;
+                scope.stop.states_max = 1_000;
                 let violated = std::panic::catch_unwind(|| checked(scope).violated);
                 wrong.extend(
                     (!violated.as_ref().is_ok_and(Vec::is_empty))

@@ -75,11 +75,11 @@ impl Actor for Process {
                     self.take_step(state, step, out);
                 }
             }
-            (ProcessState::Client(client), Msg::Reply(_, reply)) => {
+            (ProcessState::Client(client), Msg::Reply(request, reply)) => {
                 let mut client = client.clone();
                 client.receive(
                     self.0.rules,
-                    &reply,
+                    (request, &reply),
                     self.0.value(0),
                     self.0.scope.router.is_some(),
                 );

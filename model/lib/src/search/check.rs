@@ -218,6 +218,11 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
     let stop = model.system().scope.stop;
     let started = Instant::now();
     let mut memory_mib = memory::resident_mib();
+    model
+        .system()
+        .observed
+        .expanded_max
+        .get_or_init(|| stop.states_max);
     let checker = model.checker().threads(threads).spawn_dfs();
     while !checker.is_done() {
         thread::sleep(POLL.min(started.elapsed() / 64));

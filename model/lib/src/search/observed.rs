@@ -2,8 +2,8 @@
 
 use super::recoverability::Drains;
 use crate::proof::refinement;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 /// Shared by the threads of one search.
 #[derive(Default)]
@@ -20,6 +20,8 @@ pub(crate) struct Observed {
     pub(crate) expanded: AtomicUsize,
     /// Set when the search gives up. It expands no state any more.
     pub(crate) stop: AtomicBool,
+    /// After how many states it does so by itself, however seldom it is watched.
+    pub(crate) expanded_max: OnceLock<usize>,
     /// If the search checks recoverability.
     pub(crate) drains: Option<Arc<Drains>>,
 }
@@ -41,7 +43,8 @@ impl Observed {
     /// Whether a state is to be expanded. Stateright asks once for each unique state, so the count tells how
     /// many are still queued.
     pub(crate) fn expands(&self) -> bool {
-        let expands = !self.stop.load(Ordering::Relaxed);
+        let is_spent = |max: &usize| self.expanded.load(Ordering::Relaxed) >= *max;
+        let expands = !self.stop.load(Ordering::Relaxed) && !self.expanded_max.get().is_some_and(is_spent);
         self.expanded.fetch_add(usize::from(expands), Ordering::Relaxed);
         expands
     }

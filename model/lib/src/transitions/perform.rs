@@ -89,8 +89,8 @@ impl System {
                 next.network.send(Envelope::new(CLIENT, *node, request));
             }
             (Action::Deliver { from, msg, .. }, Some(client), router) => {
-                if let Msg::Reply(_, reply) = msg {
-                    client.receive(self.rules, reply, self.value(0), has_router);
+                if let Msg::Reply(request, reply) = msg {
+                    client.receive(self.rules, (*request, reply), self.value(0), has_router);
                     router
                         .iter_mut()
                         .for_each(|router| router.learn(self.rules, *from, reply));

@@ -48,7 +48,8 @@ pub struct Client {
     pub answered: u8,
     sent_writes: u8,
     sent_reads: u8,
-    awaits_reply: bool,
+    /// The request whose reply it waits for.
+    awaited: Option<RequestId>,
 }
 
 impl Client {
@@ -63,7 +64,7 @@ impl Client {
     }
 
     pub(crate) fn can_send(&self, script: &Script) -> bool {
-        !self.awaits_reply && !self.saw_lost && self.sent_reads < script.reads
+        self.awaited.is_none() && !self.saw_lost && self.sent_reads < script.reads
     }
 
     /// Whether its write is acknowledged and it has not read yet.
@@ -73,31 +74,42 @@ impl Client {
 
     /// Its next request: the write that `op` names by its number, or a read of `key`.
     pub(crate) fn next_request(&mut self, script: &Script, key: &Bytes, op: impl Fn(u8) -> Op) -> Request {
-        self.awaits_reply = true;
-        if self.writes_next(script) {
+        let request = if self.writes_next(script) {
             let write = self.sent_writes;
             self.sent_writes += 1;
             let (op, level) = (op(write), script.writes[usize::from(write)]);
-            return Request {
+            Request {
                 id: RequestId(write.into()),
                 body: RequestBody::Write { op, level },
-            };
-        }
-        self.sent_reads += 1;
-        let (key, seen) = (key.clone(), self.in_doubt.unwrap_or(self.seen));
-        Request {
-            id: RequestId(FIRST_READ + u64::from(self.sent_reads)),
-            body: RequestBody::Read { key, seen },
-        }
+            }
+        } else {
+            self.sent_reads += 1;
+            let (key, seen) = (key.clone(), self.in_doubt.unwrap_or(self.seen));
+            Request {
+                id: RequestId(FIRST_READ + u64::from(self.sent_reads)),
+                body: RequestBody::Read { key, seen },
+            }
+        };
+        self.awaited = Some(request.id);
+        request
     }
 
     /// Takes a reply. The key is written only once, with the value `written`. If the client's own write is
     /// acknowledged, every value that it reads must be that one. Once it has read that value, every later
     /// read must return it too.
     ///
-    /// A router (`has_router`) sends a write again that a replica has refused.
-    pub(crate) fn receive(&mut self, rules: &DynRules, reply: &Reply, written: &Bytes, has_router: bool) {
-        self.awaits_reply = false;
+    /// A router (`has_router`) sends a write again that a replica has refused. Like a real client, it drops a reply to a
+    /// request that is answered already.
+    pub(crate) fn receive(
+        &mut self,
+        rules: &DynRules,
+        (to, reply): (RequestId, &Reply),
+        written: &Bytes,
+        has_router: bool,
+    ) {
+        if self.awaited.take_if(|awaited| *awaited == to).is_none() {
+            return;
+        }
         match reply {
             Reply::Written { at, .. } => {
                 self.wrote |= self.sent_writes == 1;
@@ -124,5 +136,36 @@ impl Client {
             // The others say nothing about data.
             _ => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::Sound;
+
+    /// A duplicating network delivers a reply again and again.
+    #[test]
+    fn a_reply_counts_once_and_only_for_its_request() {
+        let (mut client, key) = (Client::default(), Bytes::from("k"));
+        let script = Script {
+            writes: &[],
+            reads: 2,
+        };
+        let read = |client: &mut Client| client.next_request(&script, &key, |_| unreachable!()).id;
+        let (value, version, at) = (None, None, EntryId::ZERO);
+        let reply = Reply::Value {
+            value,
+            version,
+            at,
+            expires_ms: None,
+        };
+        let first = read(&mut client);
+        (0..2).for_each(|_| client.receive(&Sound, (first, &reply), &key, false));
+        assert_eq!(client.answered, 1);
+        read(&mut client);
+        let waiting = client.clone();
+        client.receive(&Sound, (first, &reply), &key, false);
+        assert_eq!(client, waiting);
     }
 }
