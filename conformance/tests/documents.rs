@@ -171,13 +171,7 @@ fn add_words_of_code(dir: &Path, words: &mut BTreeSet<String>) {
 #[test]
 fn names_of_the_code_exist() {
     let mut known = BTreeSet::new();
-    for dir in [
-        "model/core/src",
-        "model/lib/src",
-        "model/check/src",
-        "impl",
-        "conformance",
-    ] {
+    for dir in ["model", "impl", "conformance"] {
         add_words_of_code(&root().join(dir), &mut known);
     }
     // Such as `Limits::window`, `NotLeader` and `append_to_log`. Names in capitals may belong to Redis or to a shell.

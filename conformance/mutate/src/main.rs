@@ -22,7 +22,7 @@ use katakv_conformance::cli::args::{Args, Command};
 use katakv_conformance::cli::part::Part;
 use katakv_conformance::cli::{exit_code, wrong_code};
 use katakv_conformance::data_dir::DataDir;
-use katakv_model_lib::show::junit;
+use katakv_model_show::junit;
 use serde_json::json;
 use std::process::ExitCode;
 use std::time::Duration;

@@ -1,15 +1,16 @@
 //! The checks that need the model alone. `katakv-model` has more of them, and more options.
 
 use super::part::Part;
+use katakv_model_lib::mutants::{self, Mutant};
 use katakv_model_lib::process::terminal::{ParallelProgress, say};
-use katakv_model_lib::proof;
-use katakv_model_lib::report::Report;
-use katakv_model_lib::search::check::{ScopeReport, SearchOptions};
-use katakv_model_lib::search::matrix::Matrix;
-use katakv_model_lib::search::verdicts::{self, PropertyVerdict};
-use katakv_model_lib::search::{check, mutant_search};
-use katakv_model_lib::show::{json, live_check, table};
-use katakv_model_lib::{Scope, mutants, mutants::Mutant, scopes};
+use katakv_model_lib::{Scope, scopes};
+use katakv_model_proof as proof;
+use katakv_model_search::check::{self, ScopeReport, SearchOptions};
+use katakv_model_search::matrix::Matrix;
+use katakv_model_search::mutant_search;
+use katakv_model_search::verdicts::{self, PropertyVerdict};
+use katakv_model_show::report::Report;
+use katakv_model_show::{json, live_check, table};
 use serde_json::json;
 
 /// Checks `scopes` exhaustively. Prints the line of a scope as soon as it is done, with `verbose`.

@@ -2,8 +2,8 @@
 
 use crate::seeded_bugs::matrix::Matrix;
 use katakv_model_lib::process::terminal::say;
-use katakv_model_lib::search::check::Verdict;
-use katakv_model_lib::show::junit::Case;
+use katakv_model_search::check::Verdict;
+use katakv_model_show::junit::Case;
 use serde_json::{Value, json};
 
 /// The result of one check.

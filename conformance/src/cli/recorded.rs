@@ -8,8 +8,9 @@ use crate::processes::{failover, lifecycle};
 use crate::validate::excerpt::Place;
 use crate::validate::{self, Report, ValidateError};
 use anyhow::{Context, anyhow, ensure};
+use katakv_model_lib::Scope;
 use katakv_model_lib::process::terminal::{note, say};
-use katakv_model_lib::{Scope, diagram};
+use katakv_model_show::diagram;
 use serde_json::json;
 use std::path::Path;
 

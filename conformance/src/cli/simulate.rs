@@ -11,7 +11,7 @@ use crate::simulate::shrink::{promise, shrink};
 use crate::simulate::story::{command, story};
 use anyhow::Context;
 use katakv_model_lib::Scope;
-use katakv_model_lib::show::table::grouped;
+use katakv_model_lib::process::text::grouped;
 use katakv_platform::Mechanism;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

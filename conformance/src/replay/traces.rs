@@ -5,16 +5,16 @@ use crate::replay::graph::Graph;
 use crate::replay::shrink;
 use anyhow::{Context, anyhow, ensure};
 use katakv_core::Sound;
-use katakv_model_lib::search::check;
 use katakv_model_lib::trace::file::ReadError;
 use katakv_model_lib::{Scope, System, Trace, scopes};
+use katakv_model_search::check;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufWriter, Write};
 use std::path::Path;
 
 #[doc(inline)]
-pub use katakv_model_lib::search::shard::Shard;
+pub use katakv_model_search::shard::Shard;
 
 /// Traces that cover every edge of a scope's state graph, and the size of that graph.
 pub struct Suite {

@@ -259,7 +259,9 @@ impl Group {
         }
         let undone = self.replicas.get(id).and_then(|replica| replica.expected.first());
         undone.map_or(Ok(()), |effect| {
-            Err(EventError::Undone(katakv_model_lib::diagram::effect_text(effect)))
+            Err(EventError::Undone(katakv_model_show::diagram::effect_text(
+                effect,
+            )))
         })
     }
 }

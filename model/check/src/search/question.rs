@@ -3,11 +3,11 @@
 
 use cel::parser::{Expression, Parser};
 use cel::{Context, Value};
+use katakv_model_lib::process::suggest;
 use katakv_model_lib::properties::witnesses::{self, Witness};
-use katakv_model_lib::search::{check::Progress, find};
-use katakv_model_lib::show::suggest;
-use katakv_model_lib::world::facts;
+use katakv_model_lib::trace::facts;
 use katakv_model_lib::{DynRules, Scope, State, System};
+use katakv_model_search::{check::Progress, find};
 use std::collections::HashMap;
 use std::thread;
 

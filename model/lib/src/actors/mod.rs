@@ -22,21 +22,21 @@
 mod network;
 mod process;
 
+use crate::model::{SystemModel, listed};
 use crate::properties::witnesses;
-use crate::search::stateright_model::{SystemModel, listed, picture};
-use crate::transitions::action::Action;
-use crate::transitions::perform::Transition;
-use crate::transitions::step::Step;
-use crate::transitions::system::{MEMBERS, System};
+use crate::system::System;
+use crate::system::action::Action;
+use crate::system::step::{Step, Transition};
 use crate::world::client::CLIENT;
 use crate::world::ledger::Ledger;
 use crate::world::network::NetworkKind;
+use crate::world::nodes::MEMBERS;
 use crate::world::state::State;
 use katakv_core::NodeId;
 pub use process::{Incident, Process, ProcessState};
 use process::{ROUTER, id, node};
 use stateright::actor::{ActorModel, ActorModelAction, ActorModelState};
-use stateright::{Model, Path, Property};
+use stateright::{Model, Property};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -231,15 +231,11 @@ impl Model for Actors {
     }
 
     fn properties(&self) -> Vec<Property<Actors>> {
-        listed(self)
+        listed()
     }
 
     fn format_action(&self, action: &Action) -> String {
         action.to_string()
-    }
-
-    fn as_svg(&self, path: Path<ActorsState, Action>) -> Option<String> {
-        picture(self, path)
     }
 }
 

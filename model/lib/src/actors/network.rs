@@ -2,7 +2,7 @@
 //!
 //! Stateright's `Network::iter_all` repeats messages (0.31), so its variants are read here.
 
-use crate::transitions::system::System;
+use crate::system::System;
 use crate::world::network::{Envelope, Msg, Network, NetworkKind};
 use stateright::actor::{self, Id};
 

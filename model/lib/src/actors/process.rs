@@ -1,10 +1,11 @@
 //! What each actor does. What replicas, clients and routers really do is written in `world/`; here it is
 //! given to Stateright.
 
-use crate::transitions::step_cache::ReplicaStep;
-use crate::transitions::system::{MEMBERS, System};
+use crate::system::System;
+use crate::system::step_cache::ReplicaStep;
 use crate::world::client::{CLIENT, Client};
 use crate::world::network::Msg;
+use crate::world::nodes::MEMBERS;
 use crate::world::replica::Event;
 use crate::world::router::Router;
 use katakv_core::{Elected, Input, NodeId, Request, RequestBody, Timer};

@@ -22,7 +22,6 @@ mod writes;
 pub use recalls::former::Former;
 pub(crate) use recalls::former::RULES_OF_0_2_0;
 
-use crate::search::recoverability;
 use crate::world::replica::DynRules;
 
 /// A wrong protocol.
@@ -54,13 +53,16 @@ pub enum Killer {
     Stuck,
 }
 
+/// The name of the check that finds stuck states.
+pub const STUCK: &str = "recoverability";
+
 impl Killer {
     /// The name of the first property, of the witness, or of the check that finds stuck states.
     pub fn name(&self) -> &'static str {
         match self {
             Killer::Properties(names) => names[0],
             Killer::Witness(name) => name,
-            Killer::Stuck => recoverability::NAME,
+            Killer::Stuck => STUCK,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The memory usage of the process.
 
 /// Resident memory in MiB, or 0 where the system does not report it.
-pub(crate) fn resident_mib() -> u64 {
+pub fn resident_mib() -> u64 {
     mib("/proc/self/status", "VmRSS:").unwrap_or(0)
 }
 

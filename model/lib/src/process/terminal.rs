@@ -4,7 +4,7 @@
 //! with an error instead, so that a result that nobody has read does not count as a success.
 
 use crate::process::memory;
-use crate::show::table::grouped;
+use crate::process::text::grouped;
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Write};
 use std::sync::Mutex;

@@ -1,7 +1,7 @@
 use super::oracle::Oracle;
 use super::queries::{entries, nodes};
 use super::{Property, State, System};
-use crate::trace::records::joined;
+use crate::process::text::joined;
 
 pub(super) const PROPERTY: Property = Property {
     name: "applied as specified",

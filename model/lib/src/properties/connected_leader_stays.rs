@@ -2,7 +2,7 @@
 
 use super::queries::nodes;
 use super::{Property, State, System};
-use crate::transitions::system::MEMBERS;
+use crate::world::nodes::MEMBERS;
 use crate::world::scope::Start;
 use katakv_core::{Epoch, NodeId};
 

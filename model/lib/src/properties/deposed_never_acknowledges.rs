@@ -1,6 +1,6 @@
 use super::queries::{MemNode, nodes};
 use super::steps::StepProperty;
-use crate::transitions::step::Step;
+use crate::system::step::Step;
 use crate::world::state::State;
 use katakv_core::{AckLevel, Effect, EntryId, Log, Reply};
 

@@ -1,6 +1,6 @@
 use super::queries::{MemNode, nodes};
 use super::steps::StepProperty;
-use crate::transitions::step::Step;
+use crate::system::step::Step;
 use katakv_core::{Log, Message, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {

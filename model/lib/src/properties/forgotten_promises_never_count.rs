@@ -1,5 +1,5 @@
 use super::steps::StepProperty;
-use crate::transitions::step::Step;
+use crate::system::step::Step;
 use crate::world::state::State;
 use katakv_core::{HardState, Log, MemLog, Message, NodeId, Promise, Role};
 

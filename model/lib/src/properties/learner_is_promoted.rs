@@ -1,5 +1,5 @@
 use super::steps::StepProperty;
-use crate::transitions::action::Action;
+use crate::system::action::Action;
 use crate::world::network::Msg;
 use crate::world::state::State;
 use katakv_core::{Membership, Message, NodeId, Progress};

@@ -5,12 +5,10 @@
 //! | `steps.rs` | properties of steps, and how a search of states sees them |
 //! | `oracle.rs` | a second, naive implementation of applying a log, to compare the protocol's with |
 //! | `queries.rs` | what properties and witnesses ask of a state |
-//! | `cache.rs` | where every property is known to hold |
 //! | `subjects.rs` | what each property is about: without it, the property is not exercised |
 //! | `witnesses/` | what must happen somewhere, so that no property holds only because nothing happens |
 
 mod applied_as_specified;
-mod cache;
 mod client_reads_its_writes;
 mod compaction_keeps_epoch_history;
 mod connected_leader_stays;
@@ -56,17 +54,16 @@ mod sick_leader_steps_down;
 mod stale_reads_report_lag;
 mod state_machine_safety;
 mod steps;
-pub(crate) mod steps_refine;
-pub(crate) mod subjects;
+pub mod steps_refine;
+pub mod subjects;
 mod transaction_outcomes_final;
 mod transfer_target_caught_up;
 pub mod witnesses;
 
-use crate::transitions::system::System;
+use crate::system::System;
 use crate::world::state::State;
-pub(crate) use cache::PropertyCache;
 pub(crate) use forgotten_promises_never_count::lacks_promise;
-pub(crate) use queries::{holds_write, is_member};
+pub use queries::{holds_write, is_member};
 pub(crate) use steps::{broken, demands_effect};
 
 /// What must hold in every state.
@@ -141,7 +138,7 @@ pub const ALL: &[Property] = &[
 ];
 
 /// The properties that `state` violates, as bits in the order of [`ALL`].
-pub(crate) fn violated(system: &System, state: &State) -> u64 {
+pub fn violated(system: &System, state: &State) -> u64 {
     if system.property_cache.contains(state.property_digest) {
         return 0;
     }
@@ -157,7 +154,7 @@ pub(crate) fn violated(system: &System, state: &State) -> u64 {
 }
 
 /// The same. It also records them with the system, and the witnesses that the state shows.
-pub(crate) fn observe(system: &System, state: &State) -> u64 {
+pub fn observe(system: &System, state: &State) -> u64 {
     let violated = violated(system, state);
     for place in (0..ALL.len()).filter(|place| violated >> place & 1 == 1) {
         system.observed.violated.set(place);
@@ -167,7 +164,7 @@ pub(crate) fn observe(system: &System, state: &State) -> u64 {
 }
 
 /// Why these properties are violated, a sentence for each.
-pub(crate) fn reasons(system: &System, state: &State, violated: u64) -> Vec<String> {
+pub fn reasons(system: &System, state: &State, violated: u64) -> Vec<String> {
     let is_violated = |(place, _): &(usize, &Property)| violated >> place & 1 == 1;
     let reason = |(_, property): (usize, &Property)| {
         let why = (property.why)(system, state)?;
@@ -181,7 +178,7 @@ pub(crate) fn reasons(system: &System, state: &State, violated: u64) -> Vec<Stri
 }
 
 /// The names behind such bits.
-pub(crate) fn names(bits: u64) -> Vec<&'static str> {
+pub fn names(bits: u64) -> Vec<&'static str> {
     let is_set = |(place, _): &(usize, &Property)| bits >> place & 1 == 1;
     ALL.iter()
         .enumerate()

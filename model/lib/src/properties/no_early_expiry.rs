@@ -1,7 +1,7 @@
 use super::oracle::Oracle;
 use super::queries::entries;
 use super::steps::StepProperty;
-use crate::transitions::action::Action;
+use crate::system::action::Action;
 use katakv_core::{Effect, Entry, Payload};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {

@@ -1,7 +1,7 @@
 use super::exactly_once::write_id;
 use super::queries::entry_at;
 use super::steps::StepProperty;
-use crate::transitions::step::Step;
+use crate::system::step::Step;
 use crate::world::scope::Start;
 use katakv_core::{AckLevel, Effect, EntryId, Reply, RequestId};
 

@@ -1,5 +1,5 @@
 use super::steps::StepProperty;
-use crate::transitions::action::Action;
+use crate::system::action::Action;
 use crate::world::state::State;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {

@@ -1,7 +1,8 @@
 //! What properties and witnesses ask of a state, and how their reasons name entries and writes.
 
-use crate::transitions::system::{MEMBERS, System};
+use crate::system::System;
 use crate::world::ledger::Ack;
+use crate::world::nodes::MEMBERS;
 use crate::world::replica::Replica;
 use crate::world::state::State;
 use katakv_core::{
@@ -38,7 +39,7 @@ pub(super) fn last_committed_members(state: &State) -> Members {
 }
 
 /// Whether `node` is in the last committed group, or in a later one of any log.
-pub(crate) fn is_member(state: &State, node: NodeId) -> bool {
+pub fn is_member(state: &State, node: NodeId) -> bool {
     let committed = nodes(state)
         .filter_map(MemNode::committed_group)
         .map(|group| group.at)
@@ -93,7 +94,7 @@ pub(super) fn first_difference(state: &State, one: &MemLog, other: &MemLog, to: 
 }
 
 /// Whether `log` holds the acknowledged write: the same entry id, with the same operation.
-pub(crate) fn holds_write(system: &System, state: &State, log: &MemLog, ack: &Ack) -> bool {
+pub fn holds_write(system: &System, state: &State, log: &MemLog, ack: &Ack) -> bool {
     entry_at(state, log, ack.at.index)
         .is_some_and(|entry| entry.id == ack.at && is_payload_of(system, &entry.payload, ack))
 }

@@ -1,5 +1,5 @@
 use super::steps::StepProperty;
-use crate::transitions::action::Action;
+use crate::system::action::Action;
 use katakv_core::{Effect, Input, Reply};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {

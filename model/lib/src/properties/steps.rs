@@ -9,9 +9,9 @@ use super::{
     no_needless_rebuild, no_write_during_transfer, only_a_leader_transfers, pre_vote_predicts_vote,
     publication_monotonic, refusals_change_nothing, sick_leader_steps_down, transfer_target_caught_up,
 };
-use crate::transitions::action::Action;
-use crate::transitions::step::Step;
-use crate::transitions::system::System;
+use crate::system::System;
+use crate::system::action::Action;
+use crate::system::step::Step;
 use crate::world::state::State;
 
 /// What must hold of every step.
@@ -75,8 +75,8 @@ impl Property {
 mod tests {
     use super::*;
     use crate::scopes;
-    use crate::transitions::action::Loss;
-    use crate::transitions::perform::Transition;
+    use crate::system::step::Transition;
+    use crate::world::losses::Loss;
     use crate::world::network::NetworkKind;
     use crate::world::scope::{Scope, Start};
     use katakv_core::{AckLevel, Effect, Elected, EntryId, Epoch, Index, Message, NodeId, Sound};

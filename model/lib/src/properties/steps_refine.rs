@@ -1,7 +1,10 @@
-use super::{Property, State, System};
-use crate::proof::refinement;
+//! Each step of a replica is some actions of the proved protocol.
 
-pub(crate) const PROPERTY: Property = Property {
+use super::{Property, State, System};
+use katakv_model_proof::refinement;
+
+/// Only a system [with refinement](System::with_refinement) can violate it.
+pub const PROPERTY: Property = Property {
     name: refinement::NAME,
     description: "Each step of a replica is some actions of the protocol that `katakv-model prove` proves, or none. \
         Only the loss of a disk is outside of it.",

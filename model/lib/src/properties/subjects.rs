@@ -2,11 +2,12 @@
 
 use super::queries::{has_applied, last_committed_members, leader_acks, nodes, quorum_acks};
 use super::witnesses::{self, Seen};
-use crate::proof::refinement;
-use crate::transitions::action::Action;
-use crate::transitions::system::{NEWCOMER, System};
+use crate::system::System;
+use crate::system::action::Action;
+use crate::world::nodes::NEWCOMER;
 use crate::world::scope::Scope;
 use katakv_core::{Index, Log, Message, Store};
+use katakv_model_proof::refinement;
 use std::sync::LazyLock;
 
 struct Subject {
@@ -271,7 +272,7 @@ pub(super) fn observe(system: &System, is_seen: impl Fn(Seen) -> bool) {
 }
 
 /// The properties that are about these subjects.
-pub(crate) fn properties(bits: u128) -> Vec<&'static str> {
+pub fn properties(bits: u128) -> Vec<&'static str> {
     let occurred = ALL.iter().enumerate().filter(|(place, _)| bits >> place & 1 == 1);
     occurred.flat_map(|(_, subject)| subject.of).copied().collect()
 }

@@ -1,6 +1,6 @@
 //! Bounds as text, such as `writes=3,levels=[Leader,All]`. Their keys are the fields of [`Scope`].
 
-use crate::show::suggest;
+use crate::process::suggest;
 use crate::world::scope::Scope;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};

@@ -1,9 +1,8 @@
 //! A scope as a TOML file: what it is for, the scope that it extends, and the bounds in which it differs.
 
 use super::bounds::{self, ScopeError};
-use crate::process::text_file;
+use crate::process::{suggest, text_file};
 use crate::properties::witnesses;
-use crate::show::suggest;
 use crate::world::scope::{Scope, Stop};
 use katakv_core::Limits;
 use serde::Deserialize;

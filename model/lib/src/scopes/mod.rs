@@ -5,7 +5,7 @@ mod file;
 
 pub use bounds::ScopeError;
 
-use crate::show::suggest;
+use crate::process::suggest;
 use crate::world::scope::Scope;
 use crate::world::scope_set::ScopeSet;
 use std::path::Path;

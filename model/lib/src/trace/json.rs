@@ -3,7 +3,7 @@
 use super::Trace;
 use crate::mutants::RULES_OF_0_2_0;
 use crate::scopes;
-use crate::transitions::system::System;
+use crate::system::System;
 use katakv_core::Sound;
 use serde::Deserialize;
 use serde_json::Value;

@@ -1,8 +1,8 @@
 //! What a leader knows, one fact a line. The patterns name every field, so a new field does not compile until
 //! it is shown here, too.
 
-use super::records::joined;
-use crate::mutants::protocol::MemNode;
+use crate::process::text::joined;
+use crate::world::protocol::MemNode;
 use katakv_core::{
     Expiry, Index, Leadership, NodeId, PendingWrite, Progress, Reads, Transfer, Unapplied, WaitingRead,
 };

@@ -3,6 +3,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `file.rs` | reads traces in either form, within limits |
+//! | `facts.rs` | a state as plain values, for questions and other tools |
 //! | `itf.rs` | a trace for the tools of Quint and Apalache |
 //! | `text.rs` | a trace as text that can be replayed |
 //! | `json.rs` | a trace as JSON, also of an older release |
@@ -11,16 +12,17 @@
 //!
 //! As JSON, traces are what the conformance suite replays, and what a counterexample is saved as.
 
+pub mod facts;
 pub mod file;
 mod itf;
 mod json;
 mod leadership;
-pub(crate) mod records;
-pub(crate) mod state_table;
+pub mod records;
+pub mod state_table;
 mod text;
 
-use crate::transitions::action::Action;
-use crate::transitions::system::System;
+use crate::system::System;
+use crate::system::action::Action;
 use crate::world::state::State;
 use crate::{mutants, properties, scopes};
 use katakv_core::{Sound, Timer};

@@ -1,15 +1,10 @@
 //! Entries, logs, records and messages as text.
 
+use crate::process::text::joined;
 use crate::world::client::CLIENT;
 use crate::world::network::{Envelope, Msg};
 use katakv_core::{Base, Entry, Index, Log, MemLog, Membership, Message, NodeId, Record};
 use std::fmt;
-
-/// The texts of `items`, with `separator` between them.
-pub(crate) fn joined<T: ToString>(items: impl IntoIterator<Item = T>, separator: &str) -> String {
-    let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    texts.join(separator)
-}
 
 /// The epoch history of what is compacted, and then each entry, on a line of its own: `(e1..2)`, `e2:3 put
 /// k=v0`.
@@ -23,7 +18,7 @@ pub(super) fn log_text(log: &MemLog) -> String {
 }
 
 /// What a record makes durable: `e2:2 barrier, epoch 2, vote n1`.
-pub(crate) fn record_text(record: &Record) -> String {
+pub fn record_text(record: &Record) -> String {
     let Record { hard, tail, base } = record;
     let mut parts = Vec::new();
     if let Some(tail) = tail {
@@ -60,7 +55,7 @@ pub(crate) fn membership_text(membership: Membership) -> Option<String> {
 }
 
 /// The name of a replica or of the client.
-pub(crate) fn node_name(node: NodeId) -> String {
+pub fn node_name(node: NodeId) -> String {
     match node {
         CLIENT => "client".into(),
         _ => node.to_string(),

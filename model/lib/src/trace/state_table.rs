@@ -2,10 +2,11 @@
 //! clients.
 
 use super::leadership;
-use super::records::{joined, log_text, membership_text, record_text};
-use crate::mutants::protocol::MemNode;
+use super::records::{log_text, membership_text, record_text};
+use crate::process::text::joined;
 use crate::world::client::Client;
 use crate::world::ledger::Ack;
+use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
 use crate::world::state::State;
@@ -17,7 +18,7 @@ use std::fmt;
 type Row = (&'static str, fn(&Replica) -> String);
 
 /// The rows of the table.
-pub(crate) const ROWS: [Row; 20] = [
+pub const ROWS: [Row; 20] = [
     ("role", |replica| role(replica.node())),
     ("epoch, vote", |replica| epoch_and_vote(replica.node().hard())),
     ("lost its disk", |replica| {
@@ -96,7 +97,7 @@ pub(crate) const ROWS: [Row; 20] = [
 type NodeRow = (&'static str, fn(&MemNode) -> String);
 
 /// The rows for a real node, whose log and store are too long for a cell.
-pub(crate) const NODE_ROWS: [NodeRow; 7] = [
+pub const NODE_ROWS: [NodeRow; 7] = [
     ("role", role),
     ("epoch, vote", |node| epoch_and_vote(node.hard())),
     ("lost its disk", |node| {
@@ -110,7 +111,7 @@ pub(crate) const NODE_ROWS: [NodeRow; 7] = [
 
 /// A state.
 #[derive(Serialize)]
-pub(crate) struct StateTable {
+pub struct StateTable {
     /// The cells of each of [`ROWS`].
     rows: Vec<Vec<String>>,
     /// The messages in flight.
@@ -121,7 +122,7 @@ pub(crate) struct StateTable {
 
 impl StateTable {
     /// With the cells of [`NODE_ROWS`].
-    pub(crate) fn of_nodes(nodes: &[Option<&MemNode>]) -> StateTable {
+    pub fn of_nodes(nodes: &[Option<&MemNode>]) -> StateTable {
         let unknown = vec!["not in a recording".to_owned()];
         StateTable {
             rows: NODE_ROWS
@@ -138,7 +139,7 @@ impl StateTable {
     }
 
     /// With these cells, and with what has been said in the place of the network.
-    pub(crate) fn of_rows(rows: Vec<Vec<String>>, network: Vec<String>) -> StateTable {
+    pub fn of_rows(rows: Vec<Vec<String>>, network: Vec<String>) -> StateTable {
         let clients = Vec::new();
         StateTable {
             rows,
@@ -147,7 +148,8 @@ impl StateTable {
         }
     }
 
-    pub(crate) fn of(state: &State) -> StateTable {
+    /// The table of a state of the model.
+    pub fn of(state: &State) -> StateTable {
         let cells = |cell: fn(&Replica) -> String| state.all().map(|replica| cell(replica)).collect();
         let ledger = &state.ledger;
         let mut clients: Vec<String> = ledger.acks.iter().map(Ack::to_string).collect();
@@ -297,7 +299,7 @@ fn router(router: &Router, published: &[Elected]) -> String {
 #[cfg(test)]
 mod tests {
     use crate::scopes;
-    use crate::transitions::system::System;
+    use crate::system::System;
     use katakv_core::Sound;
 
     /// Who adds a field to a node gives it a row in the table, and then a place here. `leadership.rs` takes

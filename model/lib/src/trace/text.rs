@@ -13,9 +13,8 @@
 
 use super::file::{STEPS_MAX, Unreadable};
 use super::{ReplayError, Trace};
-use crate::process::text_file;
-use crate::show::suggest;
-use crate::transitions::action::Action;
+use crate::process::{suggest, text_file};
+use crate::system::action::Action;
 use crate::world::state::State;
 use crate::{mutants, scopes};
 

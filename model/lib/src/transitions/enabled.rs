@@ -1,9 +1,10 @@
 //! Which actions are possible. What would go beyond a budget of the scope is not.
 
-use crate::transitions::action::{Action, Loss};
-use crate::transitions::system::System;
+use crate::system::System;
+use crate::system::action::Action;
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::ledger::Ledger;
+use crate::world::losses::Loss;
 use crate::world::network::Envelope;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;

@@ -1,8 +1,8 @@
 //! What an action gives to a replica.
 
-use crate::transitions::action::Action;
+use crate::system::action::Action;
+use crate::system::{OTHER_KEY, System};
 use crate::transitions::idempotent::FIRST_REGISTRATION;
-use crate::transitions::system::{OTHER_KEY, System};
 use crate::world::client::FIRST_READ;
 use crate::world::replica::Event;
 use crate::world::state::State;

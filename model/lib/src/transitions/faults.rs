@@ -1,8 +1,9 @@
 //! Which faults may come next. [`survives`] of the core says what may overlap; this says how long each lasts in the model.
 
 use crate::properties::{is_member, lacks_promise};
-use crate::transitions::action::{Action, Loss};
-use crate::transitions::system::System;
+use crate::system::System;
+use crate::system::action::Action;
+use crate::world::losses::Loss;
 use crate::world::replica::Replica;
 use crate::world::state::State;
 use katakv_core::{Epoch, Mishap, NodeId, Timer, survives};

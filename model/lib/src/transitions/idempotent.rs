@@ -5,9 +5,9 @@
 //! a late copy of the first is one of them. What the client knows shows only in how far it is `done`: it
 //! needs no results up to any number below which it knows all results.
 
-use crate::transitions::action::{Action, Expects};
-use crate::transitions::system::{OTHER_KEY, System};
-use crate::world::ledger::Ledger;
+use crate::system::action::Action;
+use crate::system::{OTHER_KEY, System};
+use crate::world::ledger::{Expects, Ledger};
 use crate::world::replica::Replica;
 use katakv_core::{Condition, EntryId, IdempotentWrite, Op, RequestBody, Transaction, WriteId};
 

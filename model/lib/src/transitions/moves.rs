@@ -1,7 +1,8 @@
 //! Moves in the model: further nodes, and an operator who wants one to replace a replica, or changes their mind.
 
-use crate::transitions::action::Action;
-use crate::transitions::system::{MEMBERS, NEWCOMER, System};
+use crate::system::System;
+use crate::system::action::Action;
+use crate::world::nodes::{MEMBERS, NEWCOMER};
 use crate::world::replica::Replica;
 use crate::world::scope::Stage;
 use crate::world::state::State;

@@ -1,7 +1,7 @@
 //! Inputs that must change nothing: requests that a replica cannot accept or need not act on, and late
 //! timers. Each leads back to the same state, so a scope that has them (`Scope::no_ops`) has no more states.
 
-use crate::transitions::system::System;
+use crate::system::System;
 use crate::world::ledger::Ledger;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;

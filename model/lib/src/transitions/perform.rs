@@ -13,28 +13,18 @@
 //! others see only silence, which an undelivered message is, too.
 
 use crate::properties;
-use crate::transitions::action::Action;
-use crate::transitions::step::Step;
-use crate::transitions::step_cache::ReplicaStep;
-use crate::transitions::system::{IDS, System};
-use crate::world::client::{CLIENT, FIRST_READ};
+use crate::system::System;
+use crate::system::action::Action;
+use crate::system::step::{Step, Transition};
+use crate::system::step_cache::ReplicaStep;
+use crate::world::client::CLIENT;
 use crate::world::network::{Envelope, Msg, NetworkKind};
+use crate::world::nodes::IDS;
 use crate::world::replica::Event;
 use crate::world::router::Router;
 use crate::world::state::State;
-use katakv_core::{Effect, Epoch, Input, Message, RequestId};
+use katakv_core::{Epoch, Message};
 use std::sync::Arc;
-
-/// A transition.
-pub struct Transition {
-    /// The state after it.
-    pub state: State,
-    /// The input of the replica, if the action gives it one. A crash does not: the replica recovers instead.
-    /// On disks that sync at once, `Synced` inputs follow until every record is synced.
-    pub input: Option<Arc<Input>>,
-    /// The effects of the replica's step, in order.
-    pub effects: Arc<[Effect]>,
-}
 
 impl System {
     /// The transition by `action` from `before`; `None` if the action changes nothing or is not possible.
@@ -72,12 +62,6 @@ impl System {
             None => self.perform_at_client(&mut next, action),
         }
         Some(self.complete(before, next, action, step.as_deref()))
-    }
-
-    /// Whether the client actor has sent the request. It sends reads, and the writes if it has any.
-    pub(crate) fn is_client_request(&self, request: RequestId) -> bool {
-        let script = self.scope.client.as_ref();
-        script.is_some_and(|script| !script.writes.is_empty() || request.0 >= FIRST_READ)
     }
 
     /// The client and its router take their step together, as if they ran on one machine.
@@ -141,9 +125,7 @@ impl System {
             action,
             transition: &transition,
         };
-        if let Some(coverage) = self.coverage {
-            coverage.observe(&step);
-        }
+        self.watchers.iter().for_each(|watcher| watcher.stepped(&step));
         let broken = properties::broken(self, &step);
         if broken != 0 {
             transition.state.ledger_mut().broken |= broken;

@@ -1,11 +1,11 @@
 //! What a transition adds to the ledger.
 
-use crate::transitions::action::{Action, Expects};
+use crate::system::System;
+use crate::system::action::Action;
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::transitions::no_op::NO_REQUESTER;
-use crate::transitions::system::System;
 use crate::world::client::{CLIENT, Client, FIRST_READ};
-use crate::world::ledger::Ledger;
+use crate::world::ledger::{Expects, Ledger};
 use crate::world::network::Msg;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;

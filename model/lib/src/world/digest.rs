@@ -11,7 +11,7 @@ const SEED: u64 = 0x243f_6a88_85a3_08d3;
 const MULTIPLIER: u64 = 0x5851_f42d_4c95_7f2d;
 
 /// A [`Hasher`] with fixed keys.
-pub(crate) struct Digest(u64);
+pub struct Digest(u64);
 
 impl Default for Digest {
     fn default() -> Digest {
@@ -27,14 +27,14 @@ pub(crate) fn digest(value: &impl Hash) -> u64 {
 }
 
 /// The digest of a few words, in order.
-pub(crate) fn mix<const N: usize>(words: [u64; N]) -> u64 {
+pub fn mix<const N: usize>(words: [u64; N]) -> u64 {
     let mut digest = Digest::default();
     words.into_iter().for_each(|word| digest.write_u64(word));
     digest.finish()
 }
 
 /// A set of digests.
-pub(crate) type Digests = HashSet<u64, BuildHasherDefault<Digest>>;
+pub type Digests = HashSet<u64, BuildHasherDefault<Digest>>;
 
 fn fold(word: u64, by: u64) -> u64 {
     let wide = u128::from(word) * u128::from(by);

@@ -1,13 +1,25 @@
 //! The ledger: what clients were answered, what only an observer of the whole system can know, and how much
 //! of the scope's budgets is spent. Properties and budgets use it; replicas do not.
 
-use crate::transitions::action::{Expects, Loss};
-use crate::transitions::system::{MEMBERS, NEWCOMER};
 use crate::world::digest::{Digest, digest};
 use crate::world::history::History;
+use crate::world::losses::Loss;
+use crate::world::nodes::{MEMBERS, NEWCOMER};
 use katakv_core::{AckLevel, Elected, Entry, EntryId, Index, Log, MemLog, NodeId, Outcome, RequestId};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
+
+/// The condition of a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Expects {
+    /// None.
+    Anything,
+    /// The key does not exist.
+    Absent,
+    /// The key has the version that this entry wrote.
+    Version(EntryId),
+}
 
 /// A write that was acknowledged. What the properties promise, they promise about these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,7 +191,8 @@ impl Ledger {
     }
 
     /// What is spent of most budgets, as one word. No property of states reads it.
-    pub(crate) fn spent(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn spent(&self) -> u64 {
         u64::from_le_bytes([
             self.crashes,
             self.heartbeats,

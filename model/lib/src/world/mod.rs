@@ -4,21 +4,24 @@
 //! |---|---|
 //! | `state` | one state of everything, and the digest that identifies it |
 //! | `replica`, `disk` | the protocol's node with its disk, timer and clock |
+//! | `nodes`, `losses` | the ids of the replicas; what a fault takes from one |
+//! | `protocol` | the rules that a replica runs: the sound ones, or a mutant's |
 //! | `network` | messages in flight |
 //! | `client`, `router` | the client actor, and the router between it and the replicas |
 //! | `ledger`, `history` | what clients were answered, and how much of the scope's budgets is spent |
 //! | `scope`, `scope_rules`, `scope_set` | what bounds a search |
-//! | `facts` | a state as plain values, for questions and other tools |
 //! | `renaming` | new names for the replicas |
 //! | `digest` | hashing |
 
 pub(crate) mod client;
-pub(crate) mod digest;
+pub mod digest;
 pub(crate) mod disk;
-pub mod facts;
 pub(crate) mod history;
 pub(crate) mod ledger;
+pub(crate) mod losses;
 pub(crate) mod network;
+pub mod nodes;
+pub(crate) mod protocol;
 pub(crate) mod renaming;
 pub(crate) mod replica;
 pub(crate) mod router;

@@ -1,15 +1,15 @@
 //! A replica: the protocol's node, the disk under it, its one timer and its clock.
 
-use crate::mutants::protocol::Protocol;
 use crate::process::panic_guard::guard_panic;
-use crate::proof::refinement::{self, Cause, View};
-use crate::transitions::action::{Loss, StoreAfterCrash};
 use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
+use crate::world::losses::{Loss, StoreAfterCrash};
+use crate::world::protocol::Protocol;
 use katakv_core::{
     Base, Config, Effect, EntryId, Epoch, Input, MemLog, MemStore, Membership, Message, Node, NodeId,
     Promise, Record, Regroup, Sound, Timer, rebuild, recover, step,
 };
+use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
 
 /// The decisions of the protocol: the sound ones or a mutant's.

@@ -1,9 +1,9 @@
 //! A scope: the bounded part of an infinite world that a search covers.
 
-use crate::transitions::action::{Loss, StoreAfterCrash};
-use crate::transitions::system::NEWCOMER;
 use crate::world::client::Script;
+use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::network::NetworkKind;
+use crate::world::nodes::NEWCOMER;
 use crate::world::scope_set::ScopeSet;
 use katakv_core::{AckLevel, Limits, NodeId};
 use serde::{Deserialize, Deserializer, Serialize};

@@ -1,7 +1,7 @@
 //! Which bounds go together.
 
 use super::scope::{Scope, Stage, Start};
-use crate::transitions::action::Loss;
+use crate::world::losses::Loss;
 
 impl Scope {
     /// Why the model cannot have these bounds, if it cannot.

@@ -7,11 +7,11 @@
 //! Only those renamings are tried that sort the replicas by a signature without names. Mostly that is a
 //! single one.
 
-use crate::transitions::system::NEWCOMER;
 use crate::world::client::Client;
 use crate::world::digest::{digest, mix};
 use crate::world::ledger::Ledger;
 use crate::world::network::Network;
+use crate::world::nodes::NEWCOMER;
 use crate::world::renaming::Renaming;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
@@ -38,7 +38,8 @@ pub struct State {
     pub router: Option<Router>,
     pub(crate) digest: u64,
     /// Of what properties read: everything but the network, the router and what is spent of budgets.
-    pub(crate) property_digest: u64,
+    #[doc(hidden)]
+    pub property_digest: u64,
     /// [`Ledger::digest_without_names`].
     pub(crate) ledger_digest: u64,
 }
@@ -50,7 +51,8 @@ impl State {
     }
 
     /// The same, if `node` is a replica.
-    pub(crate) fn find(&self, node: NodeId) -> Option<&Arc<Replica>> {
+    #[doc(hidden)]
+    pub fn find(&self, node: NodeId) -> Option<&Arc<Replica>> {
         match node {
             NEWCOMER => self.newcomer.as_ref(),
             NodeId(later) if node > NEWCOMER => self.further.get(usize::from(later - NEWCOMER.0 - 1)),
@@ -86,7 +88,8 @@ impl State {
         self.property_digest
     }
 
-    pub(crate) fn update_digest(&mut self, symmetry: bool) {
+    #[doc(hidden)]
+    pub fn update_digest(&mut self, symmetry: bool) {
         self.update_digest_with(self.ledger.digest_without_names(), symmetry);
     }
 

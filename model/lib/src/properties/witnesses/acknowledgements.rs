@@ -3,8 +3,8 @@
 use super::Witness;
 use crate::properties::deposed_never_acknowledges::{acknowledged, successors};
 use crate::properties::queries::{leader_acks, leaders, nodes};
-use crate::transitions::action::Action;
-use crate::transitions::system::System;
+use crate::system::System;
+use crate::system::action::Action;
 use crate::world::state::State;
 use katakv_core::{AckLevel, Effect, Message, NodeId, Reply};
 

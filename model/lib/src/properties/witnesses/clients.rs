@@ -1,7 +1,7 @@
 //! The client actor and its router: what they learn, and what is refused.
 
 use super::{Step, Witness};
-use crate::transitions::action::Action;
+use crate::system::action::Action;
 use crate::world::client::Client;
 use crate::world::state::State;
 use katakv_core::{Input, RequestBody};

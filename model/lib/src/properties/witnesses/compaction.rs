@@ -2,8 +2,9 @@
 
 use super::{Step, Witness};
 use crate::properties::queries::{nodes, session_answer};
-use crate::transitions::action::{Action, StoreAfterCrash};
-use crate::transitions::system::System;
+use crate::system::System;
+use crate::system::action::Action;
+use crate::world::losses::StoreAfterCrash;
 use crate::world::state::State;
 use katakv_core::{Base, Log, Message, SessionRead, Store};
 

@@ -1,10 +1,10 @@
 //! Who leads, who asks before it campaigns, who steps down.
 
 use super::Witness;
-use crate::proof::refinement;
 use crate::properties::queries::{leaders, nodes};
-use crate::transitions::action::Action;
+use crate::system::action::Action;
 use katakv_core::{Epoch, Message, Role};
+use katakv_model_proof::refinement;
 
 pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state("a leader serves", "election safety", |_, state| {

@@ -2,7 +2,7 @@
 
 use super::Witness;
 use crate::properties::queries::{leaders, nodes, pairs};
-use crate::transitions::action::Action;
+use crate::system::action::Action;
 use katakv_core::{Effect, Epoch, Index, Log, Message, Role};
 
 pub(super) const WITNESSES: &[Witness] = &[

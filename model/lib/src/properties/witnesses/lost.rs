@@ -3,8 +3,9 @@
 use super::compaction::installs;
 use super::{Step, Witness};
 use crate::properties::queries::nodes;
-use crate::transitions::action::{Action, StoreAfterCrash};
-use crate::transitions::system::System;
+use crate::system::System;
+use crate::system::action::Action;
+use crate::world::losses::StoreAfterCrash;
 use crate::world::state::State;
 use katakv_core::{EntryId, Fate, Log, MemLog, Op};
 

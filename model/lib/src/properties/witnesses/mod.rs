@@ -18,8 +18,8 @@ mod sessions;
 mod transactions;
 mod transfers;
 
-use crate::transitions::step::Step;
-use crate::transitions::system::System;
+use crate::system::System;
+use crate::system::step::Step;
 use crate::world::state::State;
 use std::sync::LazyLock;
 
@@ -29,13 +29,16 @@ pub struct Witness {
     pub name: &'static str,
     /// The property that says nothing if this never happens.
     pub of: &'static str,
-    pub(crate) seen: Seen,
+    #[doc(hidden)]
+    pub seen: Seen,
 }
 
 /// Where it can be seen.
 #[derive(Clone, Copy)]
-pub(crate) enum Seen {
+pub enum Seen {
+    /// In one state.
     InState(Condition),
+    /// In one transition.
     InStep(fn(&Step<'_>) -> bool),
 }
 
@@ -86,7 +89,7 @@ pub(crate) fn place(name: &str) -> Option<usize> {
 }
 
 /// The names behind such bits.
-pub(crate) fn names(bits: u128) -> Vec<&'static str> {
+pub fn names(bits: u128) -> Vec<&'static str> {
     let is_set = |(place, _): &(usize, &Witness)| bits >> place & 1 == 1;
     all()
         .enumerate()
@@ -96,7 +99,7 @@ pub(crate) fn names(bits: u128) -> Vec<&'static str> {
 }
 
 /// The bits of witnesses.
-pub(crate) fn bits<'a>(names: impl Iterator<Item = &'a str>) -> u128 {
+pub fn bits<'a>(names: impl Iterator<Item = &'a str>) -> u128 {
     names.filter_map(place).fold(0, |bits, place| bits | 1 << place)
 }
 
@@ -109,7 +112,7 @@ pub(crate) fn observe_state(system: &System, state: &State) {
 }
 
 /// Records the witnesses that a step shows, among those that are wanted and not seen yet.
-pub(crate) fn observe_step(system: &System, step: &Step<'_>) {
+pub fn observe_step(system: &System, step: &Step<'_>) {
     observe(system, |seen| matches!(seen, Seen::InStep(seen) if seen(step)));
 }
 

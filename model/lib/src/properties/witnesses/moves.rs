@@ -3,8 +3,8 @@
 use super::{Step, Witness};
 use crate::properties::dismissed_stays_out::has_dismissed;
 use crate::properties::queries::{holds_write, last_committed_members, leaders, quorum_acks};
-use crate::transitions::action::Action;
-use crate::transitions::system::NEWCOMER;
+use crate::system::action::Action;
+use crate::world::nodes::NEWCOMER;
 use katakv_core::{Base, Log, Members, Message, Regroup, Role};
 
 const APART: &str = "two groups never decide apart";

@@ -2,8 +2,8 @@
 
 use super::Witness;
 use crate::properties::queries::{leaders, nodes};
-use crate::transitions::action::Action;
-use crate::transitions::system::System;
+use crate::system::System;
+use crate::system::action::Action;
 use crate::world::network::Msg;
 use crate::world::state::State;
 use katakv_core::{Leadership, Message, Refusal, Reply};

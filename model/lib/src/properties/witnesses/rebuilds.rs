@@ -3,7 +3,8 @@
 use super::{Step, Witness};
 use crate::properties::learner_is_promoted::passed_over;
 use crate::properties::queries::{leaders, nodes};
-use crate::transitions::action::{Action, Loss};
+use crate::system::action::Action;
+use crate::world::losses::Loss;
 use katakv_core::{Index, Log, Membership, Message};
 
 pub(super) const WITNESSES: &[Witness] = &[

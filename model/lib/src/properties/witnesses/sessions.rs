@@ -2,7 +2,7 @@
 
 use super::Witness;
 use crate::properties::queries::{MemNode, nodes, session_answer};
-use crate::transitions::system::System;
+use crate::system::System;
 use crate::world::state::State;
 use katakv_core::{Role, SessionRead};
 

@@ -2,7 +2,7 @@
 
 use super::Witness;
 use crate::properties::queries::leaders;
-use crate::transitions::action::Action;
+use crate::system::action::Action;
 use crate::world::network::Msg;
 use katakv_core::{Effect, Epoch, Message, Refusal, Reply};
 

@@ -1,0 +1,135 @@
+//! The system: a scope and the rules that it runs under. Properties judge its states and steps, and
+//! [`transitions`](crate::transitions) says which steps there are.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `action` | the actions |
+//! | `step` | a transition, and how properties and witnesses see it |
+//! | `step_cache`, `property_cache` | steps of single replicas, each computed once; where every property is known to hold |
+//! | `observed` | what a search has seen so far, and how it watches |
+
+pub(crate) mod action;
+pub mod observed;
+pub(crate) mod property_cache;
+pub mod step;
+pub(crate) mod step_cache;
+
+use crate::world::client::{Client, FIRST_READ};
+use crate::world::network::NetworkKind;
+use crate::world::replica::DynRules;
+use crate::world::scope::Scope;
+use katakv_core::{Bytes, Op, Request, RequestId};
+use observed::{Observed, Watcher};
+use property_cache::PropertyCache;
+use step_cache::StepCache;
+
+/// A second key, which some writes change besides the first one or instead of it.
+pub(crate) const OTHER_KEY: &str = "other";
+
+/// A scope with the rules that it runs under.
+pub struct System {
+    /// The bounds.
+    pub scope: Scope,
+    /// The decisions of the protocol.
+    pub rules: &'static DynRules,
+    #[doc(hidden)]
+    pub observed: Observed,
+    /// The witnesses that a search looks for, as bits. Looking for all of them would take a quarter of its
+    /// time.
+    pub(crate) wanted_witnesses: u128,
+    /// The same for what the properties are about.
+    pub(crate) possible_subjects: u128,
+    /// Whether each step is checked against the proved protocol.
+    #[doc(hidden)]
+    pub checks_refinement: bool,
+    pub(crate) step_cache: StepCache,
+    pub(crate) property_cache: PropertyCache,
+    #[doc(hidden)]
+    pub watchers: Vec<Box<dyn Watcher>>,
+    pub(crate) key: Bytes,
+    pub(crate) values: Vec<Bytes>,
+}
+
+impl System {
+    /// The same system, in which each step must refine the proved protocol. `check` searches such systems. Mutants are
+    /// searched without it: it would catch many of them first, and no longer show which guarantee they break. That text of
+    /// the proof has no moves, so a scope with them stays as it is.
+    pub fn with_refinement(self) -> System {
+        System {
+            checks_refinement: self.scope.moves == 0,
+            step_cache: StepCache::default(),
+            ..self
+        }
+    }
+
+    /// The actions of the proved protocol that its steps have been so far.
+    pub fn refined_actions(&self) -> Vec<&'static str> {
+        self.observed.actions()
+    }
+
+    /// The key that every scope writes.
+    pub fn key(&self) -> &Bytes {
+        &self.key
+    }
+
+    /// The value of a write.
+    pub fn value(&self, write: u8) -> &Bytes {
+        &self.values[usize::from(write)]
+    }
+
+    /// The write whose value this is.
+    pub(crate) fn write_of(&self, value: &Bytes) -> Option<u8> {
+        let place = self.values.iter().position(|other| other == value);
+        place.map(|place| place as u8)
+    }
+
+    /// What a write changes, at a leader whose clock shows `since_ms`.
+    pub(crate) fn op(&self, write: u8, since_ms: u64) -> Op {
+        // The client actor's later writes change another key. So its reads show what became of the first one.
+        let key = match self.scope.client {
+            Some(_) if write > 0 => Bytes::from(OTHER_KEY),
+            _ => self.key.clone(),
+        };
+        let value = self.value(write).clone();
+        if self.scope.increments {
+            // The value shows which writes there were, and in which order.
+            return match write % 2 {
+                0 => Op::Increment { key, by: 1 << write },
+                _ => Op::Extend { key, value },
+            };
+        }
+        match self.scope.ttl {
+            _ if self.scope.deletes && write % 2 == 1 => Op::Delete { key },
+            Some(ttl) => Op::PutWithTtl {
+                key,
+                value,
+                ttl_ms: u64::from(ttl),
+                since_ms,
+            },
+            None => Op::Put { key, value },
+        }
+    }
+
+    /// Whether `op` is what a write changes, by whatever clock.
+    pub(crate) fn is_op_of(&self, op: &Op, write: u8) -> bool {
+        *op == self.op(write, op.since_ms().unwrap_or(0))
+    }
+
+    pub(crate) fn next_request(&self, client: &mut Client) -> Request {
+        let script = self.scope.client.as_ref().expect("a client has a script");
+        client.next_request(script, &self.key, |write| self.op(write, 0))
+    }
+
+    /// Whether a delivery without effect is left out. On an ordered network it makes room for the next
+    /// message.
+    pub(crate) fn skips_no_op_deliveries(&self) -> bool {
+        self.scope.skip_no_op_deliveries && self.scope.network != NetworkKind::Ordered
+    }
+
+    /// Whether the client actor has sent the request. It sends reads, and the writes if it has any.
+    #[doc(hidden)]
+    pub fn is_client_request(&self, request: RequestId) -> bool {
+        let script = self.scope.client.as_ref();
+        script.is_some_and(|script| !script.writes.is_empty() || request.0 >= FIRST_READ)
+    }
+}

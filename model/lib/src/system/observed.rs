@@ -1,0 +1,99 @@
+//! What a search has seen so far.
+
+use super::System;
+use super::action::Action;
+use super::step::{Step, Transition};
+use crate::world::state::State;
+use katakv_model_proof::refinement;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+
+/// What looks on during a search, to learn more than whether properties hold.
+pub trait Watcher: Send + Sync {
+    /// A transition has been computed.
+    fn stepped(&self, _step: &Step<'_>) {}
+
+    /// The search has reached `state`, in which `actions` are possible.
+    fn reached(&self, _system: &System, _state: &State, _actions: &[Action]) {}
+
+    /// The transition by `action` from `state`, if the watcher has just computed it.
+    fn computed(&self, _state: &State, _action: &Action) -> Option<Transition> {
+        None
+    }
+}
+
+/// Shared by the threads of one search.
+#[derive(Default)]
+pub struct Observed {
+    /// The properties that are violated somewhere.
+    pub violated: AtomicBits,
+    /// The witnesses that were seen.
+    pub witnessed: AtomicBits,
+    /// The subjects of properties that have occurred.
+    pub subjects: AtomicBits,
+    /// The actions of the proved protocol that were taken.
+    actions: AtomicBits,
+    /// How many unique states were expanded: asked for their actions.
+    pub expanded: AtomicUsize,
+    /// Set when the search gives up. It expands no state any more.
+    pub stop: AtomicBool,
+    /// After how many states it does so by itself, however seldom it is watched.
+    pub expanded_max: OnceLock<usize>,
+}
+
+impl Observed {
+    pub(crate) fn note_actions(&self, taken: &[&str]) {
+        let all = Vec::from_iter(refinement::actions());
+        self.actions
+            .set_where((1 << all.len()) - 1, |place| taken.contains(&all[place]));
+    }
+
+    pub(crate) fn actions(&self) -> Vec<&'static str> {
+        let all = refinement::actions().enumerate();
+        all.filter(|(place, _)| self.actions.bits() >> place & 1 == 1)
+            .map(|(_, name)| name)
+            .collect()
+    }
+
+    /// Whether a state is to be expanded. Stateright asks once for each unique state, so the count tells how
+    /// many are still queued.
+    pub(crate) fn expands(&self) -> bool {
+        let is_spent = |max: &usize| self.expanded.load(Ordering::Relaxed) >= *max;
+        let expands = !self.stop.load(Ordering::Relaxed) && !self.expanded_max.get().is_some_and(is_spent);
+        self.expanded.fetch_add(usize::from(expands), Ordering::Relaxed);
+        expands
+    }
+}
+
+/// A set of places that several threads add to. They read it for each state, so it shares no cache line with what they
+/// change for each state.
+#[derive(Default)]
+#[repr(align(64))]
+pub struct AtomicBits([AtomicU64; 2]);
+
+impl AtomicBits {
+    pub(crate) fn set(&self, place: usize) {
+        self.0[place / 64].fetch_or(1 << (place % 64), Ordering::Relaxed);
+    }
+
+    /// Adds those of the `wanted` places that are missing, and of which `is_it` holds.
+    pub(crate) fn set_where(&self, wanted: u128, is_it: impl Fn(usize) -> bool) {
+        let mut missing = wanted & !self.bits();
+        while missing != 0 {
+            let place = missing.trailing_zeros() as usize;
+            missing &= missing - 1;
+            if is_it(place) {
+                self.set(place);
+            }
+        }
+    }
+
+    /// The places that are set.
+    pub fn bits(&self) -> u128 {
+        let [low, high] = self
+            .0
+            .each_ref()
+            .map(|word| u128::from(word.load(Ordering::Relaxed)));
+        high << 64 | low
+    }
+}

@@ -1,0 +1,78 @@
+//! A state as plain values: what a user's question can ask for, and what other tools get. `specs/questions.md` explains them.
+
+use crate::properties::holds_write;
+use crate::system::System;
+use crate::world::ledger::Ack;
+use crate::world::state::State;
+use katakv_core::{Entry, Log, MemLog, NodeId, Role, SessionRead, Store};
+use serde_json::{Value, json};
+
+/// The variables.
+pub const NAMES: [&str; 8] = ["n0", "n1", "n2", "nodes", "acks", "writes", "crashes", "losses"];
+
+/// The value of one of [`NAMES`]. It depends only on what properties read, and on what is spent of the budgets.
+pub fn of(system: &System, state: &State, name: &str) -> Value {
+    let (ledger, node) = (&state.ledger, |id| node(system, state, id));
+    match name {
+        "n0" => node(NodeId(0)),
+        "n1" => node(NodeId(1)),
+        "n2" => node(NodeId(2)),
+        "nodes" => state.all().map(|replica| node(replica.node().id())).collect(),
+        "acks" => ledger.acks.iter().map(|one| ack(system, state, one)).collect(),
+        "writes" => ledger.levels.len().into(),
+        "crashes" => ledger.crashes.into(),
+        "losses" => ledger.losses.into(),
+        _ => unreachable!("{name} is no variable"),
+    }
+}
+
+fn node(system: &System, state: &State, id: NodeId) -> Value {
+    let (replica, name) = (state.replica(id), |id: Option<NodeId>| {
+        id.map_or(String::new(), |id| id.to_string())
+    });
+    let node = replica.node();
+    let entry = |entry: &Entry| json!({"epoch": entry.id.epoch, "index": entry.id.index, "is_write": !entry.payload.ops().is_empty()});
+    let value = node.store().get(system.key());
+    json!({
+        "id": id.to_string(),
+        "role": match node.role() {
+            Role::Follower { .. } => "follower",
+            Role::PreCandidate { .. } => "pre-candidate",
+            Role::Candidate { .. } => "candidate",
+            Role::Leader(_) => "leader",
+        },
+        "serves": node.serving(),
+        "is_voter": node.membership().is_voter(),
+        "epoch": node.epoch(),
+        "vote": name(node.hard().vote),
+        "leader": name(node.leader()),
+        "log": Vec::from_iter(node.log().all().iter().map(entry)),
+        "last": node.log().last().index,
+        "synced": replica.disk().log().last().index,
+        "commit": node.commit(),
+        "applied": node.applied().index,
+        "compacted": node.log().compacted().index,
+        "value": value.map_or(String::new(), |found| String::from_utf8_lossy(&found.value).into_owned()),
+    })
+}
+
+fn ack(system: &System, state: &State, ack: &Ack) -> Value {
+    let holds = |log: &MemLog| holds_write(system, state, log, ack);
+    let answer = |id| {
+        let node = state.replica(id).node();
+        match system.rules.session_read(node.log(), node.applied(), ack.at) {
+            SessionRead::Answer => "value",
+            SessionRead::NotCaughtUp => "not caught up",
+            SessionRead::Lost(_) => "LOST",
+        }
+    };
+    json!({
+        "value": format!("v{}", ack.write),
+        "level": format!("{:?}", ack.level).to_lowercase(),
+        "node": ack.node.to_string(),
+        "epoch": ack.at.epoch,
+        "index": ack.at.index,
+        "copies": state.all().filter(|replica| holds(replica.disk().log())).count(),
+        "answers": Vec::from_iter(state.all().map(|replica| answer(replica.node().id()))),
+    })
+}

@@ -1,0 +1,155 @@
+//! A new system, and the state that it begins with.
+
+use crate::properties::{subjects, witnesses};
+use crate::system::System;
+use crate::system::action::Action;
+use crate::system::observed::Observed;
+use crate::system::property_cache::PropertyCache;
+use crate::system::step::Transition;
+use crate::system::step_cache::StepCache;
+use crate::world::history::History;
+use crate::world::ledger::Ledger;
+use crate::world::losses::Loss;
+use crate::world::network::Network;
+use crate::world::nodes::MEMBERS;
+use crate::world::replica::{DynRules, Replica, first_start_id};
+use crate::world::router::Router;
+use crate::world::scope::{Scope, Start};
+use crate::world::state::State;
+use katakv_core::{Bytes, Config, NodeId, Regroup, Timer};
+use std::sync::Arc;
+
+impl System {
+    /// `scope` under `rules`.
+    ///
+    /// # Panics
+    /// If the scope contradicts itself.
+    pub fn new(scope: Scope, rules: &'static DynRules) -> System {
+        assert_eq!(scope.contradiction(), None, "{}", scope.name);
+        let client_writes = scope.client.map_or(0, |script| script.writes.len() as u8);
+        let writes = scope.writes.max(client_writes) + scope.transactions;
+        System {
+            scope,
+            rules,
+            observed: Observed::default(),
+            wanted_witnesses: witnesses::bits(scope.shows.iter().copied()),
+            possible_subjects: subjects::possible(&scope),
+            checks_refinement: false,
+            step_cache: StepCache::default(),
+            property_cache: PropertyCache::default(),
+            watchers: Vec::new(),
+            key: Bytes::from("k"),
+            values: (0..writes)
+                .map(|write| Bytes::from(format!("v{write}").as_str()))
+                .collect(),
+        }
+    }
+
+    /// The same system, and a search of it looks for every witness.
+    pub fn with_all_witnesses(self) -> System {
+        System {
+            wanted_witnesses: witnesses::bits(witnesses::all().map(|witness| witness.name)),
+            ..self
+        }
+    }
+
+    /// The state that the scope begins with.
+    pub fn initial(&self) -> State {
+        self.begin().1
+    }
+
+    /// The steps from empty disks to [`System::initial`].
+    pub fn prelude(&self) -> Vec<Action> {
+        self.begin().0
+    }
+
+    fn begin(&self) -> (Vec<Action>, State) {
+        let (mut steps, mut state) = (Vec::new(), self.empty());
+        let election = Action::Timeout {
+            node: NodeId(0),
+            timer: Timer::Election,
+        };
+        let mut next = (self.scope.start != Start::Fresh).then_some(election);
+        while let Some(action) = next {
+            state = self.perform(&state, &action).expect("it is possible").state;
+            steps.push(action);
+            let has_registered = state.ledger.idempotent_writes.registrations > 0;
+            let registers = self.scope.start == Start::Registered && !has_registered;
+            next = self
+                .next_drain_step(&state)
+                .map(|(action, _)| action)
+                .or_else(|| registers.then_some(Action::Register { node: NodeId(0) }))
+                .or_else(|| self.towards_stage(&state))
+                .or_else(|| self.towards_moved(&state))
+                .filter(|_| !self.is_at_stage(&state));
+        }
+        (steps, state)
+    }
+
+    /// Three replicas with empty disks, before the prelude.
+    pub fn empty(&self) -> State {
+        let mut newcomers = self.scope.newcomers().map(|id| Arc::new(self.first_start(id)));
+        let mut state = State {
+            replicas: MEMBERS.map(|id| Arc::new(self.first_start(id))),
+            newcomer: newcomers.next(),
+            further: newcomers.collect(),
+            network: Network::new(self.scope.network),
+            ledger: Arc::new(Ledger {
+                history: (self.scope.reads > 0).then(History::new),
+                ..Ledger::default()
+            }),
+            client: self.scope.client.map(|_| Box::default()),
+            router: self.scope.router.map(|_| Router::default()),
+            digest: 0,
+            property_digest: 0,
+            ledger_digest: 0,
+        };
+        state.update_digest(self.scope.symmetry);
+        state
+    }
+
+    /// A replica at its first start.
+    pub(crate) fn first_start(&self, id: NodeId) -> Replica {
+        let corruptible = self
+            .scope
+            .losses
+            .1
+            .iter()
+            .any(|loss| ![Loss::Disk, Loss::ALL_RECORDS].contains(loss));
+        let (start_id, limits) = (first_start_id(id), self.scope.limits);
+        let new = |members| Replica::new(Config::new(id, members, limits), corruptible);
+        let replica = match id {
+            _ if self.scope.moves == 0 => new(MEMBERS),
+            _ if MEMBERS.contains(&id) => new(MEMBERS).moving(Regroup::Allow { start_id }),
+            _ => new([MEMBERS[0], MEMBERS[1], id]).moving(Regroup::Join { start_id }),
+        };
+        match self.scope.names_votes() {
+            true => replica.moving(Regroup::NameVotes),
+            false => replica,
+        }
+    }
+
+    /// A sync or a delivery that changes something, if one is possible, and the state after it. On a duplicating
+    /// network, many deliveries lead back to the same state.
+    #[doc(hidden)]
+    pub fn next_drain_step(&self, state: &State) -> Option<(Action, State)> {
+        let mut actions = Vec::new();
+        self.enabled(state, &mut actions);
+        let (action, next) = self.drain_step_among(state, &actions)?;
+        Some((action.clone(), next.state))
+    }
+
+    /// The same among the `actions` that are possible.
+    #[doc(hidden)]
+    pub fn drain_step_among<'a>(
+        &self,
+        state: &State,
+        actions: &'a [Action],
+    ) -> Option<(&'a Action, Transition)> {
+        actions
+            .iter()
+            .filter(|action| matches!(action, Action::Sync { .. } | Action::Deliver { .. }))
+            .filter_map(|action| Some((action, self.perform(state, action)?)))
+            .find(|(_, next)| next.state.digest() != state.digest())
+    }
+}

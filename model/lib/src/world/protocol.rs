@@ -1,0 +1,113 @@
+//! The protocol as the checker runs it: the sound one, or the one that a mutant breaks.
+//!
+//! A mutant breaks one thing. Either it overrides a decision of the core ([`Rules`]). Or it leaves the core
+//! as it is, and changes what is around it: what a replica is given, what it sends and persists, how its disk
+//! behaves, or how it answers a question.
+
+use katakv_core::{
+    AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, MemLog, MemStore, Node, NodeId,
+    Recovery, Reply, Rules, SessionRead, SnapshotData, Sound, step,
+};
+
+/// A replica with log and store in memory.
+pub type MemNode = Node<MemLog, MemStore>;
+
+/// The protocol of a run. Each method is sound by default; a mutant overrides one of them, or two that belong
+/// together.
+pub trait Protocol: Send + Sync {
+    /// The core's decisions.
+    fn rules(&self) -> &dyn Rules {
+        &Sound
+    }
+
+    /// Edits an input, just before the replica takes it.
+    fn edit_input(&self, _node: &MemNode, _input: &mut Input) {}
+
+    /// Whether the replica's disk reports records as synced that a crash can still take.
+    fn disk_lies(&self, _node: &MemNode) -> bool {
+        false
+    }
+
+    /// Edits records, messages and replies, just after the replica has taken `input`.
+    fn edit_effects(&self, _input: &Input, _node: &MemNode, _effects: &mut Vec<Effect>) {}
+
+    /// Another store for the replica after a step, if the mutant changes it.
+    fn edit_store(&self, _before: &MemNode, _after: &MemNode) -> Option<MemStore> {
+        None
+    }
+
+    /// Edits what a replica reads from its disk when it restarts.
+    fn edit_recovery(&self, _found: &mut Recovery<MemLog>) {}
+
+    /// Whether a replica truncates its records at a damaged one, although others follow, and goes on with the
+    /// rest.
+    fn cuts_damage(&self) -> bool {
+        false
+    }
+
+    /// One step of a replica.
+    fn step(&self, node: &mut MemNode, mut input: Input, effects: &mut Vec<Effect>) {
+        let before = node.clone();
+        self.edit_input(&before, &mut input);
+        if let Input::Synced(count) = &mut input {
+            // A disk that lies has reported them before.
+            *count = (*count).min(node.records_in_flight());
+        }
+        step(&Sound, node, input.clone(), effects);
+        if self.disk_lies(node) {
+            let records = node.records_in_flight();
+            step(&Sound, node, Input::Synced(records), effects);
+        }
+        self.edit_effects(&input, node, effects);
+        if let Some(store) = self.edit_store(&before, node) {
+            *node = node.to_mem(store, SnapshotData::clone);
+        }
+    }
+
+    /// As [`katakv_core::session_read`].
+    fn session_read(&self, log: &MemLog, applied: EntryId, seen: EntryId) -> SessionRead {
+        katakv_core::session_read(log, applied, seen)
+    }
+
+    /// As [`katakv_core::fate`].
+    fn fate(&self, log: &MemLog, applied: EntryId, at: EntryId) -> Fate {
+        katakv_core::fate(log, applied, at)
+    }
+
+    /// As [`katakv_core::level_status`].
+    fn level_status(&self, node: &MemNode, at: EntryId, level: AckLevel) -> Reply {
+        katakv_core::level_status(node, at, level)
+    }
+
+    /// As [`katakv_core::stale_read`].
+    fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
+        katakv_core::stale_read(node, key)
+    }
+
+    /// Whether a client that was told of a write at `higher` still has to find out what became of its earlier
+    /// position `lower`. Within an epoch there is one log, so the higher position includes the lower one.
+    fn leaves_in_doubt(&self, lower: EntryId, higher: EntryId) -> bool {
+        lower.epoch != higher.epoch
+    }
+
+    /// As [`Directory::hear`].
+    fn hear(&self, directory: &mut Directory, result: Elected) {
+        directory.hear(result);
+    }
+
+    /// As [`Directory::correct`].
+    fn correct(&self, directory: &mut Directory, leader: Option<NodeId>) {
+        directory.correct(leader);
+    }
+}
+
+/// Rules alone are a protocol in which everything around the core is sound.
+impl<R: Rules + Send + Sync> Protocol for R {
+    fn rules(&self) -> &dyn Rules {
+        self
+    }
+
+    fn step(&self, node: &mut MemNode, input: Input, effects: &mut Vec<Effect>) {
+        step(self.rules(), node, input, effects);
+    }
+}

@@ -1,0 +1,346 @@
+//! The formulas of the protocol, on what one replica knows.
+//!
+//! A formula is true, false or unknown. A fact that is not known to be true is unknown, and so are ghosts, what other nodes
+//! have, and the ancestors of an entry that no log here has. So what is true here is true in the whole system.
+
+use super::claims::Claims;
+use super::view::has;
+use crate::PROTOCOL;
+use crate::syntax::{Action, Formula, Kind, Operator, Sort, Term, Variable};
+use katakv_core::{EntryId, Epoch, EpochHistory, NodeId, REPLICAS};
+use std::fmt;
+
+pub(super) const MAJORITY: usize = REPLICAS / 2 + 1;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Value {
+    Bool(bool),
+    Node(Option<NodeId>),
+    Quorum([NodeId; MAJORITY]),
+    Epoch(Epoch),
+    Entry(EntryId),
+    Round(Epoch, u64),
+}
+
+impl From<NodeId> for Value {
+    fn from(node: NodeId) -> Value {
+        Value::Node(Some(node))
+    }
+}
+
+impl From<Epoch> for Value {
+    fn from(epoch: Epoch) -> Value {
+        Value::Epoch(epoch)
+    }
+}
+
+impl From<EntryId> for Value {
+    fn from(entry: EntryId) -> Value {
+        Value::Entry(entry)
+    }
+}
+
+impl fmt::Display for Value {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Value::Bool(value) => value.fmt(f),
+            Value::Node(None) => f.write_str("nobody"),
+            Value::Node(Some(node)) => node.fmt(f),
+            Value::Quorum([one, other]) => write!(f, "{{{one} {other}}}"),
+            Value::Epoch(epoch) => epoch.fmt(f),
+            Value::Entry(entry) => entry.fmt(f),
+            Value::Round(epoch, number) => write!(f, "round {number} of {epoch}"),
+        }
+    }
+}
+
+/// `name(a, b)`.
+pub(super) fn call_text(name: &str, arguments: impl Iterator<Item = Value>) -> String {
+    format!(
+        "{name}({})",
+        Vec::from_iter(arguments.map(|value| value.to_string())).join(", ")
+    )
+}
+
+/// The values of variables, and of what the node has, by the place of the symbol.
+#[derive(Clone, Default)]
+struct Frame {
+    variables: Vec<(Variable, Value)>,
+    own: Vec<Option<Value>>,
+}
+
+/// One node of the protocol, which takes actions.
+pub(super) struct Evaluator<'a> {
+    pub(super) claims: Claims<'a>,
+    /// Paths in the tree of entries.
+    logs: Vec<&'a EpochHistory>,
+    /// One more, which is there only in the middle of the step.
+    pub(super) passing: Option<EpochHistory>,
+    own: Vec<Option<Value>>,
+    /// The actions so far, each with what was before it.
+    taken: Vec<(&'static Action, Frame)>,
+}
+
+impl<'a> Evaluator<'a> {
+    pub(super) fn new(claims: Claims<'a>, logs: Vec<&'a EpochHistory>) -> Evaluator<'a> {
+        let symbols = PROTOCOL.symbols.iter();
+        let own = symbols
+            .map(|symbol| (symbol.kind == Kind::Own).then(|| claims.replica.own(symbol.name)))
+            .collect();
+        Evaluator {
+            claims,
+            logs,
+            passing: None,
+            own,
+            taken: Vec::new(),
+        }
+    }
+
+    /// What the node has now, by name.
+    pub(super) fn own(&self) -> impl Iterator<Item = (&'static str, Value)> {
+        let symbols = PROTOCOL.symbols.iter().zip(&self.own);
+        symbols.filter_map(|(symbol, value)| Some((symbol.name, (*value)?)))
+    }
+
+    pub(super) fn taken(&self) -> Vec<&'static str> {
+        self.taken.iter().map(|(action, _)| action.name).collect()
+    }
+
+    /// The node takes an action. Fails if what that needs is not known to be true.
+    pub(super) fn take(&mut self, name: &str, arguments: &[Value]) -> Result<(), String> {
+        let action = PROTOCOL
+            .actions
+            .iter()
+            .find(|action| action.name == name)
+            .expect("it is an action");
+        assert_eq!(
+            action.parameters.len(),
+            1 + arguments.len(),
+            "the arguments of {name}"
+        );
+        let values = || {
+            [self.claims.replica.id.into()]
+                .into_iter()
+                .chain(arguments.iter().copied())
+        };
+        let mut frame = Frame {
+            variables: action.parameters.iter().copied().zip(values()).collect(),
+            own: self.own.clone(),
+        };
+        if let Some(need) = action
+            .needs
+            .iter()
+            .find(|need| !self.holds(need, &need.free, &mut frame))
+        {
+            let own = self
+                .own()
+                .filter(|(name, _)| need.text.contains(&format!("a.{name}")));
+            let own = String::from_iter(own.map(|(name, value)| format!("; a.{name} = {value}")));
+            return Err(format!(
+                "takes the action {}, which needs `{}`{own}",
+                call_text(name, values()),
+                need.text
+            ));
+        }
+        for update in action
+            .updates
+            .iter()
+            .filter(|update| PROTOCOL.symbols[update.symbol].kind == Kind::Own)
+        {
+            self.own[update.symbol] = Some(
+                self.value(&update.value, &frame)
+                    .expect("a node knows what it sets"),
+            );
+        }
+        self.taken.push((action, frame));
+        Ok(())
+    }
+
+    /// Whether a fact is claimed, or an action has added it.
+    pub(super) fn knows(&self, fact: &str, arguments: &[Value]) -> bool {
+        let adds = |(action, frame): &(&Action, Frame)| {
+            let mut updates = action.updates.iter();
+            let Some(update) = updates.find(|update| PROTOCOL.symbols[update.symbol].name == fact) else {
+                return false;
+            };
+            let (mut frame, pairs) = (frame.clone(), update.arguments.iter().zip(arguments));
+            frame.variables.extend(
+                pairs
+                    .clone()
+                    .filter_map(|(term, value)| Some((action.pattern(term)?, *value))),
+            );
+            pairs
+                .chain([(&update.condition, &Value::Bool(true))])
+                .all(|(term, value)| self.value(term, &frame) == Some(*value))
+        };
+        self.claims.has(fact, arguments) || self.taken.iter().rev().any(adds)
+    }
+
+    /// Whether the formula is true for all nodes as these variables.
+    fn holds(&self, formula: &Formula, free: &[Variable], frame: &mut Frame) -> bool {
+        let Some((variable, rest)) = free.split_first() else {
+            return self.value(&formula.term, frame) == Some(Value::Bool(true));
+        };
+        variable.sort == Sort::Node
+            && self.claims.replica.members().into_iter().all(|node| {
+                frame.variables.push((*variable, node.into()));
+                let holds = self.holds(formula, rest, frame);
+                frame.variables.pop();
+                holds
+            })
+    }
+
+    fn value(&self, term: &Term, frame: &Frame) -> Option<Value> {
+        match term {
+            Term::Bool(value) => Some(Value::Bool(*value)),
+            Term::Variable(variable) => frame
+                .variables
+                .iter()
+                .find(|(each, _)| each == variable)
+                .map(|(_, value)| *value),
+            Term::Not(term) => Some(Value::Bool(self.value(term, frame)? == Value::Bool(false))),
+            Term::Binary(operator @ (Operator::And | Operator::Or), sides) => {
+                let decides = Some(Value::Bool(*operator == Operator::Or));
+                let left = self.value(&sides[0], frame);
+                let right = if left == decides {
+                    left
+                } else {
+                    self.value(&sides[1], frame)
+                };
+                if right == decides { right } else { left.and(right) }
+            }
+            Term::Binary(operator, sides) => {
+                let (left, right) = (self.value(&sides[0], frame)?, self.value(&sides[1], frame)?);
+                Some(Value::Bool(match (operator, left, right) {
+                    (Operator::In(_), Value::Entry(entry), Value::Entry(last)) => self.is_in(entry, last)?,
+                    (Operator::In(_), Value::Node(node), Value::Quorum(members)) => {
+                        members.map(Some).contains(&node)
+                    }
+                    (Operator::AtMost(_), ..) => left <= right,
+                    _ => left == right,
+                }))
+            }
+            Term::Apply(place, arguments) => {
+                let symbol = &PROTOCOL.symbols[*place];
+                if symbol.kind == Kind::Own {
+                    return frame.own[*place]
+                        .filter(|_| self.value(&arguments[0], frame) == Some(self.claims.replica.id.into()));
+                }
+                let arguments: Vec<Value> = arguments
+                    .iter()
+                    .map(|term| self.value(term, frame))
+                    .collect::<Option<_>>()?;
+                match symbol.kind {
+                    Kind::Given => self.given(symbol.name, &arguments),
+                    Kind::Fact => self.knows(symbol.name, &arguments).then_some(Value::Bool(true)),
+                    Kind::Own | Kind::Ghost => None,
+                }
+            }
+        }
+    }
+
+    fn given(&self, name: &str, arguments: &[Value]) -> Option<Value> {
+        Some(match (name, arguments) {
+            ("root", []) => EntryId::ZERO.into(),
+            ("never", []) => Value::Round(Epoch::ZERO, 0),
+            ("nobody", []) => Value::Node(None),
+            ("epoch", [Value::Entry(entry)]) => entry.epoch.into(),
+            ("round_epoch", [Value::Round(epoch, _)]) => (*epoch).into(),
+            ("child", [Value::Entry(parent), Value::Entry(child)]) => {
+                Value::Bool(parent.index.next() == child.index && self.is_in(*parent, *child)?)
+            }
+            ("common", [Value::Quorum(one), Value::Quorum(other)]) => {
+                (*one.iter().find(|node| other.contains(node))?).into()
+            }
+            _ => return None,
+        })
+    }
+
+    /// Whether the log that ends with `last` has `entry`.
+    fn is_in(&self, entry: EntryId, last: EntryId) -> Option<bool> {
+        if entry == last || entry.index >= last.index || entry.epoch > last.epoch {
+            return Some(entry == last);
+        }
+        let mut logs = self
+            .logs
+            .iter()
+            .copied()
+            .chain(&self.claims.offered)
+            .chain(&self.passing);
+        logs.find(|log| has(log, last)).map(|log| has(log, entry))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::View;
+    use super::*;
+    use katakv_core::{Config, Index, Limits, MemLog, MemStore, Recovery, recover};
+
+    const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
+
+    /// Otherwise the proof would be about something else than what is evaluated.
+    #[test]
+    fn the_axioms_are_true_of_logs_epochs_rounds_and_majorities() {
+        let log = |epochs: &[u64]| {
+            let mut log = EpochHistory::default();
+            (1..)
+                .zip(epochs)
+                .for_each(|(index, epoch)| log.append(EntryId::new(Epoch(*epoch), Index(index))));
+            log
+        };
+        let logs = [log(&[1, 1, 1, 3]), log(&[1, 2, 2]), log(&[4])];
+        let entries = logs
+            .iter()
+            .flat_map(|log| (0..5).map(|index| super::super::view::entry_at(log, Index(index))));
+        let entries = Vec::from_iter(entries.map(Value::from));
+        let values = |sort| match sort {
+            Sort::Round => [(0, 0), (1, 1), (1, 2), (2, 1)]
+                .map(|(epoch, number)| Value::Round(Epoch(epoch), number))
+                .into(),
+            Sort::Entry => entries.clone(),
+            Sort::Epoch => Vec::from_iter((0..4).map(|epoch| Epoch(epoch).into())),
+            _ => {
+                Vec::from_iter((0..3).map(|first| Value::Quorum([MEMBERS[first], MEMBERS[(first + 1) % 3]])))
+            }
+        };
+        let config = Config::new(MEMBERS[0], MEMBERS, Limits::default());
+        let node = recover(
+            config,
+            [],
+            MemLog::default(),
+            MemStore::default(),
+            &mut Vec::new(),
+        )
+        .expect("the disk is empty");
+        let view = View::of(&node, &Recovery::new(MemLog::default(), false));
+        let evaluator = Evaluator::new(Claims::new(&view, None), logs.iter().collect());
+        for axiom in &PROTOCOL.axioms {
+            let mut all = vec![Vec::new()];
+            for variable in &axiom.free {
+                let longer = |known: &Vec<_>| {
+                    Vec::from_iter(
+                        values(variable.sort)
+                            .into_iter()
+                            .map(|value| [&known[..], &[(*variable, value)]].concat()),
+                    )
+                };
+                all = all.iter().flat_map(longer).collect();
+            }
+            for variables in all {
+                let frame = Frame {
+                    variables,
+                    ..Frame::default()
+                };
+                let value = evaluator.value(&axiom.term, &frame);
+                assert_eq!(
+                    value,
+                    Some(Value::Bool(true)),
+                    "{} for {:?}",
+                    axiom.text,
+                    frame.variables
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,298 @@
+//! Checks scopes and reports the result. Scopes are searched exhaustively, with Stateright's depth-first
+//! search; those of the set `deep` by random walks.
+
+pub use crate::progress::{Progress, Stage};
+pub use katakv_model_lib::model::SystemModel;
+
+use crate::coverage::{self, Coverage};
+use crate::progress::POLL;
+use crate::random_walks::{self, Walks};
+use crate::recoverability::{self, Drains, Recoverability};
+use crate::shortest;
+use katakv_core::Sound;
+use katakv_model_lib::actors::Actors;
+use katakv_model_lib::process::{interrupt, memory};
+use katakv_model_lib::properties::{self, subjects, witnesses};
+use katakv_model_lib::{DynRules, Scope, ScopeSet, System, Trace};
+use katakv_model_proof::refinement;
+use stateright::Checker;
+use std::ops::ControlFlow;
+use std::sync::atomic::Ordering;
+use std::thread;
+use std::time::Instant;
+
+/// The result for one scope.
+pub struct ScopeReport {
+    /// The scope.
+    pub scope: Scope,
+    /// States generated, repetitions included.
+    pub states: usize,
+    /// Unique states: up to renaming, if the scope says so.
+    pub unique: usize,
+    /// Unique states that were not expanded, because the search ended early.
+    pub left: usize,
+    /// The longest path.
+    pub depth: usize,
+    /// How long it took.
+    pub seconds: f64,
+    /// The highest resident memory of the process.
+    pub memory_mib: u64,
+    /// Whether every state of the scope was seen.
+    pub exhausted: bool,
+    /// The random walks, if the scope is too large for an exhaustive search.
+    pub walks: Option<Walks>,
+    /// The properties that are violated somewhere.
+    pub violated: Vec<&'static str>,
+    /// The properties whose subject has occurred. The others say nothing in this scope.
+    pub exercised: Vec<&'static str>,
+    /// The witnesses that the scope must show and did not.
+    pub missing: Vec<&'static str>,
+    /// The witnesses that were looked for and seen.
+    pub shown: Vec<&'static str>,
+    /// From which states the replicas can recover, in the scopes that ask for it.
+    pub recovery: Option<Recoverability>,
+    /// What was covered, if that was asked for.
+    pub coverage: Option<coverage::Seen>,
+    /// A path to a violation, if there is one: the shortest that is known.
+    pub counterexample: Option<Trace>,
+}
+
+impl ScopeReport {
+    /// Whether every state was seen, every property holds, and no witness is missing.
+    pub fn passes(&self) -> bool {
+        self.verdict() == Verdict::Holds
+    }
+
+    /// The result in one word.
+    pub fn verdict(&self) -> Verdict {
+        let is_stuck = self.recovery.as_ref().is_some_and(|recovery| recovery.stuck > 0);
+        if !self.violated.is_empty() || is_stuck || (self.exhausted && !self.missing.is_empty()) {
+            Verdict::Fails
+        } else if self.exhausted {
+            Verdict::Holds
+        } else {
+            Verdict::NotExhausted
+        }
+    }
+
+    /// How many edges were checked against the proved protocol, if all refine it. Those that lose a disk are among them,
+    /// although the proof says nothing about these.
+    pub fn refined_edges(&self) -> usize {
+        let holds = self.exercised.contains(&refinement::NAME) && !self.violated.contains(&refinement::NAME);
+        if holds { self.states.saturating_sub(1) } else { 0 }
+    }
+
+    /// The probability that two unique states had the same 64-bit fingerprint, so that the search missed one
+    /// of them: the birthday bound.
+    pub fn collision_probability(&self) -> f64 {
+        let unique = self.unique as f64;
+        unique * unique / 2.0 / 2f64.powi(64)
+    }
+}
+
+/// The result for a scope in one word. The worst one counts for several scopes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verdict {
+    /// Every property holds in every state, and no witness is missing.
+    Holds,
+    /// Nothing was found, but not every state was seen.
+    NotExhausted,
+    /// A property is violated, a state is stuck, or a witness is missing although every state was seen.
+    Fails,
+}
+
+/// How to search.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SearchOptions {
+    /// Threads to search with.
+    pub threads: usize,
+    /// Whether to search the Stateright actors instead of the faster model.
+    pub actors: bool,
+    /// Whether to note what the search covers.
+    pub coverage: bool,
+    /// The seed of random walks.
+    pub seed: u64,
+    /// The number of the first random walk: where an earlier search of this seed ended.
+    pub from: u64,
+    /// Seconds for each scope, instead of the scope's own limit.
+    pub seconds_max: Option<u64>,
+}
+
+impl SearchOptions {
+    /// A search with `threads`, and with the limits of the scopes.
+    pub fn with_threads(threads: usize) -> SearchOptions {
+        SearchOptions {
+            threads,
+            ..SearchOptions::default()
+        }
+    }
+}
+
+/// Checks a scope under the sound rules. After Ctrl-C, the report has what was found until then.
+pub fn run(mut scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
+    scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
+    if !options.coverage {
+        return run_system(System::new(scope, &Sound).with_refinement(), options, progress);
+    }
+    // Rules are `'static`, and these take a few hundred bytes.
+    let coverage: &'static Coverage = Box::leak(Box::default());
+    let mut system = System::new(scope, coverage)
+        .with_all_witnesses()
+        .with_refinement();
+    system.watchers.push(Box::new(coverage));
+    // What happens after the search does not count as covered.
+    let mut report = search_and_explain(system, &Sound, options, progress);
+    report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
+    report
+}
+
+/// The same under any rules.
+pub fn run_system(system: System, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
+    let rules = system.rules;
+    search_and_explain(system, rules, options, progress)
+}
+
+/// Searches `system`. Shortest counterexamples and stuck states are then looked for under `rules`.
+fn search_and_explain(
+    mut system: System,
+    rules: &'static DynRules,
+    options: SearchOptions,
+    mut progress: impl FnMut(Stage) + Send,
+) -> ScopeReport {
+    let scope = system.scope;
+    if scope.set == ScopeSet::Deep && !options.actors {
+        return walk(&system, options, |so_far| progress(Stage::Search(so_far)));
+    }
+    let mut afterwards = System::new(scope, rules);
+    afterwards.checks_refinement = system.checks_refinement;
+    let drains = (scope.recoverability && !options.actors).then(Drains::default);
+    if let Some(drains) = &drains {
+        system.watchers.push(Box::new(drains.clone()));
+    }
+    let search_progress = |so_far| progress(Stage::Search(so_far));
+    let mut report = match options.actors {
+        true => exhaust(Actors::new(system), options.threads, search_progress),
+        false => exhaust(system, options.threads, search_progress),
+    };
+    let recovery = drains.filter(|_| report.exhausted).and_then(|drains| {
+        let recovery = drains.all_recover(&afterwards);
+        recovery.or_else(|| find_stuck_states(&afterwards, report.unique, progress))
+    });
+    if !report.violated.is_empty() {
+        let shortest = shortest::counterexample(&afterwards, None, |_| {});
+        report.counterexample = shortest.or(report.counterexample);
+    } else if let Some(recovery) = recovery {
+        report.counterexample.clone_from(&recovery.nearest);
+        report.recovery = Some(recovery);
+    }
+    report
+}
+
+/// Searches all `of` states again, with every step between them. `None` after Ctrl-C.
+fn find_stuck_states(system: &System, of: usize, mut progress: impl FnMut(Stage)) -> Option<Recoverability> {
+    let (began, mut reported) = (Instant::now(), Instant::now());
+    recoverability::analyze(system, None, |unique| {
+        if reported.elapsed() >= POLL {
+            reported = Instant::now();
+            progress(Stage::Recoverability {
+                unique,
+                of,
+                seconds: began.elapsed().as_secs_f64(),
+                memory_mib: memory::resident_mib(),
+            });
+        }
+        match interrupt::requested() {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    })
+}
+
+/// Takes random walks until a limit of the scope is reached or a property is violated.
+pub fn walk(system: &System, options: SearchOptions, progress: impl FnMut(Progress) + Send) -> ScopeReport {
+    let started = Instant::now();
+    let walked = random_walks::walk(system, options, progress);
+    ScopeReport {
+        states: walked.steps,
+        unique: walked.unique,
+        depth: walked.depth,
+        walks: Some(walked.walks),
+        counterexample: walked
+            .violation
+            .map(|(_, steps)| Trace::new(system.scope.name, None, steps)),
+        ..report(system, started)
+    }
+}
+
+/// Searches every state of a model, unless a limit of its scope or a violated property ends the search.
+pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMut(Progress)) -> ScopeReport {
+    let stop = model.system().scope.stop;
+    let started = Instant::now();
+    let mut memory_mib = memory::resident_mib();
+    model
+        .system()
+        .observed
+        .expanded_max
+        .get_or_init(|| stop.states_max);
+    let checker = model.checker().threads(threads).spawn_dfs();
+    while !checker.is_done() {
+        thread::sleep(POLL.min(started.elapsed() / 64));
+        let observed = &checker.model().system().observed;
+        let expanded = observed.expanded.load(Ordering::Relaxed);
+        let unique = checker.unique_state_count();
+        let so_far = Progress {
+            unique,
+            states: checker.state_count(),
+            queue: Some(unique.saturating_sub(expanded)),
+            depth: checker.max_depth(),
+            seconds: started.elapsed().as_secs_f64(),
+            seconds_max: stop.seconds_max,
+            memory_mib: memory::resident_mib(),
+        };
+        memory_mib = memory_mib.max(so_far.memory_mib);
+        if so_far.exceeds(&stop) {
+            observed.stop.store(true, Ordering::Relaxed);
+        }
+        progress(so_far);
+    }
+    let checker = checker.join();
+    let system = checker.model().system();
+    let report = report(system, started);
+    let left = checker.unique_state_count() - system.observed.expanded.load(Ordering::Relaxed);
+    let violation = checker.discoveries().into_values().next();
+    ScopeReport {
+        states: checker.state_count(),
+        unique: checker.unique_state_count(),
+        left,
+        depth: checker.max_depth(),
+        memory_mib: memory_mib.max(report.memory_mib),
+        exhausted: report.violated.is_empty() && left == 0,
+        counterexample: violation.map(|path| Trace::new(system.scope.name, None, path.into_actions())),
+        ..report
+    }
+}
+
+/// What a search has observed, without what only the search itself knows.
+fn report(system: &System, started: Instant) -> ScopeReport {
+    let witnessed = system.observed.witnessed.bits();
+    let shown = witnesses::names(witnessed);
+    let must_show = system.scope.shows.iter().copied();
+    ScopeReport {
+        scope: system.scope,
+        states: 0,
+        unique: 0,
+        left: 0,
+        depth: 0,
+        seconds: started.elapsed().as_secs_f64(),
+        memory_mib: memory::resident_mib(),
+        exhausted: false,
+        walks: None,
+        violated: properties::names(system.observed.violated.bits() as u64),
+        exercised: subjects::properties(system.observed.subjects.bits()),
+        missing: must_show.filter(|name| !shown.contains(name)).collect(),
+        shown,
+        recovery: None,
+        coverage: None,
+        counterexample: None,
+    }
+}

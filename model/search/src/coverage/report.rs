@@ -1,0 +1,128 @@
+//! What has occurred in which scope, and what has not.
+
+use super::{Section, Seen, exceptions};
+use crate::check::ScopeReport;
+use crate::matrix::letter;
+use katakv_model_lib::{ScopeSet, scopes};
+use std::fmt::Write;
+
+/// Something that has occurred in no scope.
+pub struct Unseen {
+    /// Its section.
+    pub section: Section,
+    /// Its name.
+    pub name: &'static str,
+    /// Why it occurs in no scope.
+    pub reason: Option<&'static str>,
+}
+
+/// What has occurred in none of the scopes that were searched.
+pub fn unseen(reports: &[ScopeReport]) -> Vec<Unseen> {
+    let all = Section::ALL.into_iter().flat_map(|section| {
+        let names = section.names().into_iter().enumerate();
+        names.map(move |(place, name)| (section, place, name))
+    });
+    all.filter(|(section, place, _)| !seen_by(reports, *section, *place).any(|seen| seen))
+        .map(|(section, _, name)| Unseen {
+            section,
+            name,
+            reason: reason(section, name),
+        })
+        .collect()
+}
+
+/// Whether everything has occurred in some scope or has a reason not to, and no reason is out of date. `None`
+/// if not every scope of the full set was exhausted.
+pub fn is_whole(reports: &[ScopeReport]) -> Option<bool> {
+    let exhausted = |name: &str| {
+        reports
+            .iter()
+            .any(|report| report.scope.name == name && report.exhausted)
+    };
+    let all = scopes::of(ScopeSet::Full)
+        .iter()
+        .all(|scope| exhausted(scope.name));
+    let unseen = unseen(reports);
+    let without_reason = unseen.iter().any(|unseen| unseen.reason.is_none());
+    all.then(|| !without_reason && out_of_date(&unseen).is_empty())
+}
+
+/// The exceptions that have occurred after all, or that do not exist.
+fn out_of_date(unseen: &[Unseen]) -> Vec<&'static str> {
+    let is_unseen = |section: Section, name: &str| {
+        unseen
+            .iter()
+            .any(|unseen| (unseen.section, unseen.name) == (section, name))
+    };
+    exceptions::ALL
+        .iter()
+        .filter(|(section, name, _)| !is_unseen(*section, name))
+        .map(|(_, name, _)| *name)
+        .collect()
+}
+
+fn reason(section: Section, name: &str) -> Option<&'static str> {
+    let is_it = |excuse: &&(Section, &str, &'static str)| (excuse.0, excuse.1) == (section, name);
+    exceptions::ALL.iter().find(is_it).map(|(_, _, reason)| *reason)
+}
+
+fn seen_by(reports: &[ScopeReport], section: Section, place: usize) -> impl Iterator<Item = bool> {
+    let seen = move |seen: &Seen| seen.contains(&(section, place));
+    reports
+        .iter()
+        .map(move |report| report.coverage.as_ref().is_some_and(seen))
+}
+
+/// A table: a letter for each scope, a line for everything that can occur.
+pub fn render(reports: &[ScopeReport]) -> String {
+    let mut text = String::new();
+    for (place, report) in reports.iter().enumerate() {
+        let _ = writeln!(text, "{} {}", letter(place), report.scope.name);
+    }
+    for section in Section::ALL {
+        let names = section.names();
+        let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0);
+        let _ = writeln!(text, "\n{}", section.name());
+        for (place, name) in names.iter().enumerate() {
+            let marks: String = seen_by(reports, section, place)
+                .enumerate()
+                .map(|(scope, seen)| if seen { letter(scope) } else { '.' })
+                .collect();
+            let _ = writeln!(text, "  {name:<width$}  {marks}");
+        }
+    }
+    let unseen = unseen(reports);
+    let whole = is_whole(reports);
+    text.push_str("\nNever occurred:\n");
+    for Unseen {
+        section,
+        name,
+        reason,
+    } in &unseen
+    {
+        let _ = match (reason, whole) {
+            (Some(reason), _) => writeln!(text, "  {name}: {reason}"),
+            (None, Some(_)) => writeln!(text, "  {name} ({}): NO REASON IS GIVEN", section.name()),
+            (None, None) => writeln!(text, "  {name} ({})", section.name()),
+        };
+    }
+    match whole {
+        None => text.push_str("They may occur in other scopes: run the set `full` for a verdict.\n"),
+        Some(_) => {
+            for name in out_of_date(&unseen) {
+                let _ = writeln!(
+                    text,
+                    "  {name}: THE REASON IS OUT OF DATE: it has occurred, or does not exist"
+                );
+            }
+            let all: usize = Section::ALL.iter().map(|section| section.names().len()).sum();
+            let unseen = unseen.len();
+            let _ = writeln!(
+                text,
+                "{} of {all} have occurred, {unseen} have not.",
+                all - unseen
+            );
+        }
+    }
+    text
+}

@@ -1,0 +1,90 @@
+//! The shortest path to a state or step that the caller recognises, within the limits of a scope.
+
+use crate::progress::{POLL, Progress};
+use crate::shortest::{self, Visit};
+use katakv_model_lib::process::memory;
+use katakv_model_lib::properties::witnesses::{Seen, Witness};
+use katakv_model_lib::{Action, State, System};
+use std::collections::HashSet;
+use std::convert::Infallible;
+use std::ops::ControlFlow;
+use std::time::Instant;
+
+/// What a search has found.
+pub enum Answer {
+    /// The shortest path there.
+    Found(Vec<Action>),
+    /// Every state of the scope was seen: so many.
+    Unreachable(usize),
+    /// A limit has ended the search here.
+    NotExhausted(Progress),
+}
+
+/// Looks for a witness.
+pub fn witness(system: &System, witness: &Witness, progress: impl FnMut(&Progress)) -> Answer {
+    let is_it = |met: &Visit<'_>| {
+        Ok::<_, Infallible>(match witness.seen {
+            Seen::InState(seen) => met.is_new && seen(system, met.state),
+            Seen::InStep(seen) => met.step.as_ref().is_some_and(|(_, step)| seen(step)),
+        })
+    };
+    let Ok(answer) = first(system, is_it, progress);
+    answer
+}
+
+/// Looks for a state. Of those that have the same [facts](katakv_model_lib::trace::facts), `is_it` sees only one.
+pub fn by_facts<E>(
+    system: &System,
+    mut is_it: impl FnMut(&State) -> Result<bool, E>,
+    progress: impl FnMut(&Progress),
+) -> Result<Answer, E> {
+    // Most states differ from an earlier one only in what is in flight.
+    let mut asked = HashSet::new();
+    let is_it = |met: &Visit<'_>| {
+        Ok(met.is_new
+            && asked.insert((met.state.property_digest, met.state.ledger.spent()))
+            && is_it(met.state)?)
+    };
+    first(system, is_it, progress)
+}
+
+/// Searches breadth-first, until `is_it` says yes or fails, or a limit of the scope is reached.
+fn first<E>(
+    system: &System,
+    mut is_it: impl FnMut(&Visit<'_>) -> Result<bool, E>,
+    mut progress: impl FnMut(&Progress),
+) -> Result<Answer, E> {
+    let scope = &system.scope;
+    let (started, mut polled) = (Instant::now(), Instant::now());
+    let (mut states, mut unique, mut answer) = (0, 0, None);
+    shortest::breadth_first(system, |met| {
+        states += 1;
+        unique += usize::from(met.is_new);
+        answer = is_it(&met)
+            .map(|is_it| is_it.then(|| Answer::Found(met.path())))
+            .transpose();
+        if answer.is_none()
+            && (unique > scope.stop.states_max || states % 64 == 0 && polled.elapsed() >= POLL)
+        {
+            polled = Instant::now();
+            let so_far = Progress {
+                unique,
+                states,
+                queue: met.step.as_ref().map(|(from, _)| unique - from),
+                depth: met.path().len(),
+                seconds: started.elapsed().as_secs_f64(),
+                seconds_max: scope.stop.seconds_max,
+                memory_mib: memory::resident_mib(),
+            };
+            progress(&so_far);
+            answer = so_far
+                .exceeds(&scope.stop)
+                .then_some(Ok(Answer::NotExhausted(so_far)));
+        }
+        match answer {
+            Some(_) => ControlFlow::Break(()),
+            None => ControlFlow::Continue(()),
+        }
+    });
+    answer.unwrap_or(Ok(Answer::Unreachable(unique)))
+}

@@ -1,0 +1,28 @@
+//! Searches of KataKV's model.
+//!
+//! | file | what it does |
+//! |---|---|
+//! | `check` | searches scopes, exhaustively or by random walks, and reports the result |
+//! | `progress` | how far a search is |
+//! | `shortest` | breadth-first search for the shortest path to a state |
+//! | `find` | the same, with progress and within the limits of a scope |
+//! | `shard` | one of several shares of the work |
+//! | `verdicts` | the verdict on a property over several scopes |
+//! | `random_walks` | random walks that a seed reproduces |
+//! | `recoverability` | from which states the replicas can recover |
+//! | `mutant_search`, `matrix` | which property catches which mutant |
+//! | `coverage` | what a search covers of the protocol and its faults |
+
+pub mod check;
+pub mod coverage;
+pub mod find;
+pub mod matrix;
+pub mod mutant_search;
+mod progress;
+pub mod random_walks;
+pub mod recoverability;
+pub mod shard;
+pub mod shortest;
+pub mod verdicts;
+
+pub use random_walks::Walks;

@@ -1,0 +1,186 @@
+//! Searches for mutants. The property, or the missing witness, that a mutant names must catch it.
+
+use crate::{check, recoverability, shortest};
+use katakv_model_lib::mutants::{Killer, Mutant};
+use katakv_model_lib::process::interrupt;
+use katakv_model_lib::properties::{self, Property};
+use katakv_model_lib::{State, System, Trace, scopes};
+use std::cell::Cell;
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+/// How many states a search visits after the first violation, to see which other properties the mutant
+/// violates.
+const STATES_AFTER_KILL: usize = 20_000;
+
+/// The result for one mutant.
+pub struct MutantResult {
+    /// The mutant.
+    pub mutant: &'static Mutant,
+    /// The properties that the last state of the counterexample violates, or the missing witnesses. Empty if
+    /// the mutant survived.
+    pub killed_by: Vec<&'static str>,
+    /// The properties that are violated only farther away, within the states that were visited.
+    pub also: Vec<&'static str>,
+    /// The shortest counterexample, if a property caught the mutant.
+    pub trace: Option<Trace>,
+    /// Unique states visited.
+    pub unique: usize,
+    /// How long it took.
+    pub seconds: f64,
+}
+
+impl MutantResult {
+    /// Whether everything caught the mutant that should.
+    pub fn as_expected(&self) -> bool {
+        let violates = |name: &&str| self.killed_by.contains(name) || self.also.contains(name);
+        let violates_all = match self.mutant.killed_by {
+            Killer::Properties(names) => names.iter().all(violates),
+            Killer::Witness(_) | Killer::Stuck => true,
+        };
+        violates_all && self.killed_by.contains(&self.mutant.killed_by.name())
+    }
+
+    /// The property that catches the mutant, if it is the only one.
+    pub fn killed_by_one(&self) -> Option<&'static str> {
+        match (self.mutant.killed_by, &self.killed_by[..], &self.also[..]) {
+            (Killer::Properties(_) | Killer::Stuck, [property], []) => Some(property),
+            _ => None,
+        }
+    }
+}
+
+/// The mutant's scope under its rules.
+pub fn system(mutant: &Mutant) -> System {
+    let mut scope = scopes::find(mutant.scope).expect("a mutant names a scope that exists");
+    if let (Killer::Witness(name), []) = (&mutant.killed_by, scope.shows) {
+        // A scope with other bounds names no witnesses.
+        scope.shows = vec![*name].leak();
+    }
+    System::new(scope, mutant.rules)
+}
+
+/// Searches the scope of one mutant.
+pub fn run(mutant: &'static Mutant) -> MutantResult {
+    let started = Instant::now();
+    let mut result = MutantResult {
+        mutant,
+        killed_by: Vec::new(),
+        also: Vec::new(),
+        trace: None,
+        unique: 0,
+        seconds: 0.0,
+    };
+    match mutant.killed_by {
+        Killer::Properties(names) => by_properties(&mut result, names),
+        Killer::Witness(_) => by_witness(&mut result),
+        Killer::Stuck => by_recoverability(&mut result),
+    }
+    result.seconds = started.elapsed().as_secs_f64();
+    result
+}
+
+/// The shortest path on which a mutant violates this property, whatever else it violates before. `None` if the
+/// first [`shortest::UNIQUE_MAX`] states of its scope do not violate it.
+pub fn trace_until(mutant: &'static Mutant, property: &Property) -> Option<Trace> {
+    let system = system(mutant);
+    let is_violated = |state: &_| !property.holds(&system, state);
+    let (steps, _) = shortest::search(&system, shortest::UNIQUE_MAX, is_violated).found?;
+    Some(Trace::new(mutant.scope, Some(mutant.name), steps))
+}
+
+/// The shortest path on which a mutant leaves the proved protocol, and how it does. `None` if it does not within a few
+/// more states than it took to catch it.
+pub fn departure(caught: &MutantResult) -> Option<(Trace, String)> {
+    let system = system(caught.mutant).with_refinement();
+    let how = |state: &State| (properties::steps_refine::PROPERTY.why)(&system, state);
+    let search = shortest::search(&system, caught.unique + STATES_AFTER_KILL, |state| {
+        how(state).is_some()
+    });
+    let (steps, state) = search.found?;
+    Some((
+        Trace::new(system.scope.name, Some(caught.mutant.name), steps),
+        how(&state)?,
+    ))
+}
+
+fn by_properties(result: &mut MutantResult, names: &[&str]) {
+    let system = system(result.mutant);
+    let all = Cell::new(0);
+    let violated = |state: &_| {
+        let violated = properties::violated(&system, state);
+        all.set(all.get() | violated);
+        violated
+    };
+    let search = shortest::search_beyond(&system, shortest::UNIQUE_MAX, STATES_AFTER_KILL, |state| {
+        violated(state) != 0
+    });
+    // The others that the mutant should violate may be farther away than that.
+    for name in &names[1..] {
+        if !properties::names(all.get()).contains(name) {
+            shortest::search(&system, shortest::UNIQUE_MAX, |state| {
+                properties::names(violated(state)).contains(name)
+            });
+        }
+    }
+    result.unique = search.unique;
+    if let Some((steps, state)) = search.found {
+        let nearest = properties::violated(&system, &state);
+        result.killed_by = properties::names(nearest);
+        result.also = properties::names(all.get() & !nearest);
+        result.trace = Some(Trace::new(system.scope.name, Some(result.mutant.name), steps));
+    }
+}
+
+fn by_witness(result: &mut MutantResult) {
+    let report = check::exhaust(system(result.mutant), 1, |_| {});
+    result.unique = report.unique;
+    // A witness is missing only if every state was seen.
+    result.killed_by = match report.exhausted {
+        true => report.missing,
+        false => report.violated,
+    };
+}
+
+fn by_recoverability(result: &mut MutantResult) {
+    let mutant = result.mutant;
+    let recovery = recoverability::analyze(&system(mutant), Some(mutant.name), |_| ControlFlow::Continue(()));
+    let recovery = recovery.expect("nothing ends the search early");
+    let report = check::exhaust(system(mutant), 1, |_| {});
+    result
+        .killed_by
+        .extend((recovery.stuck > 0).then_some(recoverability::NAME));
+    result.also = report.violated.into_iter().chain(report.missing).collect();
+    result.trace = recovery.nearest;
+    result.unique = recovery.states;
+}
+
+/// Searches for `mutants` with several threads, until Ctrl-C. The results are in the order of the mutants.
+/// `progress` gets each mutant and its place when its search begins.
+pub fn run_all(
+    mutants: &[&'static Mutant],
+    threads: usize,
+    progress: impl Fn(usize, &Mutant) + Sync,
+) -> Vec<MutantResult> {
+    let next = AtomicUsize::new(0);
+    let worker = || {
+        let mut results = Vec::new();
+        while !interrupt::requested() {
+            let place = next.fetch_add(1, Ordering::Relaxed);
+            let Some(mutant) = mutants.get(place) else { break };
+            progress(place, mutant);
+            results.push((place, run(mutant)));
+        }
+        results
+    };
+    let mut results: Vec<(usize, MutantResult)> = std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(worker)).collect();
+        let results = workers.into_iter().map(|worker| worker.join());
+        results
+            .flat_map(|results| results.expect("a search does not panic"))
+            .collect()
+    });
+    results.sort_by_key(|(place, _)| *place);
+    results.into_iter().map(|(_, result)| result).collect()
+}

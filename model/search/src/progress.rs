@@ -1,0 +1,95 @@
+//! How far a search is.
+
+use katakv_model_lib::Stop;
+use katakv_model_lib::process::interrupt;
+use katakv_model_lib::process::text::grouped;
+use std::fmt;
+use std::time::Duration;
+
+/// The time between two progress reports.
+pub(super) const POLL: Duration = Duration::from_millis(20);
+
+/// How far a search is.
+pub struct Progress {
+    /// Unique states so far.
+    pub unique: usize,
+    /// States so far, repetitions included.
+    pub states: usize,
+    /// Unique states that are yet to be expanded. Random walks have no queue.
+    pub queue: Option<usize>,
+    /// The longest path so far.
+    pub depth: usize,
+    /// Seconds so far.
+    pub seconds: f64,
+    /// The limit in seconds.
+    pub seconds_max: u64,
+    /// Resident memory of the process.
+    pub memory_mib: u64,
+}
+
+impl Progress {
+    /// Whether the search has to end.
+    pub(crate) fn exceeds(&self, stop: &Stop) -> bool {
+        self.unique > stop.states_max
+            || self.seconds > stop.seconds_max as f64
+            || self.memory_mib > stop.memory_mib_max
+            || interrupt::requested()
+    }
+}
+
+impl fmt::Display for Progress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let rate = grouped((self.unique as f64 / self.seconds.max(1e-3)) as usize);
+        let (states, unique) = (grouped(self.states), grouped(self.unique));
+        write!(f, "{states} states, {unique} unique, {rate}/s, ")?;
+        if let Some(queue) = self.queue {
+            write!(f, "queue {}, ", grouped(queue))?;
+        }
+        let left = (self.seconds_max as f64 - self.seconds).max(0.0);
+        write!(
+            f,
+            "depth {}, {} MiB, {:.0} s, at most {left:.0} s more",
+            self.depth, self.memory_mib, self.seconds
+        )
+    }
+}
+
+/// What is being done with a scope.
+pub enum Stage {
+    /// Its states are searched.
+    Search(Progress),
+    /// All its states are known, and are searched again: can the replicas recover from each of them?
+    Recoverability {
+        /// Unique states so far.
+        unique: usize,
+        /// Unique states in all.
+        of: usize,
+        /// Seconds so far.
+        seconds: f64,
+        /// Resident memory of the process.
+        memory_mib: u64,
+    },
+}
+
+impl fmt::Display for Stage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (unique, of, seconds, memory_mib) = match self {
+            Stage::Search(so_far) => return so_far.fmt(f),
+            Stage::Recoverability {
+                unique,
+                of,
+                seconds,
+                memory_mib,
+            } => (*unique, *of, *seconds, memory_mib),
+        };
+        let rate = unique as f64 / seconds.max(1e-3);
+        let left = of.saturating_sub(unique) as f64 / rate.max(1.0);
+        write!(
+            f,
+            "recoverability: {} of {} states, {}/s, {memory_mib} MiB, {seconds:.0} s, about {left:.0} s more",
+            grouped(unique),
+            grouped(of),
+            grouped(rate as usize),
+        )
+    }
+}

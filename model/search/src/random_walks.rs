@@ -1,0 +1,194 @@
+//! Random walks through a scope that is too large to be exhausted.
+//!
+//! Each walk has a number, and the seed and the number decide every step. So a finding can be reproduced with
+//! any number of threads, and a search can continue where an earlier one ended. A walk does not end where
+//! another one has been: the same state may continue differently.
+
+use crate::check::{Progress, SearchOptions};
+use katakv_model_lib::process::memory;
+use katakv_model_lib::properties::{self, witnesses};
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::world::digest::{Digests, mix};
+use katakv_model_lib::{Action, State, System, Transition};
+use serde::Serialize;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Instant;
+
+/// The longest walk. Budgets are spent long before, and only repetitions would follow.
+const STEPS_MAX: usize = 400;
+
+/// The set of digests has many locks, so that threads seldom wait for each other.
+const SHARDS: usize = 64;
+
+/// The limits are checked after every so many walks.
+const CHECK_LIMITS_EVERY: u64 = 64;
+
+/// A range of walks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Walks {
+    /// The seed.
+    pub seed: u64,
+    /// The number of the first.
+    pub from: u64,
+    /// The number after the last.
+    pub to: u64,
+}
+
+/// The result of a search.
+pub(crate) struct WalkReport {
+    pub(crate) walks: Walks,
+    pub(crate) steps: usize,
+    pub(crate) unique: usize,
+    pub(crate) depth: usize,
+    /// The walk with the lowest number that violates a property, up to the violation.
+    pub(crate) violation: Option<(u64, Vec<Action>)>,
+}
+
+/// Chooses the steps of one walk.
+struct RandomPath {
+    random: u64,
+    actions: Vec<Action>,
+}
+
+impl RandomPath {
+    fn new(seed: u64, number: u64) -> RandomPath {
+        RandomPath {
+            random: mix([seed, number]),
+            actions: Vec::new(),
+        }
+    }
+
+    /// The next step from `state`, if any is possible.
+    fn step(&mut self, system: &System, state: &State) -> Option<(Action, Transition)> {
+        self.actions.clear();
+        system.enabled(state, &mut self.actions);
+        while !self.actions.is_empty() {
+            let count = self.actions.len() as u64;
+            self.random = mix([self.random, count]);
+            let action = self.actions.swap_remove((self.random % count) as usize);
+            if let Some(transition) = system.perform(state, &action) {
+                return Some((action, transition));
+            }
+        }
+        None
+    }
+}
+
+/// At most `steps_max` steps of one walk, from its beginning.
+pub fn path(system: &System, seed: u64, number: u64, steps_max: usize) -> Vec<Action> {
+    let (mut random_path, mut state) = (RandomPath::new(seed, number), system.initial());
+    let steps = std::iter::from_fn(|| {
+        let (action, transition) = random_path.step(system, &state)?;
+        state = transition.state;
+        Some(action)
+    });
+    steps.take(steps_max.min(STEPS_MAX)).collect()
+}
+
+/// Walks until a limit of the scope is reached or a property is violated.
+pub(crate) fn walk(
+    system: &System,
+    options: SearchOptions,
+    progress: impl FnMut(Progress) + Send,
+) -> WalkReport {
+    let SearchOptions { seed, from, .. } = options;
+    let report = WalkReport {
+        walks: Walks { seed, from, to: from },
+        steps: 0,
+        unique: 0,
+        depth: 0,
+        violation: None,
+    };
+    let search = Search {
+        system,
+        seed,
+        started: Instant::now(),
+        next: AtomicU64::new(from),
+        stop: AtomicBool::new(false),
+        seen: std::array::from_fn(|_| Mutex::default()),
+        report: Mutex::new((report, progress)),
+    };
+    std::thread::scope(|scope| {
+        for _ in 0..options.threads {
+            scope.spawn(|| search.run());
+        }
+    });
+    let (mut report, _) = search.report.into_inner().expect(NO_PANIC);
+    report.walks.to = search.next.into_inner();
+    report
+}
+
+const NO_PANIC: &str = "no thread panics while it holds a lock";
+
+struct Search<'a, P> {
+    system: &'a System,
+    seed: u64,
+    started: Instant,
+    /// The number of the next walk.
+    next: AtomicU64,
+    /// Threads finish their walk before they stop.
+    stop: AtomicBool,
+    seen: [Mutex<Digests>; SHARDS],
+    report: Mutex<(WalkReport, P)>,
+}
+
+impl<P: FnMut(Progress)> Search<'_, P> {
+    fn run(&self) {
+        while !self.stop.load(Ordering::Relaxed) {
+            let number = self.next.fetch_add(1, Ordering::Relaxed);
+            let (path, unique, is_violation) = self.one(number);
+            let (report, progress) = &mut *self.report.lock().expect(NO_PANIC);
+            report.steps += path.len();
+            report.unique += unique;
+            report.depth = report.depth.max(path.len());
+            let is_first = report.violation.as_ref().is_none_or(|(first, _)| number < *first);
+            if is_violation && is_first {
+                report.violation = Some((number, path));
+            }
+            let mut is_over = is_violation;
+            if number.is_multiple_of(CHECK_LIMITS_EVERY) {
+                let limits = self.system.scope.stop;
+                let so_far = Progress {
+                    unique: report.unique,
+                    states: report.steps,
+                    queue: None,
+                    depth: report.depth,
+                    seconds: self.started.elapsed().as_secs_f64(),
+                    seconds_max: limits.seconds_max,
+                    memory_mib: memory::resident_mib(),
+                };
+                is_over |= so_far.exceeds(&limits);
+                progress(so_far);
+            }
+            self.stop.fetch_or(is_over, Ordering::Relaxed);
+        }
+    }
+
+    /// Takes a walk. Returns its steps, how many states were new, and whether the last one violates a
+    /// property.
+    fn one(&self, number: u64) -> (Vec<Action>, usize, bool) {
+        let mut random_path = RandomPath::new(self.seed, number);
+        let mut state = self.system.initial();
+        let (mut path, mut unique) = (Vec::new(), 0);
+        while path.len() < STEPS_MAX
+            && let Some((action, transition)) = random_path.step(self.system, &state)
+        {
+            let step = Step {
+                before: &state,
+                action: &action,
+                transition: &transition,
+            };
+            witnesses::observe_step(self.system, &step);
+            state = transition.state;
+            path.push(action);
+            let shard = &self.seen[(state.digest() % SHARDS as u64) as usize];
+            let is_new = shard.lock().expect(NO_PANIC).insert(state.digest());
+            unique += usize::from(is_new);
+            if is_new && properties::observe(self.system, &state) != 0 {
+                return (path, unique, true);
+            }
+        }
+        (path, unique, false)
+    }
+}

@@ -1,0 +1,104 @@
+//! Shows recoverability during the search for a scope's states.
+//!
+//! For each state it notes one delivery or sync that changes it. A state without any is *drained*. If these steps have
+//! no cycle, they lead from every state to a drained one. If each of those can be repaired, every state recovers.
+//! Otherwise nothing is known, because other steps may help, and [`analyze`](super::analyze) has to decide.
+
+use super::Recoverability;
+use super::repair::Repair;
+use katakv_model_lib::system::observed::Watcher;
+use katakv_model_lib::world::digest::Digest;
+use katakv_model_lib::{Action, State, System, Transition};
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::hash::BuildHasherDefault;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+/// Shared by the threads of one search.
+#[derive(Clone, Default)]
+pub(crate) struct Drains(Arc<Mutex<Noted>>);
+
+thread_local! {
+    /// The step that this thread has noted last, with the digest of the state before it. A search asks for the actions of
+    /// a state, and then takes each of them on the same thread. It need not compute this one again.
+    static LAST_STEP: RefCell<Option<(u64, Action, Transition)>> = const { RefCell::new(None) };
+}
+
+#[derive(Default)]
+struct Noted {
+    /// The digests of a state and of the next one.
+    steps: Vec<(u64, u64)>,
+    drained: Vec<State>,
+}
+
+impl Watcher for Drains {
+    fn reached(&self, system: &System, state: &State, actions: &[Action]) {
+        let step = system.drain_step_among(state, actions);
+        match &step {
+            Some((_, next)) => self.lock().steps.push((state.digest(), next.state.digest())),
+            None => self.lock().drained.push(state.clone()),
+        }
+        LAST_STEP.set(step.map(|(action, next)| (state.digest(), action.clone(), next)));
+    }
+
+    fn computed(&self, state: &State, action: &Action) -> Option<Transition> {
+        LAST_STEP.with_borrow_mut(|last| {
+            let noted = last.take_if(|(from, by, _)| *from == state.digest() && by == action);
+            noted.map(|(.., transition)| transition)
+        })
+    }
+}
+
+impl Drains {
+    /// The result, if the noted steps show that every state recovers. The search must have been exhaustive.
+    pub(crate) fn all_recover(&self, system: &System) -> Option<Recoverability> {
+        let Noted { steps, drained } = &*self.lock();
+        let (mut repair, mut timers) = (Repair::new(system), 0);
+        for state in drained {
+            timers = timers.max(repair.timers_needed(state)?);
+        }
+        all_lead_to(steps, drained.iter().map(State::digest)).then_some(Recoverability {
+            states: steps.len() + drained.len(),
+            stuck: 0,
+            timers,
+            nearest: None,
+        })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Noted> {
+        self.0.lock().expect("nothing panics while it is locked")
+    }
+}
+
+/// Whether `steps` lead from each of their states to one of `ends`.
+fn all_lead_to(steps: &[(u64, u64)], ends: impl Iterator<Item = u64>) -> bool {
+    // `None` for the states that are known to get there.
+    let pairs = steps.iter().map(|(from, to)| (*from, Some(*to)));
+    let mut next: HashMap<_, _, BuildHasherDefault<Digest>> =
+        pairs.chain(ends.map(|end| (end, None))).collect();
+    let mut path = Vec::new();
+    for &(mut state, _) in steps {
+        path.clear();
+        while let Some(to) = next.get_mut(&state).and_then(Option::take) {
+            path.push(state);
+            state = to;
+        }
+        if path.contains(&state) || !next.contains_key(&state) {
+            return false;
+        }
+    }
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cycle_or_an_unknown_state_leads_nowhere() {
+        let lead_to_9 = |steps| all_lead_to(steps, [9].into_iter());
+        assert!(lead_to_9(&[(1, 2), (3, 2), (2, 9)]));
+        assert!(!lead_to_9(&[(4, 9), (1, 2), (2, 3), (3, 2)]));
+        assert!(!lead_to_9(&[(1, 9), (2, 8)]));
+    }
+}

@@ -1,0 +1,243 @@
+//! The shortest path to a state: a breadth-first search with one thread. It remembers the digest of each
+//! state, its parent, and which action led to it.
+//!
+//! Stateright's breadth-first search may overwrite a discovery while it finishes a block, so its
+//! counterexample need not be the shortest. A counterexample that people read should be.
+
+use katakv_model_lib::properties::witnesses::{Seen, Witness};
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::world::digest::Digest;
+use katakv_model_lib::{Action, State, System, Trace, properties};
+use std::cell::Cell;
+use std::collections::{HashMap, VecDeque};
+use std::hash::BuildHasherDefault;
+use std::ops::ControlFlow;
+
+/// How many unique states a search for a mutant visits before it gives up. The frontier holds whole states,
+/// about 2 KiB each.
+pub const UNIQUE_MAX: usize = 5_000_000;
+
+/// The result of a search.
+#[derive(Default)]
+pub struct Search {
+    /// The actions that lead to the state that was looked for, and that state.
+    pub found: Option<(Vec<Action>, State)>,
+    /// How many unique states were seen.
+    pub unique: usize,
+    /// Whether every state of the scope was seen.
+    pub exhausted: bool,
+}
+
+/// Looks for the nearest state for which `is_it` holds, and gives up after `unique_max` states.
+pub fn search(system: &System, unique_max: usize, is_it: impl Fn(&State) -> bool) -> Search {
+    search_beyond(system, unique_max, 0, is_it)
+}
+
+/// The shortest path to a state that violates a property, if there is one among the first [`UNIQUE_MAX`]
+/// states. `mutant` is the name of the rules, for the trace. `progress` is told how many unique states were
+/// looked at.
+pub fn counterexample(system: &System, mutant: Option<&str>, progress: impl Fn(usize)) -> Option<Trace> {
+    let unique = Cell::new(0);
+    let search = search(system, UNIQUE_MAX, |state| {
+        unique.set(unique.get() + 1);
+        progress(unique.get());
+        properties::violated(system, state) != 0
+    });
+    let (steps, _) = search.found?;
+    Some(Trace::new(system.scope.name, mutant, steps))
+}
+
+/// As [`search`], and then shows up to `beyond` more states to `is_it`.
+pub fn search_beyond(
+    system: &System,
+    unique_max: usize,
+    beyond: usize,
+    is_it: impl Fn(&State) -> bool,
+) -> Search {
+    let mut search = Search::default();
+    let mut limit = unique_max;
+    let reached = breadth_first(system, |met| {
+        if met.is_new {
+            search.unique += 1;
+            if is_it(met.state) && search.found.is_none() {
+                search.found = Some((met.path(), met.state.clone()));
+                limit = search.unique + beyond;
+            }
+        }
+        match search.unique >= limit {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    });
+    search.exhausted = reached.exhausted;
+    search
+}
+
+/// The shortest path to each witness: to a state that shows it, or over a step that does. `None` for those
+/// that `unique_max` states do not show.
+pub fn paths_to_witnesses(
+    system: &System,
+    unique_max: usize,
+    witnesses: &[&'static Witness],
+) -> Vec<Option<Vec<Action>>> {
+    let mut paths = vec![None; witnesses.len()];
+    let mut unique = 0;
+    breadth_first(system, |met| {
+        unique += usize::from(met.is_new);
+        for (witness, path) in witnesses.iter().zip(&mut paths) {
+            let shows = || match witness.seen {
+                Seen::InState(seen) => met.is_new && seen(system, met.state),
+                Seen::InStep(seen) => met.step.as_ref().is_some_and(|(_, step)| seen(step)),
+            };
+            if path.is_none() && shows() {
+                *path = Some(met.path());
+            }
+        }
+        match unique >= unique_max || paths.iter().all(Option::is_some) {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    });
+    paths
+}
+
+/// Whether a trace shows a witness in its last state or over its last step.
+pub fn ends_with_witness(system: &System, trace: &Trace, witness: &Witness) -> bool {
+    let mut state = system.initial();
+    let mut shown = matches!(witness.seen, Seen::InState(seen) if seen(system, &state));
+    for action in &trace.steps {
+        let Some(transition) = system.perform(&state, action) else {
+            return false;
+        };
+        shown = match witness.seen {
+            Seen::InState(seen) => seen(system, &transition.state),
+            Seen::InStep(seen) => seen(&Step {
+                before: &state,
+                action,
+                transition: &transition,
+            }),
+        };
+        state = transition.state;
+    }
+    shown
+}
+
+/// The states that a search has reached. Each has a place: the initial state is 0, and nearer states come
+/// first.
+pub(crate) struct Reached<'a> {
+    system: &'a System,
+    /// How each state was first reached: the place of the state before it, and which of the actions enabled
+    /// there was taken.
+    steps: Vec<(usize, usize)>,
+    /// Whether these are all states of the scope.
+    pub(crate) exhausted: bool,
+}
+
+impl Reached<'_> {
+    /// The shortest path to a state.
+    pub(crate) fn path(&self, mut place: usize) -> Vec<Action> {
+        let mut choices = Vec::new();
+        while place > 0 {
+            let (before, choice) = self.steps[place];
+            choices.push(choice);
+            place = before;
+        }
+        let mut state = self.system.initial();
+        let mut path = Vec::new();
+        for choice in choices.into_iter().rev() {
+            let mut actions = Vec::new();
+            self.system.enabled(&state, &mut actions);
+            let action = actions.swap_remove(choice);
+            let transition = self.system.perform(&state, &action);
+            state = transition.expect("the search has taken this action").state;
+            path.push(action);
+        }
+        path
+    }
+}
+
+/// A state that a search visits.
+pub(crate) struct Visit<'a> {
+    pub(crate) state: &'a State,
+    pub(crate) place: usize,
+    /// Whether the search sees the state for the first time.
+    pub(crate) is_new: bool,
+    /// The step that leads to it, and the place where the step begins. The initial state has none.
+    pub(crate) step: Option<(usize, Step<'a>)>,
+    reached: &'a Reached<'a>,
+}
+
+impl Visit<'_> {
+    /// The shortest path that ends with this very step.
+    pub(crate) fn path(&self) -> Vec<Action> {
+        let Some((from, step)) = &self.step else {
+            return Vec::new();
+        };
+        let mut path = self.reached.path(*from);
+        path.push(step.action.clone());
+        path
+    }
+}
+
+/// Shows every step to `visit`, the nearest states first, until it breaks.
+pub(crate) fn breadth_first(
+    system: &System,
+    mut visit: impl FnMut(Visit<'_>) -> ControlFlow<()>,
+) -> Reached<'_> {
+    let initial = system.initial();
+    let mut reached = Reached {
+        system,
+        steps: vec![(0, 0)],
+        exhausted: false,
+    };
+    let mut places: HashMap<u64, usize, BuildHasherDefault<Digest>> = HashMap::default();
+    places.insert(initial.digest(), 0);
+    let begins = visit(Visit {
+        state: &initial,
+        place: 0,
+        is_new: true,
+        step: None,
+        reached: &reached,
+    });
+    if begins.is_break() {
+        return reached;
+    }
+    let mut frontier = VecDeque::from([(initial, 0)]);
+    let mut actions = Vec::new();
+    while let Some((before, from)) = frontier.pop_front() {
+        actions.clear();
+        system.enabled(&before, &mut actions);
+        for (choice, action) in actions.iter().enumerate() {
+            let Some(transition) = system.perform(&before, action) else {
+                continue;
+            };
+            let next = places.len();
+            let place = *places.entry(transition.state.digest()).or_insert(next);
+            let is_new = place == next;
+            if is_new {
+                reached.steps.push((from, choice));
+            }
+            let step = Step {
+                before: &before,
+                action,
+                transition: &transition,
+            };
+            let goes_on = visit(Visit {
+                state: &transition.state,
+                place,
+                is_new,
+                step: Some((from, step)),
+                reached: &reached,
+            });
+            if goes_on.is_break() {
+                return reached;
+            }
+            // After a refusal the protocol has failed: the model only keeps the replica as it was.
+            if is_new && !transition.state.all().any(|replica| replica.refused()) {
+                frontier.push_back((transition.state, place));
+            }
+        }
+    }
+    reached.exhausted = true;
+    reached
+}

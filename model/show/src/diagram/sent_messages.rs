@@ -1,0 +1,203 @@
+//! What became of each message: the step that sent it, and the steps that delivered it.
+
+use super::recorded::{RecordedStep, short};
+use katakv_core::{Effect, Input, Message, NodeId};
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::trace::records::node_name;
+use katakv_model_lib::world::nodes::NODES;
+use katakv_model_lib::{Action, CLIENT, Envelope, Msg, NetworkKind, System};
+
+/// A message that a step has sent, or a batch of client requests.
+pub(super) struct SentMessage {
+    /// The lanes.
+    pub(super) from: NodeId,
+    pub(super) to: NodeId,
+    /// Their names.
+    pub(super) names: [String; 2],
+    messages: Vec<Msg>,
+    /// The step that sent it.
+    pub(super) sent: usize,
+    /// The steps that delivered it: several, on a network that duplicates.
+    pub(super) delivered: Vec<usize>,
+}
+
+impl SentMessage {
+    /// Whether it was sent and delivered in one step, as the requests and replies of clients that are no
+    /// actors.
+    pub(super) fn is_at_once(&self) -> bool {
+        self.delivered.first() == Some(&self.sent)
+    }
+
+    /// Whether it is such a reply.
+    pub(super) fn is_reply_at_once(&self) -> bool {
+        self.is_at_once() && self.to == CLIENT
+    }
+
+    /// Whether it is drawn beside the step that sent it, and not as an arrow between two steps.
+    pub(super) fn is_stub(&self) -> bool {
+        self.delivered.is_empty() || self.is_reply_at_once()
+    }
+
+    /// The message in full: `n0 → n1: Vote e1`.
+    pub(super) fn text(&self) -> String {
+        let [from, to] = &self.names;
+        format!("{from} → {to}: {}", short(&joined(&self.messages, " and ")))
+    }
+
+    /// The message in a few letters.
+    pub(super) fn label(&self) -> String {
+        short(&joined(self.messages.iter().map(label), " and "))
+    }
+
+    pub(super) fn is_clients(&self) -> bool {
+        [self.from, self.to].contains(&CLIENT)
+    }
+
+    fn is(&self, from: NodeId, to: NodeId, message: &Msg) -> bool {
+        (self.from, self.to, &self.messages[..]) == (from, to, std::slice::from_ref(message))
+    }
+}
+
+/// Of an append its entries, of other messages what stands before the details.
+fn label(message: &Msg) -> String {
+    if let Msg::Peer(Message::Append { epoch, entries, .. }) = message {
+        return match &entries[..] {
+            [] => format!("Heartbeat {epoch}"),
+            [one] => format!("Append {}", one.id),
+            [first, .., last] => format!("Append {}-{}", first.id, last.id.index),
+        };
+    }
+    let text = message.to_string();
+    let details = [", ", " last ", " hint ", " of "];
+    let end = details.iter().filter_map(|details| text.find(details)).min();
+    text[..end.unwrap_or(text.len())].to_owned()
+}
+
+/// The messages of a trace, while its steps are taken.
+pub(super) struct SentMessages {
+    pub(super) all: Vec<SentMessage>,
+    /// Whether a message stays on the network after its delivery.
+    duplicates: bool,
+    /// Of real nodes: each lane, and the node in it.
+    lanes: Vec<(NodeId, NodeId)>,
+}
+
+impl SentMessages {
+    pub(super) fn new(network: NetworkKind) -> SentMessages {
+        SentMessages {
+            all: Vec::new(),
+            duplicates: network == NetworkKind::Duplicating,
+            lanes: Vec::new(),
+        }
+    }
+
+    /// Those of real nodes.
+    pub(super) fn between(members: &[NodeId]) -> SentMessages {
+        SentMessages {
+            lanes: NODES.into_iter().zip(members.iter().copied()).collect(),
+            ..SentMessages::new(NetworkKind::Ordered)
+        }
+    }
+
+    pub(super) fn lane(&self, node: NodeId) -> Option<NodeId> {
+        Some(self.lanes.iter().find(|(_, member)| *member == node)?.0)
+    }
+
+    /// Takes the step with this number, of the real node in `lane`.
+    pub(super) fn take_recorded(&mut self, number: usize, lane: NodeId, step: &RecordedStep) {
+        match &step.input {
+            Some(Input::Receive { from, message }) => {
+                if let Some(from) = self.lane(*from) {
+                    self.deliver(number, from, lane, &Msg::Peer(message.clone()));
+                }
+            }
+            Some(Input::Requests(requests)) => {
+                let requests = requests.iter().cloned().map(Msg::Request).collect();
+                self.send(number, CLIENT, lane, requests, true);
+            }
+            _ => {}
+        }
+        let mut replies = Vec::new();
+        for effect in &step.effects {
+            match effect {
+                Effect::Send { to, message } => {
+                    if let Some(to) = self.lane(*to) {
+                        self.send(number, lane, to, vec![Msg::Peer(message.clone())], false);
+                    }
+                }
+                Effect::Reply { request, reply } => replies.push(Msg::Reply(*request, reply.clone())),
+                Effect::Persist(_) | Effect::Arm(_) => {}
+            }
+        }
+        if !replies.is_empty() {
+            self.send(number, lane, CLIENT, replies, true);
+        }
+    }
+
+    fn deliver(&mut self, number: usize, from: NodeId, to: NodeId, message: &Msg) {
+        let mut open = self
+            .all
+            .iter_mut()
+            .filter(|sent| self.duplicates || sent.delivered.is_empty());
+        if let Some(sent) = open.find(|sent| sent.is(from, to, message)) {
+            sent.delivered.push(number);
+        }
+    }
+
+    /// Takes the step with this number: what it delivers and what it sends.
+    pub(super) fn take(&mut self, number: usize, system: &System, step: &Step<'_>) {
+        let node = step.action.node();
+        if let Action::Deliver { from, to, msg } = step.action {
+            self.deliver(number, *from, *to, msg);
+        } else if let Some(Input::Requests(requests)) = step.transition.input.as_deref() {
+            let requests = requests.iter().cloned().map(Msg::Request).collect();
+            self.send(number, CLIENT, node, requests, true);
+        }
+        for effect in step.effects() {
+            match effect {
+                Effect::Send { to, message } => {
+                    self.send(number, node, *to, vec![Msg::Peer(message.clone())], false);
+                }
+                Effect::Reply { request, reply } => {
+                    let is_at_once = !system.is_client_request(*request);
+                    self.send(
+                        number,
+                        node,
+                        CLIENT,
+                        vec![Msg::Reply(*request, reply.clone())],
+                        is_at_once,
+                    );
+                }
+                Effect::Persist(_) | Effect::Arm(_) => {}
+            }
+        }
+        // The client actor's request is no effect of a replica.
+        if let Action::ClientRequest { node } = step.action {
+            let is_request = |envelope: &&Envelope| (envelope.from, envelope.to) == (CLIENT, *node);
+            let mut in_flight = step.transition.state.network.envelopes();
+            let request = in_flight.rfind(is_request).map(|request| request.msg.clone());
+            self.send(number, CLIENT, *node, Vec::from_iter(request), false);
+        }
+    }
+
+    fn send(&mut self, sent: usize, from: NodeId, to: NodeId, messages: Vec<Msg>, is_at_once: bool) {
+        // A network that duplicates keeps one of each.
+        let is_known = |other: &SentMessage| messages.iter().all(|message| other.is(from, to, message));
+        if self.duplicates && !is_at_once && self.all.iter().any(is_known) {
+            return;
+        }
+        let name = |lane: NodeId| {
+            let real = self.lanes.iter().find(|(other, _)| *other == lane);
+            real.map_or(node_name(lane), |(_, node)| node.to_string())
+        };
+        self.all.push(SentMessage {
+            from,
+            to,
+            names: [from, to].map(name),
+            messages,
+            sent,
+            delivered: Vec::from_iter(is_at_once.then_some(sent)),
+        });
+    }
+}

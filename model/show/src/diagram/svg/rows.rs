@@ -1,0 +1,69 @@
+//! The row of a step: its description, what it changed, and why properties are violated after it.
+
+use super::layout::{LINE, Layout, MARGIN, Row, TO_DISK, TO_DISK_LABELS, TO_MEMORY};
+use super::shapes::Svg;
+use crate::diagram::changes::{Change, Kind};
+use crate::diagram::text::{escape, shortened};
+use crate::diagram::trace_steps::DrawnStep;
+use katakv_model_lib::CLIENT;
+
+/// Letters of a change in memory, and on the disk.
+const MEMORY_LETTERS: usize = 12;
+const DISK_LETTERS: usize = 16;
+
+impl Svg {
+    pub(super) fn step(&mut self, layout: &Layout, number: usize, row: &Row, step: &DrawnStep) {
+        let (x, y) = (layout.descriptions(), row.top + 15);
+        self.label("number end", (MARGIN + 22, y), &number.to_string());
+        let y = self.lines("description", (x, y), LINE, &row.description);
+        self.lines("notes", (x, y), LINE, &row.sends);
+        if let Some(node) = step.node.filter(|node| *node != CLIENT) {
+            self.dot("here", (layout.lane(node), row.arrives));
+            self.changes(layout.lane(node), row.changes, &step.changes);
+        }
+        if !row.violations.is_empty() {
+            let top = row.top + row.height + 4;
+            let (width, height) = (layout.width - MARGIN, row.violations_height() - 8);
+            self.rect("class=\"violations\"", (MARGIN / 2, top), width, height);
+            self.cross((MARGIN + 8, top + LINE - 1));
+            self.lines("violation", (MARGIN + 22, top + LINE + 3), LINE, &row.violations);
+        }
+    }
+
+    fn changes(&mut self, lane: i32, top: i32, changes: &[Change]) {
+        let (mut in_memory, mut on_disk) = (top + 7, top + 7);
+        for change in changes {
+            self.put(format_args!("<g><title>{}</title>", escape(&change.text())));
+            if change.kind.is_on_disk() {
+                let sign = (lane + TO_DISK, on_disk);
+                let class = match change.kind {
+                    Kind::Appended => {
+                        self.dot("appended", sign);
+                        "change faint"
+                    }
+                    Kind::Lost => {
+                        self.cross(sign);
+                        "change gone"
+                    }
+                    _ => {
+                        self.dot("synced", sign);
+                        "change"
+                    }
+                };
+                let label = shortened(&change.label, DISK_LETTERS);
+                self.label(class, (lane + TO_DISK_LABELS, on_disk + 4), &label);
+                on_disk += LINE;
+            } else {
+                let class = match change.kind {
+                    Kind::Role => "change role",
+                    Kind::Fault => "change fault",
+                    _ => "change",
+                };
+                let label = shortened(&change.label, MEMORY_LETTERS);
+                self.label(class, (lane + TO_MEMORY, in_memory + 4), &label);
+                in_memory += LINE;
+            }
+            self.put(format_args!("</g>"));
+        }
+    }
+}

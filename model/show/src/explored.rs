@@ -1,0 +1,80 @@
+//! A model as Stateright's Explorer gets it: with properties by name, and a banner above each state.
+
+use crate::banner::Banner;
+use katakv_model_lib::model::SystemModel;
+use katakv_model_lib::{Action, State, properties};
+use stateright::{Model, Path, Property};
+
+/// How many properties the Explorer lists by name. For each possible action and each property it replays the paths of
+/// everything that its search has found, so all of them would be slow.
+pub(crate) const NAMED_MAX: usize = 6;
+
+pub(crate) struct Explored<M> {
+    pub(crate) model: M,
+    pub(crate) banner: Banner,
+}
+
+impl<M: SystemModel> Explored<M> {
+    fn violated(&self, state: &M::State) -> Vec<&'static str> {
+        properties::names(properties::violated(self.model.system(), M::view(state)))
+    }
+
+    /// Whether the property holds that is listed at this place.
+    fn holds<const PLACE: usize>(&self, state: &M::State) -> bool {
+        !self.violated(state).contains(&self.banner.properties[PLACE])
+    }
+
+    fn the_others_hold(&self, state: &M::State) -> bool {
+        let is_named = |name| self.banner.properties.contains(name);
+        self.violated(state).iter().all(is_named)
+    }
+}
+
+impl<M: SystemModel> Model for Explored<M> {
+    type State = M::State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<M::State> {
+        self.model.init_states()
+    }
+
+    fn actions(&self, state: &M::State, actions: &mut Vec<Action>) {
+        self.model.actions(state, actions);
+    }
+
+    fn next_state(&self, state: &M::State, action: Action) -> Option<M::State> {
+        self.model.next_state(state, action)
+    }
+
+    fn format_action(&self, action: &Action) -> String {
+        self.model.format_action(action)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        // Stateright takes functions, not closures.
+        let conditions: [fn(&Self, &M::State) -> bool; NAMED_MAX] = [
+            Self::holds::<0>,
+            Self::holds::<1>,
+            Self::holds::<2>,
+            Self::holds::<3>,
+            Self::holds::<4>,
+            Self::holds::<5>,
+        ];
+        let named = self.banner.properties.iter().zip(conditions);
+        named
+            .map(|(name, holds)| Property::always(name, holds))
+            .chain([Property::always("every other property", Self::the_others_hold)])
+            .collect()
+    }
+
+    /// Any markup may stand where the Explorer expects a picture.
+    fn as_svg(&self, path: Path<M::State, Action>) -> Option<String> {
+        let (states, actions): (Vec<State>, Vec<Option<Action>>) = path
+            .into_vec()
+            .into_iter()
+            .map(|(state, action)| (M::view(&state).clone(), action))
+            .unzip();
+        let actions: Vec<Action> = actions.into_iter().flatten().collect();
+        Some(self.banner.page(self.model.system(), &states, &actions))
+    }
+}

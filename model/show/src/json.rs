@@ -1,0 +1,54 @@
+//! The results of `check` as JSON.
+
+use katakv_model_search::check::{ScopeReport, Verdict};
+use katakv_model_search::verdicts::PropertyVerdict;
+use serde_json::{Value, json};
+
+/// The worst verdict of all scopes, and the results of each.
+pub fn check_report(reports: &[ScopeReport]) -> Value {
+    let worst = reports.iter().map(ScopeReport::verdict).max();
+    json!({
+        "verdict": verdict_text(worst.unwrap_or(Verdict::Holds)),
+        "scopes": reports.iter().map(scope_report).collect::<Vec<_>>(),
+        "properties": properties(reports),
+    })
+}
+
+/// The verdict on each property, by its name.
+fn properties(reports: &[ScopeReport]) -> Value {
+    let verdicts = PropertyVerdict::all(reports);
+    verdicts.map(|(name, verdict)| (name, verdict.word())).collect()
+}
+
+fn scope_report(report: &ScopeReport) -> Value {
+    json!({
+           "scope": report.scope.name,
+           "verdict": verdict_text(report.verdict()),
+           "exhausted": report.exhausted,
+           // States generated, including repeated ones; unique states; and those of them that were not expanded.
+           "states": report.states,
+           "unique": report.unique,
+    "refined_edges": report.refined_edges(),
+           "left": report.left,
+           "depth": report.depth,
+           "seconds": report.seconds,
+           "memory_mib": report.memory_mib,
+           "collision": report.collision_probability(),
+           "walks": report.walks,
+           "violated": report.violated,
+           "properties": properties(std::slice::from_ref(report)),
+           // Witnesses that the scope must show and has not shown, and all that were seen.
+           "missing": report.missing,
+           "shown": report.shown,
+           "counterexample": report.counterexample,
+       })
+}
+
+/// A verdict as JSON has it.
+pub fn verdict_text(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Holds => "holds",
+        Verdict::NotExhausted => "not exhausted",
+        Verdict::Fails => "fails",
+    }
+}

@@ -1,0 +1,70 @@
+//! Results in JUnit's XML, which CI systems show as tests.
+
+use crate::diagram::escape;
+use crate::table;
+use katakv_model_search::check::{ScopeReport, Verdict};
+use katakv_model_search::verdicts::PropertyVerdict;
+use std::path::Path;
+
+/// One test.
+pub struct Case {
+    /// Its name.
+    pub name: String,
+    /// What was neither exhausted nor exercised is skipped: it has not passed.
+    pub verdict: Verdict,
+    /// What was found.
+    pub text: String,
+}
+
+/// A case for each scope, and one for each property.
+pub fn of_check(reports: &[ScopeReport]) -> Vec<Case> {
+    let scopes = reports.iter().map(|report| {
+        let path = report
+            .counterexample
+            .as_ref()
+            .and_then(|trace| trace.with_violations().ok());
+        Case {
+            name: format!("scope {}", report.scope.name),
+            verdict: report.verdict(),
+            text: format!("{}\n{}", table::verdict(report), path.unwrap_or_default()),
+        }
+    });
+    let properties = PropertyVerdict::all(reports).map(|(name, verdict)| Case {
+        name: name.to_owned(),
+        verdict: match verdict {
+            PropertyVerdict::Holds => Verdict::Holds,
+            PropertyVerdict::Violated(_) => Verdict::Fails,
+            _ => Verdict::NotExhausted,
+        },
+        text: verdict.to_string(),
+    });
+    scopes.chain(properties).collect()
+}
+
+/// Writes the cases to `file`, if there is one. The error is a sentence.
+pub fn write(file: Option<&Path>, suite: &str, cases: &[Case]) -> Result<(), String> {
+    let Some(file) = file else { return Ok(()) };
+    let count = |verdict| cases.iter().filter(|case| case.verdict == verdict).count();
+    let (tests, failures, skipped) = (cases.len(), count(Verdict::Fails), count(Verdict::NotExhausted));
+    let mut xml = format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n<testsuite name=\"{suite}\" tests=\"{tests}\" \
+         failures=\"{failures}\" errors=\"0\" skipped=\"{skipped}\">\n"
+    );
+    for Case { name, verdict, text } in cases {
+        // XML cannot hold other control characters.
+        let text = text.replace(|letter: char| letter.is_control() && letter != '\n', " ");
+        let (name, first, text) = (
+            escape(name),
+            escape(text.lines().next().unwrap_or_default()),
+            escape(&text),
+        );
+        let result = match verdict {
+            Verdict::Holds => format!("<system-out>{text}</system-out>"),
+            Verdict::NotExhausted => format!("<skipped message=\"{first}\"/>"),
+            Verdict::Fails => format!("<failure message=\"{first}\">{text}</failure>"),
+        };
+        xml += &format!("<testcase classname=\"{suite}\" name=\"{name}\">{result}</testcase>\n");
+    }
+    let written = std::fs::write(file, xml + "</testsuite>\n</testsuites>\n");
+    written.map_err(|error| format!("cannot write {}: {error}", file.display()))
+}

@@ -1,0 +1,22 @@
+//! What people and tools see of a run.
+//!
+//! | file | what it makes |
+//! |---|---|
+//! | `table.rs`, `json.rs`, `junit.rs` | the results of `check`: as tables, as JSON, and for CI systems |
+//! | [`diagram`], [`report`] | pictures of traces, and the page of a run |
+//! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
+//! | `trace_source.rs` | the trace that a name, a scope or a file stands for |
+//! | `golden.rs` | the traces and pictures beside the specification |
+//! | `explore.rs`, `explored.rs`, `banner.rs`, `search_status.js` | Stateright's Explorer, and what stands above its states |
+
+mod banner;
+pub mod diagram;
+pub mod explore;
+mod explored;
+pub mod golden;
+pub mod json;
+pub mod junit;
+pub mod live_check;
+pub mod report;
+pub mod table;
+pub mod trace_source;

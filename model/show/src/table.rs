@@ -1,0 +1,188 @@
+//! The tables that `katakv-model` and the conformance suite print.
+
+use katakv_model_lib::process::text::grouped;
+use katakv_model_lib::{NetworkKind, Scope, Start};
+use katakv_model_search::Walks;
+use katakv_model_search::check::{ScopeReport, Verdict};
+use katakv_model_search::verdicts::{self, PropertyVerdict};
+use std::slice;
+use tabular::{Table, row};
+
+/// The titles of the columns of [`scope`].
+pub fn scope_titles() -> String {
+    let titles = [
+        "scope",
+        "states",
+        "unique",
+        "depth",
+        "seconds",
+        "unique/s",
+        "MiB",
+        "collision",
+        "recovers",
+        "verdict",
+    ];
+    scope_line(titles.map(str::to_owned))
+}
+
+/// The result of one scope in a line. It can be printed before those of other scopes are known: the columns
+/// have a fixed width.
+pub fn scope(report: &ScopeReport) -> String {
+    scope_line([
+        report.scope.name.to_owned(),
+        grouped(report.states),
+        grouped(report.unique),
+        report.depth.to_string(),
+        format!("{:.1}", report.seconds),
+        grouped((report.unique as f64 / report.seconds.max(1e-6)) as usize),
+        report.memory_mib.to_string(),
+        format!("{:.0e}", report.collision_probability()),
+        recovers(report),
+        verdict(report),
+    ])
+}
+
+fn scope_line(
+    [
+        scope,
+        states,
+        unique,
+        depth,
+        seconds,
+        rate,
+        mib,
+        collision,
+        recovers,
+        verdict,
+    ]: [String; 10],
+) -> String {
+    format!(
+        "{scope:<23}  {states:>11}  {unique:>10}  {depth:>5}  {seconds:>7}  {rate:>8}  {mib:>5}  \
+         {collision:>9}  {recovers:<16}  {verdict}"
+    )
+}
+
+/// What follows the lines of the scopes: what the columns mean, and the verdict on each property over all
+/// scopes.
+pub fn scopes_summary(reports: &[ScopeReport]) -> String {
+    let exhausted = reports.iter().filter(|report| report.exhausted).count();
+    let unique = grouped(reports.iter().map(|report| report.unique).sum());
+    let edges = grouped(reports.iter().map(ScopeReport::refined_edges).sum());
+    let collision: f64 = reports.iter().map(ScopeReport::collision_probability).sum();
+    let mut text = format!(
+        "MiB: the highest resident memory of the process during the search.\n\
+         collision: the probability that two unique states had the same fingerprint; one was skipped then.\n\
+         recovers: the replicas recover from every state if messages arrive and so many timers fire.\n\
+         {exhausted} of {} scopes exhausted, {unique} unique states, collision {collision:.0e}.\n\
+         {edges} edges refine the proved protocol, or lose a disk.\n\n{}",
+        reports.len(),
+        properties_table(reports)
+    );
+    for report in reports.iter().filter(|report| !report.missing.is_empty()) {
+        text += &format!(
+            "\n{} does not show: {}\n",
+            report.scope.name,
+            report.missing.join("; ")
+        );
+    }
+    let is_cut_off =
+        |report: &&ScopeReport| report.verdict() == Verdict::NotExhausted && report.walks.is_none();
+    for report in reports.iter().filter(is_cut_off) {
+        text += &format!(
+            "\n{}\n",
+            too_large(&report.scope, report.unique, report.seconds, report.memory_mib)
+        );
+    }
+    text
+}
+
+/// How fast a search has grown until it was stopped, and which bounds make the most states.
+pub fn too_large(scope: &Scope, unique: usize, seconds: f64, memory_mib: u64) -> String {
+    let by_growth = [
+        ("heartbeats", scope.heartbeats.into(), 0),
+        ("epochs", scope.epochs, 1),
+        ("writes", scope.writes.into(), 0),
+        ("crashes", scope.crashes.into(), 0),
+    ];
+    let lowered = by_growth.into_iter().filter(|(_, now, least)| now > least);
+    let lowered = lowered.map(|(key, now, _)| format!("{key}={}", now - 1));
+    let lowered = lowered.chain((scope.network != NetworkKind::Ordered).then(|| "network=ordered".into()));
+    let lowered = lowered.chain((scope.start == Start::Fresh).then(|| "start=leading".into()));
+    let lowered = Vec::from_iter(lowered.map(|bound| format!(", or --with {bound}")));
+    format!(
+        "{} was stopped after {seconds:.0} s at {memory_mib} MiB, and grew by {} states a second.\n\
+         Try more --seconds and --memory-mib{}.",
+        scope.name,
+        grouped((unique as f64 / seconds.max(1e-3)) as usize),
+        lowered.concat()
+    )
+}
+
+/// With how many timers the replicas recover from every state of the scope.
+fn recovers(report: &ScopeReport) -> String {
+    match &report.recovery {
+        None => "-".into(),
+        Some(recovery) if recovery.stuck > 0 => format!("{} STUCK", grouped(recovery.stuck)),
+        Some(recovery) => format!("within {} timers", recovery.timers),
+    }
+}
+
+/// The verdict on a scope in a few words.
+pub fn verdict(report: &ScopeReport) -> String {
+    if !report.violated.is_empty() {
+        format!("VIOLATED: {}", report.violated.join(", "))
+    } else if let Some(Walks { seed, from, to }) = report.walks {
+        format!("not exhausted: walks {from}..{to} of seed {seed}")
+    } else if !report.exhausted {
+        format!("not exhausted: {} states left", grouped(report.left))
+    } else if report
+        .recovery
+        .as_ref()
+        .is_some_and(|recovery| recovery.stuck > 0)
+    {
+        "exhausted, the replicas do not always recover".into()
+    } else if !report.missing.is_empty() {
+        format!("exhausted, {} witnesses missing", report.missing.len())
+    } else {
+        format!("exhausted, {}", verdicts::counted(slice::from_ref(report)))
+    }
+}
+
+fn properties_table(reports: &[ScopeReport]) -> String {
+    let mut table = Table::new("{:<}  {:<}").with_row(row!("property", "verdict"));
+    for (name, verdict) in PropertyVerdict::all(reports) {
+        table.add_row(row!(name, verdict));
+    }
+    table.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::Sound;
+    use katakv_model_lib::System;
+    use katakv_model_search::check;
+    use katakv_model_search::recoverability::Recoverability;
+
+    #[test]
+    fn not_all_holds_if_a_state_is_stuck() {
+        let mut report = check::exhaust(System::new(Scope::BASE, &Sound), 1, |_| {});
+        assert!(verdict(&report).contains("properties hold"));
+        report.recovery = Some(Recoverability {
+            states: report.unique,
+            stuck: 1,
+            timers: 2,
+            nearest: None,
+        });
+        let line = scope(&report);
+        assert!(line.contains("1 STUCK  "), "{line}");
+        assert!(line.ends_with("do not always recover"), "{line}");
+    }
+
+    #[test]
+    fn thousands_are_grouped() {
+        assert_eq!(grouped(0), "0");
+        assert_eq!(grouped(999), "999");
+        assert_eq!(grouped(1_234_567), "1 234 567");
+    }
+}
