@@ -17,9 +17,11 @@ mod bench;
 pub mod cli;
 
 #[doc(inline)]
-pub use katakv_client::{Address, AddressError, client, placement, security, session, wire};
+pub use katakv_client::client;
 #[doc(inline)]
 pub use katakv_codec as codec;
+#[doc(inline)]
+pub use katakv_common::{Address, AddressError, placement, security, session, wire};
 #[doc(inline)]
 pub use katakv_platform::loopback;
 #[cfg(feature = "server")]

@@ -5,7 +5,7 @@ use super::{HANG_TIMEOUT, Processes, node_ids, runtime};
 use crate::validate::{Report, validate};
 use anyhow::{Context, ensure};
 use katakv_client::client::{Client, ClientOptions, Error, ReadPreference, WriteResponse};
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::{AckLevel, NodeId, Partition};
 use katakv_server::server::CHECKPOINT_BYTES;
 use std::path::Path;

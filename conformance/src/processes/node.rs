@@ -1,6 +1,6 @@
 //! What one of the processes runs: the server that `katakv serve` starts, without the command line around it.
 
-use katakv_client::wire::ClusterId;
+use katakv_common::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_node::event_log::EventLogConfig;
 use katakv_server::server::{self, ServerConfig};

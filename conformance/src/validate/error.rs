@@ -1,7 +1,7 @@
 //! What can be wrong with a recorded event.
 
 use crate::validate::properties::BrokenProperty;
-use katakv_client::wire::limits::LimitError;
+use katakv_common::wire::limits::LimitError;
 use katakv_core::{RecoverError, Timer, Violation};
 use katakv_node::event_log::EventLogError;
 

@@ -36,7 +36,7 @@ pub use report::Report;
 
 use excerpt::Watch;
 use group::Group;
-use katakv_client::wire::ClusterId;
+use katakv_common::wire::ClusterId;
 use katakv_core::{NodeId, PARTITIONS, Partition};
 use katakv_model_lib::DynRules;
 use katakv_node::event_log::{EventLogError, EventLogReader};

@@ -4,7 +4,7 @@ use super::capacity::{Place, Places};
 use super::handle::ConnectionHandle;
 use super::listener::Listener;
 use crate::error::ConnectionError;
-use katakv_client::stream::Socket;
+use katakv_common::stream::Socket;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,9 +1,8 @@
 //! A node's admission control: how much it works on at a time, for clients and for peers.
 
 use crate::bounds;
-use katakv_client::wire::ClientRequest;
-use katakv_client::wire::limits;
-use katakv_client::wire::limits::kib;
+use katakv_common::wire::ClientRequest;
+use katakv_common::wire::limits::{self, kib};
 use katakv_core::AckLevel;
 use std::sync::Arc;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};

@@ -1,10 +1,10 @@
 //! Why a node or a router closes a connection.
 
-use katakv_client::security::Holder;
-use katakv_client::wire::ClusterId;
-use katakv_client::wire::frame::FrameError;
-use katakv_client::wire::greeting::VersionMismatch;
-use katakv_client::wire::limits::LimitError;
+use katakv_common::security::Holder;
+use katakv_common::wire::ClusterId;
+use katakv_common::wire::frame::FrameError;
+use katakv_common::wire::greeting::VersionMismatch;
+use katakv_common::wire::limits::LimitError;
 use katakv_core::{NodeId, Partition};
 use std::io;
 

@@ -7,10 +7,10 @@ use super::capacity::{Capacity, Place};
 use super::handle::ConnectionHandle;
 use super::replies::{self, Permits, Replies, ReplyPermit};
 use crate::error::ConnectionError;
-use katakv_client::stream::{ReadHalf, WriteHalf};
-use katakv_client::wire::frame::{self, FrameError};
-use katakv_client::wire::{ClientFrame, ClientReply, ServerFrame};
 use katakv_codec as codec;
+use katakv_common::stream::{ReadHalf, WriteHalf};
+use katakv_common::wire::frame::{self, FrameError};
+use katakv_common::wire::{ClientFrame, ClientReply, ServerFrame};
 use katakv_platform::wait::{self, seldom};
 use std::pin::pin;
 use std::sync::Arc;
@@ -242,7 +242,7 @@ mod tests {
     use super::*;
     use crate::capacity::ConnectionBounds;
     use crate::capacity::counters::BoundCounters;
-    use katakv_client::wire::ClientRequest;
+    use katakv_common::wire::ClientRequest;
     use std::io::Cursor;
 
     #[tokio::test]

@@ -1,14 +1,13 @@
 //! Where a server accepts connections: a port, or a Unix socket.
 
-use katakv_client::Address;
-use katakv_client::stream::Socket;
+use katakv_common::Address;
+use katakv_common::stream::Socket;
 use katakv_platform as platform;
 use katakv_platform::tcp::TcpListener;
-use std::fs;
-use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 use tokio::net::{ToSocketAddrs, UnixListener, UnixStream, lookup_host};
 
 #[derive(Debug)]

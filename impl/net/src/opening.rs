@@ -4,11 +4,11 @@ use super::bounds;
 use super::exchange::{READ_BYTES, Reader};
 use super::handle::ConnectionHandle;
 use crate::error::ConnectionError;
-use katakv_client::security::{Credentials, Holder};
-use katakv_client::stream::{self, Socket, WriteHalf};
-use katakv_client::wire::frame::{self, FrameError};
-use katakv_client::wire::greeting::{FIRST, Greeting, OPENING_BYTES_MAX, REQUEST_BYTES_MAX, UPGRADES};
-use katakv_client::wire::{Hello, UpgradeFrame, UpgradeReply};
+use katakv_common::security::{Credentials, Holder};
+use katakv_common::stream::{self, Socket, WriteHalf};
+use katakv_common::wire::frame::{self, FrameError};
+use katakv_common::wire::greeting::{FIRST, Greeting, OPENING_BYTES_MAX, REQUEST_BYTES_MAX, UPGRADES};
+use katakv_common::wire::{Hello, UpgradeFrame, UpgradeReply};
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 

@@ -7,7 +7,7 @@
 use super::bounds::SMALL_REPLY_BYTES_MAX;
 use super::capacity::budget::{Budget, Share};
 use super::handle::ConnectionHandle;
-use katakv_client::wire::{ClientReply, ServerFrame};
+use katakv_common::wire::{ClientReply, ServerFrame};
 use katakv_platform::wait::Waiter;
 use parking_lot::Mutex;
 use std::collections::VecDeque;

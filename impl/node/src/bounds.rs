@@ -1,7 +1,7 @@
 //! The bounds of a node: how much may queue up, and how long to wait. Those of its connections are in
 //! [`katakv_net::bounds`].
 
-use katakv_client::wire::limits;
+use katakv_common::wire::limits;
 use katakv_storage::{store, wal};
 use std::time::Duration;
 

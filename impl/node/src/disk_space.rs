@@ -14,7 +14,7 @@
 //! files, fits into the rest. The node still answers reads. It leads only if no other replica is fit: see `health.rs`.
 
 use super::bounds;
-use katakv_client::wire::DiskUsage;
+use katakv_common::wire::DiskUsage;
 use katakv_core::{Epoch, Message, Op, RequestBody, Transaction};
 use katakv_platform as platform;
 use katakv_storage::disk::disk;

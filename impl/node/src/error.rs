@@ -3,8 +3,8 @@
 use super::config::{Timing, WORKERS_MAX};
 use super::driver::OpenError;
 use super::event_log::EventLogError;
-use katakv_client::placement::SameAddress;
-use katakv_client::security::SecurityError;
+use katakv_common::placement::SameAddress;
+use katakv_common::security::SecurityError;
 use katakv_core::NodeId;
 use katakv_net::capacity::BoundTooSmall;
 use katakv_net::listener::ListenError;

@@ -3,7 +3,7 @@
 //!
 //! So there is only an answer if all workers run. Each part is the state of its worker at another moment.
 
-use katakv_client::wire::PartitionStatus;
+use katakv_common::wire::PartitionStatus;
 use parking_lot::Mutex;
 use std::mem;
 

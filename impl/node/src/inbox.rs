@@ -5,7 +5,7 @@
 
 use super::gather::Gather;
 use super::reply_slot::{ReplySlot, Responder};
-use katakv_client::wire::{
+use katakv_common::wire::{
     ClientReply, ClientRequest, DiskUsage, LayoutChange, PartitionStatus, PeerFrame, Status, UpgradeReply,
 };
 use katakv_core::{NodeId, Partition, Reply, RequestId};

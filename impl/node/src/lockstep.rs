@@ -4,9 +4,9 @@
 //! [`Command`]s to `katakv lockstep`. `specs/conformance.md` has that protocol.
 
 use crate::driver::{Driver, DriverConfig, HandleError, OpenError, OutgoingSnapshot, Output, Replica};
-use katakv_client::placement::Placement;
-use katakv_client::wire::{ClusterId, Items, NodeFrame, SnapshotFrame, SnapshotPart, frame};
 use katakv_codec::{self as codec, DecodeError};
+use katakv_common::placement::Placement;
+use katakv_common::wire::{ClusterId, Items, NodeFrame, SnapshotFrame, SnapshotPart, frame};
 use katakv_core::{
     Bytes, Effect, Entry, EntryId, Input, Limits, MemLog, MemStore, Message, Node, NodeId, Partition, Reply,
     RequestId, Snapshot, SnapshotData, Sound, Store, StoreData, Timer, step,

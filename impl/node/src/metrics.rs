@@ -5,7 +5,7 @@
 
 use super::standing::Standing;
 use super::worker_progress::WorkerProgress;
-use katakv_client::wire::PartitionStatus;
+use katakv_common::wire::PartitionStatus;
 use katakv_core::{Ailment, Partition};
 use katakv_net::capacity::counters::{BoundCounters, metrics_text};
 use prometheus_client::encoding::EncodeLabelSet;

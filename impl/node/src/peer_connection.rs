@@ -8,13 +8,13 @@ use super::health::{Health, PeerHealth};
 use super::inbox::Inbox;
 use super::upgrade::Upgrade;
 use crate::service::peer::message_bytes;
-use katakv_client::Address;
-use katakv_client::placement::{KnownLayout, Layout};
-use katakv_client::security::{Credentials, Holder};
-use katakv_client::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
-use katakv_client::wire::greeting::{FIRST, FOUNDINGS, Greeting, UPGRADES};
-use katakv_client::wire::health::{self, HealthAnswer, HealthQuestion};
-use katakv_client::wire::{
+use katakv_common::Address;
+use katakv_common::placement::{KnownLayout, Layout};
+use katakv_common::security::{Credentials, Holder};
+use katakv_common::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
+use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, UPGRADES};
+use katakv_common::wire::health::{self, HealthAnswer, HealthQuestion};
+use katakv_common::wire::{
     ClusterId, Hello, Introduction, LAYOUT_FOLLOWS, NodeFrame, PeerFrame, PeerNote, SnapshotFrame, frame,
 };
 use katakv_core::{Ailment, NodeId, WireVersion};
@@ -24,12 +24,11 @@ use katakv_platform as platform;
 use katakv_platform::wait::{self, seldom};
 use parking_lot::Mutex;
 use rand::Rng;
-use std::io;
-use std::mem;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use std::{io, mem};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};

@@ -6,9 +6,9 @@
 use super::config::ServerConfig;
 use super::driver::layout_file;
 use super::peer_connection::PeerConnection;
-use katakv_client::Address;
 use katakv_client::client::Cluster;
-use katakv_client::placement::Layout;
+use katakv_common::Address;
+use katakv_common::placement::Layout;
 use katakv_core::NodeId;
 use katakv_platform::blocking;
 use parking_lot::RwLock;

@@ -1,7 +1,7 @@
 //! How a node replies to a request.
 
-use katakv_client::span::Span;
-use katakv_client::wire::{ClientReply, ClusterId, Response};
+use katakv_common::span::Span;
+use katakv_common::wire::{ClientReply, ClusterId, Response};
 use katakv_core::{NodeId, Refusal, Reply};
 use katakv_net::replies::ReplyPermit;
 use tokio::sync::OwnedSemaphorePermit;

@@ -2,7 +2,7 @@
 
 use super::driver::version_file;
 use katakv_client::client::Cluster;
-use katakv_client::wire::greeting::{Greeting, SPOKEN};
+use katakv_common::wire::greeting::{Greeting, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
 use katakv_platform::{Watched, blocking};
 use katakv_storage::wal::{Identity, WalError};

@@ -1,7 +1,7 @@
 //! The Redis protocol: clients of Redis can use this store as they are.
 //!
 //! Nodes and routers listen for them at an address of their own, and execute their commands as clients of the
-//! cluster. Leaders answer its reads. Each connection has a [`Session`](katakv_client::session::Session), too: so it
+//! cluster. Leaders answer its reads. Each connection has a [`Session`](katakv_common::session::Session), too: so it
 //! learns of a loss, and can read from followers without going back in time.
 //!
 //! - `request.rs`: bytes to commands; `answer.rs` and `failure.rs`: answers to bytes
@@ -34,8 +34,8 @@ use commands::keyspace::Turns;
 use commands::scripts::Scripts;
 use cursors::Cursors;
 use katakv_client::client::{Client, Cluster};
-use katakv_client::clock::Clock;
-use katakv_client::security::Credentials;
+use katakv_common::clock::Clock;
+use katakv_common::security::Credentials;
 use katakv_net::accept;
 use katakv_net::capacity::Capacity;
 use katakv_net::closing::Closing;

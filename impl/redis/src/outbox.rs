@@ -3,7 +3,7 @@
 //! Many libraries send a whole pipeline before they read the first answer. So a connection goes on with the next
 //! requests while the client does not read. What waits for the client takes memory from the budget of all connections.
 
-use katakv_client::stream::WriteHalf;
+use katakv_common::stream::WriteHalf;
 use katakv_net::bounds::WRITE_TIMEOUT;
 use katakv_net::capacity::budget::Share;
 use katakv_net::error::ConnectionError;

@@ -1,7 +1,7 @@
 //! How a command ends: an exit code for scripts, and a message for people.
 
 use katakv_client::client::Error;
-use katakv_client::session::SessionFileError;
+use katakv_common::session::SessionFileError;
 use katakv_core::{LostRange, Partition};
 use std::fmt::Display;
 

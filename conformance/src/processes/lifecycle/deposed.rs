@@ -6,7 +6,7 @@ use crate::processes::failover::write;
 use crate::processes::{Processes, node_ids};
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, ClientOptions, Error, ReadPreference};
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::{AckLevel, EntryId, Fate, NodeId, Partition, REPLICAS};
 use std::time::Duration;
 

@@ -4,7 +4,7 @@ use super::{keys, with_long_timeout};
 use crate::processes::{HANG_TIMEOUT, Processes, node_ids};
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, Error, ReadPreference};
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::{AckLevel, Fate, Partition};
 use std::time::{Duration, Instant};
 

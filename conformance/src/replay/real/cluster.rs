@@ -290,7 +290,7 @@ fn compare(real: &mut RealNode, partition: Partition, state: &State, node: NodeI
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_client::wire::{NodeFrame, PeerFrame, frame};
+    use katakv_common::wire::{NodeFrame, PeerFrame, frame};
     use katakv_core::Sound;
     use katakv_model_lib::scopes;
 

@@ -1,8 +1,8 @@
 //! The differences between model and real nodes that end a replay.
 
 use super::node::NodeError;
-use katakv_client::wire::frame::FrameError;
 use katakv_codec::DecodeError;
+use katakv_common::wire::frame::FrameError;
 use katakv_core::NodeId;
 
 #[derive(Debug, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! The bytes in flight between three real nodes.
 
-use katakv_client::wire::NodeFrame;
-use katakv_client::wire::frame::{self, FrameError};
+use katakv_common::wire::NodeFrame;
+use katakv_common::wire::frame::{self, FrameError};
 use katakv_core::{Message, NodeId, Partition};
 use katakv_model_lib::NetworkKind;
 
@@ -122,7 +122,7 @@ mod tests {
 
     fn frame(epoch: u64) -> Vec<u8> {
         let (message, mut bytes) = (
-            katakv_client::wire::PeerFrame::new(Partition(0), vote(epoch)),
+            katakv_common::wire::PeerFrame::new(Partition(0), vote(epoch)),
             Vec::new(),
         );
         frame::encode(&mut bytes, &NodeFrame::Message(message));

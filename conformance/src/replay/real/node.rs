@@ -4,8 +4,8 @@ use super::crash::{CrashPoint, Tail};
 use super::mistake::with_mistake;
 use super::program::Program;
 use super::records::Records;
-use katakv_client::wire::Items;
 use katakv_codec as codec;
+use katakv_common::wire::Items;
 use katakv_core::{
     Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, Regroup,
     SnapshotData, Store, StoreData, Timer,

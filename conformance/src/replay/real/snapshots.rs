@@ -1,6 +1,6 @@
 //! How a snapshot arrives: page by page, in frames of its own.
 
-use katakv_client::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
+use katakv_common::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, EpochHistory};
 
 /// What the receiver decodes: the sender's epoch, the epoch history, and the pages.

@@ -18,7 +18,7 @@ use super::plan::{Fault, FaultKind, Plan};
 use crate::simulate::machines::{Network, Power};
 use host::{Host, Role};
 use katakv_client::client::{AckLevel, Partition};
-use katakv_client::placement::Nodes;
+use katakv_common::placement::Nodes;
 use katakv_platform::Mechanism;
 use katakv_server::server::ServerConfig;
 use packets::{fate, machine};

@@ -1,7 +1,7 @@
 //! Moves of the partitions that the clients use. They are drawn apart from the other faults.
 
 use super::{Fault, FaultKind};
-use katakv_client::placement::Placement;
+use katakv_common::placement::Placement;
 use katakv_core::{NodeId, Partition, REPLICAS};
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;

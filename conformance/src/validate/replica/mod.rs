@@ -13,7 +13,7 @@ pub mod store;
 
 use crate::validate::error::EventError;
 use expected::ExpectedEffects;
-use katakv_client::wire::limits;
+use katakv_common::wire::limits;
 use katakv_core::{
     Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, Record, Recovery, Regroup, Rules,
     Snapshot, SnapshotData, Sound, Timer, step,

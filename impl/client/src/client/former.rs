@@ -3,13 +3,15 @@
 #![allow(deprecated, reason = "the former names refer to each other")]
 #![allow(missing_docs, reason = "each note names what to read instead")]
 
+pub use katakv_common::former::Outcome;
+
 use super::{
-    AttemptError, Attempts, CallError, Client, ClientOptions, Cluster, Error, FateReport, GetResponse,
-    InvalidCursor, InvalidReadPreference, ReadPreference, Reapplied, Reapply, ScanResponse, Session,
-    StaleGetResponse, WriteResponse,
+    Attempts, Client, ClientOptions, Cluster, Error, FateReport, GetResponse, InvalidCursor,
+    InvalidReadPreference, ReadPreference, Reapplied, Reapply, ScanResponse, Session, StaleGetResponse,
+    WriteResponse,
 };
-use crate::placement::{Nodes, Placement};
-use crate::wire::{ClientReply, ClientRequest, ClusterId, Elections, QuarantinePage, Response, WrongCluster};
+use katakv_common::placement::Nodes;
+use katakv_common::wire::{ClientReply, ClientRequest, Elections, QuarantinePage, Response};
 use katakv_core::{AckLevel, Bytes, Entry, EntryId, Epoch, NodeId, Op, Partition, RequestBody};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -32,7 +34,6 @@ aliases! {
     GotAny = StaleGetResponse,
     NotACursor = InvalidCursor,
     NotAPreference = InvalidReadPreference,
-    Outcome = AttemptError,
     Prefer = ReadPreference,
     ReadError = Error,
     Scanned = ScanResponse,
@@ -209,50 +210,9 @@ impl Cluster {
     }
 }
 
-impl Session {
-    #[deprecated(note = "use `Session::bind_cluster`")]
-    pub fn join(&mut self, cluster: ClusterId) -> Result<(), WrongCluster> {
-        self.bind_cluster(cluster)
-    }
-
-    #[deprecated(note = "use `Session::record_read`")]
-    pub fn advance(&mut self, partition: Partition, at: EntryId) {
-        self.record_read(partition, at);
-    }
-
-    #[deprecated(note = "use `Session::record_write`")]
-    pub fn acknowledge(&mut self, partition: Partition, at: EntryId) {
-        self.record_write(partition, at);
-    }
-
-    #[deprecated(note = "use `Session::resolve_in_doubt`")]
-    pub fn settle(&mut self, partition: Partition) {
-        self.resolve_in_doubt(partition);
-    }
-}
-
 impl Reapply {
     #[deprecated(note = "use `Reapply::apply`")]
     pub async fn again(&mut self, client: &Client, lost: &Entry) -> Result<Reapplied, Error> {
         self.apply(client, lost).await
     }
-}
-
-impl CallError {
-    #[deprecated(note = "use `CallError::maybe_applied`")]
-    pub fn maybe_done(&self) -> bool {
-        self.maybe_applied()
-    }
-}
-
-impl Attempts {
-    #[deprecated(note = "use `Attempts::record`")]
-    pub fn note(&mut self, node: NodeId, outcome: Outcome) {
-        self.record(node, outcome);
-    }
-}
-
-impl Placement {
-    #[deprecated(note = "use `Placement::THREE_NODES`")]
-    pub const OF_THREE: Placement = Placement::THREE_NODES;
 }

@@ -30,31 +30,38 @@
 //!   advance of the session;
 //! - `routing/`: [`Cluster`] finds the node that can answer, or leaves that to a router, whose own `Cluster`
 //!   does the same;
-//! - `connection/`: carries the request, and says whether it can have arrived when there is no reply.
+//! - `connection/`, in the crate below: carries the request, and says whether it can have arrived when there is no reply.
 //!
 //! `admin/` has what operators ask for, and `former.rs` the deprecated names.
 
 pub(crate) mod admin;
-mod connection;
 mod former;
 mod operations;
 pub(crate) mod routing;
 
 pub use crate::client::admin::quarantine::{Reapplied, Reapply};
-pub use crate::client::connection::attempts::{AttemptError, Attempts};
-pub use crate::client::connection::calls::CallError;
 pub use crate::client::operations::cursor::{Cursor, InvalidCursor};
 pub use crate::client::operations::read::{FateReport, GetResponse, StaleGetResponse};
 pub use crate::client::operations::scan::ScanResponse;
 pub use crate::client::operations::write::{WriteResponse, put_with_ttl};
-pub use crate::client::routing::cluster::{ClientOptions, Cluster};
-pub use crate::client::routing::read_preference::{InvalidReadPreference, NoSuchNode, ReadPreference};
-pub use crate::session::Session;
-pub use crate::wire::{
+pub use crate::client::routing::cluster::Cluster;
+pub use former::*;
+#[doc(inline)]
+pub use katakv_common::connection::attempts::{AttemptError, Attempts};
+#[doc(inline)]
+pub use katakv_common::connection::calls::CallError;
+#[doc(inline)]
+pub use katakv_common::connection::{CONNECT_TIMEOUT, Connection, IN_FLIGHT_MAX};
+#[doc(inline)]
+pub use katakv_common::options::ClientOptions;
+#[doc(inline)]
+pub use katakv_common::read_preference::{InvalidReadPreference, NoSuchNode, ReadPreference};
+#[doc(inline)]
+pub use katakv_common::session::Session;
+#[doc(inline)]
+pub use katakv_common::wire::{
     ClusterId, ClusterStatus, ClusterVersions, Error, LayoutChange, NodeVersions, UpgradeStep,
 };
-pub use connection::{CONNECT_TIMEOUT, Connection, IN_FLIGHT_MAX};
-pub use former::*;
 pub use katakv_core::{
     AckLevel, Bytes, Condition, Entry, EntryId, Epoch, Fate, Index, LostRange, NodeId, Op, Partition,
     Payload, Transaction, Versioned,

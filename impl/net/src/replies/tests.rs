@@ -1,6 +1,6 @@
 use super::test_support::queue_of;
 use super::*;
-use katakv_client::wire::{ClusterId, Response};
+use katakv_common::wire::{ClusterId, Response};
 use katakv_core::{EntryId, NodeId, Reply};
 use std::time::Duration;
 use tokio::time::timeout;

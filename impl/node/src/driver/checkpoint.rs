@@ -6,8 +6,8 @@
 //! segments before the first of them can be purged.
 
 use super::{Driver, Replica};
-use katakv_client::wire::limits::APPEND_BYTES_MAX;
 use katakv_codec as codec;
+use katakv_common::wire::limits::APPEND_BYTES_MAX;
 use katakv_core::{Index, Log, Partition};
 use katakv_storage::store::SyncTicket;
 

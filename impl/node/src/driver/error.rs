@@ -1,7 +1,7 @@
 //! The errors of the driver, and what to do about each.
 
-use katakv_client::wire::limits::LimitError;
 use katakv_codec::DecodeError;
+use katakv_common::wire::limits::LimitError;
 use katakv_core::{NodeId, Partition, RecoverError, Violation};
 use katakv_storage::store::StoreError;
 use katakv_storage::wal::WalError;

@@ -1,7 +1,7 @@
 //! How far followers are behind, as far as their leader knows.
 
 use super::Replica;
-use katakv_client::wire::FollowerLag;
+use katakv_common::wire::FollowerLag;
 use katakv_core::{AckLevel, Index, Log};
 
 /// From how many entries their average size is estimated. It keeps a status cheap when a follower is far

@@ -2,9 +2,8 @@
 //! changed, or if it has joined a running cluster. With it, the node finds its peers without any that the configuration names.
 
 use super::OpenError;
-use katakv_client::placement::{Layout, Placement};
-use katakv_storage::disk;
-use katakv_storage::disk::directory;
+use katakv_common::placement::{Layout, Placement};
+use katakv_storage::disk::{self, directory};
 use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind};
 use std::path::Path;

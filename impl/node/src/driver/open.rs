@@ -3,10 +3,10 @@
 use super::checkpoint::decode_tag;
 use super::replica_log::ReplicaLog;
 use super::{Driver, OpenError, Output, RecordError, Replica, version_file};
-use katakv_client::placement::Placement;
-use katakv_client::wire::ClusterId;
-use katakv_client::wire::limits::check_limits;
 use katakv_codec as codec;
+use katakv_common::placement::Placement;
+use katakv_common::wire::ClusterId;
+use katakv_common::wire::limits::check_limits;
 use katakv_core::{
     Config, Effect, HardState, Limits, NodeId, PARTITIONS, Partition, REPLICAS, Record, Recovery, Store,
 };

@@ -1,8 +1,8 @@
 //! What the driver asks its caller to do: the effects of a step, with records and messages in their final
 //! form.
 
-use katakv_client::wire::PeerFrame;
 use katakv_codec as codec;
+use katakv_common::wire::PeerFrame;
 use katakv_core::{
     Effect, EntryId, Epoch, EpochHistory, Message, NodeId, Partition, Reply, RequestId, Snapshot,
     SnapshotData, Timer,
@@ -16,7 +16,7 @@ pub enum Output {
     Append {
         /// The partition.
         partition: Partition,
-        /// The encoded record: at most [`RECORD_BYTES_MAX`](katakv_client::wire::limits::RECORD_BYTES_MAX).
+        /// The encoded record: at most [`RECORD_BYTES_MAX`](katakv_common::wire::limits::RECORD_BYTES_MAX).
         record: Vec<u8>,
     },
     /// Send a message to a peer. It may be lost, repeated or overtaken.

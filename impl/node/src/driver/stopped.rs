@@ -4,7 +4,7 @@ use super::checkpoint::decode_tag;
 use super::open::LogReplay;
 use super::replica_log::ReplicaLog;
 use super::{OpenError, version_file};
-use katakv_client::wire::ClusterId;
+use katakv_common::wire::ClusterId;
 use katakv_core::{EntryId, Limits, NodeId, Partition, Recovery, Store};
 use katakv_storage::disk::disk;
 use katakv_storage::store::PartitionStore;

@@ -1,10 +1,9 @@
 //! The file `version` in a data directory: what the node has promised, and which version it uses. Without the file,
 //! both are the version of 0.1.0.
 
-use katakv_client::wire::greeting::{FIRST, SPOKEN};
+use katakv_common::wire::greeting::{FIRST, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
-use katakv_storage::disk;
-use katakv_storage::disk::directory;
+use katakv_storage::disk::{self, directory};
 use katakv_storage::wal::{Identity, Wal, WalError};
 use std::io::{self, ErrorKind};
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! The events of an event log.
 
-use katakv_client::wire::ClusterId;
 use katakv_codec as codec;
+use katakv_common::wire::ClusterId;
 use katakv_core::{Epoch, EpochHistory, Input, MemLog, MemStore, Node, NodeId, Partition, RequestId, Timer};
 use serde::{Deserialize, Serialize};
 use std::fmt;

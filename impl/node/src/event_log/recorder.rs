@@ -5,8 +5,8 @@ use super::file::{EventLogError, EventLogWriter, files};
 use super::shared::SharedLog;
 use crate::driver::{Driver, DriverConfig, OutgoingSnapshot, Replica};
 use crate::error::ServeError;
-use katakv_client::wire::PeerFrame;
 use katakv_codec as codec;
+use katakv_common::wire::PeerFrame;
 use katakv_core::{
     EntryId, Input, Log, MemStore, Message, NodeId, Partition, Reply, RequestId, SnapshotData, Store, Timer,
 };

@@ -1,15 +1,14 @@
 use super::{Checksum, End, Event, EventLogConfig, EventLogError, EventLogReader, Recorder, files};
 use crate::driver::{Driver, DriverConfig};
-use katakv_client::placement::Placement;
-use katakv_client::wire::{ClusterId, PeerFrame};
+use katakv_common::placement::Placement;
+use katakv_common::wire::{ClusterId, PeerFrame};
 use katakv_core::{Epoch, Input, Limits, Message, NodeId, Partition, Reply, RequestId, Timer};
 use katakv_platform::sizes;
 use katakv_storage::blocks;
 use katakv_storage::wal::WalConfig;
-use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::thread;
+use std::{fs, thread};
 
 /// How many events there are before the first iteration: `Started`, and `Recovered` for each partition.
 const FIRST_EVENTS: usize = 11;

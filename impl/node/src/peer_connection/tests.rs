@@ -72,7 +72,7 @@ async fn a_peer_behind_a_slow_link_stays_connected() {
         connection.send_snapshot_part(&EncodedPart::new(SnapshotFrame {
             partition: Partition(0),
             transfer: 1,
-            part: katakv_client::wire::SnapshotPart::Page {
+            part: katakv_common::wire::SnapshotPart::Page {
                 number,
                 items: [("k".into(), row)].into_iter().collect(),
                 is_last: false,

@@ -5,9 +5,9 @@ use crate::bounds;
 use crate::disk_space::need_room;
 use crate::peer_connection::have_room;
 use crate::reply_slot::ReplySlot;
-use katakv_client::security::Holder;
-use katakv_client::span::Span;
-use katakv_client::wire::{
+use katakv_common::security::Holder;
+use katakv_common::span::Span;
+use katakv_common::wire::{
     AccessToken, ClientFrame, ClientReply, ClientRequest, ClusterId, Error, Role, WrongCluster,
 };
 use katakv_core::{Partition, Refusal, RequestBody};

@@ -1,9 +1,9 @@
 //! A request about the layout to this node.
 
 use super::connection::Shared;
-use katakv_client::stream::WriteHalf;
-use katakv_client::wire::greeting::UPGRADES;
-use katakv_client::wire::{Error, LAYOUT_FOLLOWS, LAYOUT_WAIT, LayoutChange, UpgradeReply, frame};
+use katakv_common::stream::WriteHalf;
+use katakv_common::wire::greeting::UPGRADES;
+use katakv_common::wire::{Error, LAYOUT_FOLLOWS, LAYOUT_WAIT, LayoutChange, UpgradeReply, frame};
 use katakv_core::Refusal;
 use katakv_net::bounds::LAST_WORDS_TIMEOUT;
 use katakv_net::exchange::Reader;

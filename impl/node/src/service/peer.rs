@@ -3,11 +3,11 @@
 use super::connection::Shared;
 use crate::peers::peers_of;
 use crate::snapshots::IncomingPart;
-use katakv_client::stream::WriteHalf;
-use katakv_client::wire::greeting::{FIRST, FOUNDINGS, UPGRADES};
-use katakv_client::wire::health::ANSWER_FOLLOWS;
-use katakv_client::wire::limits::{self, LimitError, kib};
-use katakv_client::wire::{Introduction, NodeFrame, PeerNote, SnapshotPart, frame};
+use katakv_common::stream::WriteHalf;
+use katakv_common::wire::greeting::{FIRST, FOUNDINGS, UPGRADES};
+use katakv_common::wire::health::ANSWER_FOLLOWS;
+use katakv_common::wire::limits::{self, LimitError, kib};
+use katakv_common::wire::{Introduction, NodeFrame, PeerNote, SnapshotPart, frame};
 use katakv_core::{Entry, EntryId, Message, NodeId, PARTITIONS};
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;

@@ -3,9 +3,9 @@
 use super::client::{deny, wrong_cluster};
 use super::connection::Shared;
 use super::layout;
-use katakv_client::security::Holder;
-use katakv_client::wire::greeting::{Release, SPOKEN};
-use katakv_client::wire::{Error, NodeVersions, Role, UpgradeFrame, UpgradeReply, UpgradeRequest};
+use katakv_common::security::Holder;
+use katakv_common::wire::greeting::{Release, SPOKEN};
+use katakv_common::wire::{Error, NodeVersions, Role, UpgradeFrame, UpgradeReply, UpgradeRequest};
 use std::sync::atomic::Ordering;
 
 /// Executes the request. After one about upgrades, the reply has the node's versions.

@@ -3,7 +3,7 @@
 
 use crate::bounds;
 use crate::reply_slot::ReplySlot;
-use katakv_client::wire::{ClientReply, Error};
+use katakv_common::wire::{ClientReply, Error};
 use katakv_core::{Bytes, EpochHistory, Refusal};
 use katakv_net::bounds::SNAPSHOT_PAGE_BYTES;
 use katakv_platform::{self as platform, blocking};
@@ -100,7 +100,7 @@ impl ClientSnapshots {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_client::wire::Response;
+    use katakv_common::wire::Response;
     use katakv_core::{Change, EntryId, Epoch, Index, Partition, Reply, Store};
     use katakv_storage::store::{self, PartitionStore, Stores};
     use tokio::time::advance;

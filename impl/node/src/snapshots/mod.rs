@@ -34,7 +34,7 @@ use super::inbox::Inbox;
 use super::peers::Peers;
 use super::rates::Rates;
 use super::reply_slot::ReplySlot;
-use katakv_client::wire::SnapshotPart;
+use katakv_common::wire::SnapshotPart;
 use katakv_storage::store::Staging;
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,7 +5,7 @@ use super::CHECK_INTERVAL;
 use crate::inbox::Inbox;
 use crate::peer_connection::EncodedPart;
 use crate::peers::Peers;
-use katakv_client::wire::{Items, PeerFrame, SnapshotFrame, SnapshotPart};
+use katakv_common::wire::{Items, PeerFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, EpochHistory, Message, NodeId, Partition, Snapshot, SnapshotData};
 use katakv_net::handle::{CloseReason, ConnectionHandle};
 use katakv_platform::{blocking, sizes};

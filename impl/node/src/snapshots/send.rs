@@ -9,7 +9,7 @@ use crate::peer_connection::{EncodedPart, PeerConnection};
 use crate::peers::Peers;
 use crate::rates::Rates;
 use crate::reply_slot::ReplySlot;
-use katakv_client::wire::{SnapshotFrame, SnapshotPart};
+use katakv_common::wire::{SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, Index, NodeId, Partition};
 use katakv_platform as platform;
 use parking_lot::Mutex;

@@ -141,7 +141,7 @@ fn is_unapplied(node: &Replica, at: EntryId) -> bool {
 mod tests {
     use super::*;
     use crate::config::ServerConfig;
-    use katakv_client::wire::ClusterId;
+    use katakv_common::wire::ClusterId;
     use katakv_core::{Epoch, Index, NodeId};
     use std::net::SocketAddr;
 

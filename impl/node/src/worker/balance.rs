@@ -9,7 +9,7 @@ use super::leaders::Leaders;
 use super::transfer_leadership::cannot_lead;
 use crate::driver::{Driver, Replica};
 use crate::health::{Health, PeerHealth};
-use katakv_client::placement::KnownLayout;
+use katakv_common::placement::KnownLayout;
 use katakv_core::{Log, NodeId, Partition};
 use katakv_platform::Mechanism;
 use std::time::Duration;

@@ -5,7 +5,7 @@
 //! which are short: all replies of a batch are in memory at the same time. Scans wait here until earlier ones are read.
 
 use crate::bounds::READS_PER_STEP_MAX;
-use katakv_client::wire::limits::{BATCH_BYTES_MAX, BATCH_REQUESTS_MAX};
+use katakv_common::wire::limits::{BATCH_BYTES_MAX, BATCH_REQUESTS_MAX};
 use katakv_core::{PARTITIONS, Partition, Request, RequestBody};
 use std::collections::VecDeque;
 

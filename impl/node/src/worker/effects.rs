@@ -7,7 +7,7 @@ use crate::bounds;
 use crate::driver::Output;
 use crate::error::ServeError;
 use crate::metrics::Kind;
-use katakv_client::wire::PeerFrame;
+use katakv_common::wire::PeerFrame;
 use katakv_core::{NodeId, Refusal, Reply, RequestId};
 use std::collections::BTreeMap;
 use std::mem;

@@ -10,8 +10,8 @@ use crate::metrics::Kind;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots::PageRequest;
 use crate::worker::deferred::DeferredRequest;
-use katakv_client::wire::health::ONLY_IF_CURRENT;
-use katakv_client::wire::{ClientReply, ClientRequest, PeerFrame};
+use katakv_common::wire::health::ONLY_IF_CURRENT;
+use katakv_common::wire::{ClientReply, ClientRequest, PeerFrame};
 use katakv_core::{
     Bytes, EntryId, Input, Log, Message, NodeId, Partition, Refusal, Request, RequestBody, RequestId,
     SnapshotData, Violation,

@@ -2,7 +2,7 @@
 
 use super::Worker;
 use crate::service::peer::message_bytes;
-use katakv_client::wire::PeerFrame;
+use katakv_common::wire::PeerFrame;
 use katakv_core::{Message, NodeId, Partition};
 use std::collections::{BTreeMap, VecDeque};
 use tokio::time::Instant;

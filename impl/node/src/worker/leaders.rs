@@ -5,7 +5,7 @@ use crate::bounds;
 use crate::driver::Driver;
 use crate::metrics::Metrics;
 use crate::reply_slot::ReplySlot;
-use katakv_client::wire::{ClientReply, Elections};
+use katakv_common::wire::{ClientReply, Elections};
 use katakv_core::{Epoch, NodeId, PARTITIONS, Partition};
 use parking_lot::Mutex;
 use std::collections::VecDeque;

@@ -4,8 +4,8 @@
 use super::Worker;
 use crate::error::ServeError;
 use crate::inbox::ChangeResult;
-use katakv_client::placement::{IDS_MAX, KnownLayout, Layout, ListedNode, NODES_MAX, NodeList, PlannedMove};
-use katakv_client::wire::{Error, LayoutChange, UpgradeReply};
+use katakv_common::placement::{IDS_MAX, KnownLayout, Layout, ListedNode, NODES_MAX, NodeList, PlannedMove};
+use katakv_common::wire::{Error, LayoutChange, UpgradeReply};
 use katakv_core::{Group, Index, Input, NodeId, PARTITIONS, Partition, Refusal, Regroup};
 use katakv_platform::{self as platform, Mechanism};
 use rand::Rng;

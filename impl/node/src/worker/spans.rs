@@ -1,8 +1,8 @@
-//! Which requests the records and messages of a partition belong to, for their [spans](katakv_client::span).
+//! Which requests the records and messages of a partition belong to, for their [spans](katakv_common::span).
 
 use super::Worker;
 use crate::driver::Output;
-use katakv_client::span::{PARENTS_MAX, ParentSpan, Span};
+use katakv_common::span::{PARENTS_MAX, ParentSpan, Span};
 use katakv_core::{Message, PARTITIONS, Partition};
 use std::mem;
 

@@ -19,7 +19,7 @@ use crate::metrics::Metrics;
 use crate::peers::Peers;
 use crate::rates::Rates;
 use crate::snapshots::{ActiveTransfers, SnapshotChannels, SnapshotQueues};
-use katakv_client::placement::KnownLayout;
+use katakv_common::placement::KnownLayout;
 use katakv_core::{PARTITIONS, Partition, RequestId};
 use katakv_platform::{self as platform, blocking};
 use katakv_storage::store::Staging;

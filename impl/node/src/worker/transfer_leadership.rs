@@ -4,7 +4,7 @@ use super::Worker;
 use crate::error::ServeError;
 use crate::health::PeerHealth;
 use crate::reply_slot::ReplySlot;
-use katakv_client::wire::{ClientReply, Elections, Error};
+use katakv_common::wire::{ClientReply, Elections, Error};
 use katakv_core::{Input, Node, NodeId, Partition, Refusal};
 use katakv_platform::Mechanism;
 

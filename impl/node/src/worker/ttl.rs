@@ -5,7 +5,7 @@
 
 use super::Worker;
 use crate::error::ServeError;
-use katakv_client::clock::Clock;
+use katakv_common::clock::Clock;
 use katakv_core::{Input, Op, Partition, RequestBody, Store};
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -5,7 +5,7 @@ use crate::answer::{Answer, Protocol};
 use crate::connection::Connection;
 use crate::failure::Failure;
 use katakv_client::client::{Client, EntryId, Error, Partition};
-use katakv_client::wire::AccessToken;
+use katakv_common::wire::AccessToken;
 use katakv_core::{Bytes, decimal};
 use std::time::Duration;
 use tokio::time::Instant;

@@ -1,10 +1,10 @@
 use super::*;
 use crate::RedisNodes;
-use katakv_client::Address;
 use katakv_client::client::{ClientOptions, Cluster};
-use katakv_client::placement::{Nodes, Placement};
-use katakv_client::security::Credentials;
-use katakv_client::security::authority::{self, Wanted};
+use katakv_common::Address;
+use katakv_common::placement::{Nodes, Placement};
+use katakv_common::security::Credentials;
+use katakv_common::security::authority::{self, Wanted};
 use katakv_core::{Epoch, Index, NodeId};
 use katakv_net::bounds::{MEMORY_KEPT_FOR, PLACE_KEPT_FOR};
 use katakv_net::capacity::counters::BoundCounters;

@@ -23,12 +23,11 @@ mod unknown_keys;
 mod values;
 
 use crate::server::{ConnectionBounds, RedisSettings, ServerConfig};
-use katakv_client::Address;
 use katakv_client::client::ReadPreference;
-use katakv_client::placement::{Nodes, Placement, PlacementError};
-use katakv_client::security::SecuritySettings;
-use katakv_client::text;
-use katakv_client::wire::ClusterId;
+use katakv_common::placement::{Nodes, Placement, PlacementError};
+use katakv_common::security::SecuritySettings;
+use katakv_common::wire::ClusterId;
+use katakv_common::{Address, text};
 use katakv_core::NodeId;
 use serde::Deserialize;
 use std::io::ErrorKind;
@@ -289,7 +288,7 @@ impl FromStr for ConfigFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_client::placement::Placement;
+    use katakv_common::placement::Placement;
 
     const MINIMAL: &str = r#"
         cluster = "0000000000000001"

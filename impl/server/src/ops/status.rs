@@ -1,7 +1,7 @@
 //! The state of a cluster, partition by partition, and as JSON: for `katakv status` and the status page.
 
-use katakv_client::placement::Layout;
-use katakv_client::wire::{ClusterStatus, FollowerLag, PartitionStatus, Status};
+use katakv_common::placement::Layout;
+use katakv_common::wire::{ClusterStatus, FollowerLag, PartitionStatus, Status};
 use katakv_core::{Epoch, Move, NodeId, Partition};
 use serde_json::{Value, json};
 
@@ -129,7 +129,7 @@ fn of_partition(of: PartitionView<'_>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_client::wire::{ClusterId, DiskUsage};
+    use katakv_common::wire::{ClusterId, DiskUsage};
     use katakv_core::{EntryId, Index};
 
     #[test]

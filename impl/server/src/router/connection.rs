@@ -1,10 +1,10 @@
 //! Has the nodes answer a client's requests.
 
 use katakv_client::client::Cluster;
-use katakv_client::security::Credentials;
-use katakv_client::span::Span;
-use katakv_client::stream::Socket;
-use katakv_client::wire::{ClientFrame, ClientReply, Error, Hello, UpgradeReply};
+use katakv_common::security::Credentials;
+use katakv_common::span::Span;
+use katakv_common::stream::Socket;
+use katakv_common::wire::{ClientFrame, ClientReply, Error, Hello, UpgradeReply};
 use katakv_net::admission::Admission;
 use katakv_net::capacity::budget::Share;
 use katakv_net::capacity::counters::{Bound, BoundCounters};

@@ -13,11 +13,11 @@ mod connection;
 
 use crate::ops::http::{self, HttpState};
 use crate::ops::report_ready;
-use katakv_client::Address;
 use katakv_client::client::{ClientOptions, Cluster, NoSuchNode};
-use katakv_client::clock::Clock;
-use katakv_client::placement::{Nodes, SameAddress};
-use katakv_client::security::{self, Credentials, Holder, SecurityError, SecuritySettings};
+use katakv_common::Address;
+use katakv_common::clock::Clock;
+use katakv_common::placement::{Nodes, SameAddress};
+use katakv_common::security::{self, Credentials, Holder, SecurityError, SecuritySettings};
 use katakv_net::accept;
 use katakv_net::admission::Admission;
 pub use katakv_net::capacity::ConnectionBounds;
@@ -259,7 +259,7 @@ mod tests {
     #[tokio::test]
     async fn a_router_ends_when_a_task_in_the_background_panics() {
         // The router's tasks run on this thread.
-        let _log = panicking_log("katakv_client::security");
+        let _log = panicking_log("katakv_common::security");
         let mut config = config(["127.0.0.1:0", "127.0.0.1:0", "0.0.0.0:0"]);
         // It warns of this in the background.
         config.security.insecure = true;

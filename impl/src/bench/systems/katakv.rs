@@ -2,7 +2,7 @@
 
 use crate::bench::StoreClient;
 use katakv_client::client::Client;
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::AckLevel;
 
 /// What a read must see.

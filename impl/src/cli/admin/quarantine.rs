@@ -5,7 +5,7 @@ use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::Subcommand;
 use katakv_client::client::{Client, Error, Reapplied, Reapply};
-use katakv_client::text::{self, Lines};
+use katakv_common::text::{self, Lines};
 use katakv_core::{Entry, EntryId, NodeId, Partition, Payload};
 use katakv_storage::disk::directory;
 use serde::de::DeserializeOwned;

@@ -1,11 +1,11 @@
 //! `--join`: finds the nodes of a running cluster by asking one of them.
 
 use crate::cli::exit::{CliError, Code};
-use katakv_client::Address;
 use katakv_client::client::ClientOptions;
-use katakv_client::placement::Nodes;
-use katakv_client::security::Credentials;
-use katakv_client::wire::ClusterId;
+use katakv_common::Address;
+use katakv_common::placement::Nodes;
+use katakv_common::security::Credentials;
+use katakv_common::wire::ClusterId;
 use katakv_server::config::ConfigFile;
 use tokio::runtime::Builder;
 

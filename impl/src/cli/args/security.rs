@@ -1,7 +1,7 @@
 //! `--credentials`, and `--insecure` for servers.
 
 use crate::cli::exit::CliError;
-use katakv_client::security::{Credentials, SecuritySettings};
+use katakv_common::security::{Credentials, SecuritySettings};
 use katakv_server::config::ConfigFile;
 use std::path::PathBuf;
 

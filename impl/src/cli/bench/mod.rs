@@ -9,12 +9,13 @@ mod restart;
 pub(crate) use args::Args;
 
 use super::exit::{CliError, Code};
-use super::{print, process::shutdown};
+use super::print;
+use super::process::shutdown;
 use crate::bench::systems::KataKv;
 use crate::bench::{Report, StoreClient, Workload, charts, fill, measure, ratios};
 use args::OtherStore;
 use katakv_client::client::Client;
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use local::{LocalCluster, TemporaryDir};
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -4,7 +4,7 @@ use super::{Args, LocalCluster};
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::{Client, Error};
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::{AckLevel, Op, PARTITIONS, Partition, Transaction};
 use katakv_node::disk_space::directory_bytes;
 use katakv_node::driver::Driver;

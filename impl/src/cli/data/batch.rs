@@ -4,7 +4,7 @@ use super::write::{Expected, WriteArgs, expected, put_op};
 use crate::cli::args::input;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::{former, print};
-use katakv_client::text;
+use katakv_common::text;
 use katakv_core::{Bytes, Condition, Op, Transaction};
 use serde::Deserialize;
 use serde::de::value::{Error as ValueError, StrDeserializer};

@@ -4,7 +4,7 @@ use super::ReadArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::GetResponse;
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::Partition;
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@ use super::ReadArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::Cursor;
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::limits::SCAN_KEYS_MAX;
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_client::session::{self, Session};
+use katakv_common::session::{self, Session};
 use std::path::{Path, PathBuf};
 
 /// Combine session tokens

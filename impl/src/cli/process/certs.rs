@@ -4,9 +4,9 @@ use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::value_parser;
-use katakv_client::placement::IDS_MAX;
-use katakv_client::security::authority::{self, Wanted};
-use katakv_client::wire::Role;
+use katakv_common::placement::IDS_MAX;
+use katakv_common::security::authority::{self, Wanted};
+use katakv_common::wire::Role;
 use rustls::pki_types::ServerName;
 use std::path::PathBuf;
 

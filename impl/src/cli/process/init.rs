@@ -4,7 +4,7 @@ use crate::cli::args::node::NodeArgs;
 use crate::cli::args::security::CredentialsArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_client::placement::Layout;
+use katakv_common::placement::Layout;
 use katakv_node::driver::{Driver, layout_file};
 use katakv_server::server::ServerConfig;
 use katakv_storage::disk::directory;

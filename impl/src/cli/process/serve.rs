@@ -8,7 +8,7 @@ use crate::cli::block_on;
 use crate::cli::config::raise_small_reserve;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::process::shutdown;
-use katakv_client::Address;
+use katakv_common::Address;
 use katakv_core::PARTITIONS;
 use katakv_net::listener::Listener;
 use katakv_node::driver::Driver;

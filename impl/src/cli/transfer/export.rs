@@ -7,7 +7,7 @@ use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use futures_util::future::try_join_all;
 use katakv_client::client::{Client, Error, any_key_in};
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::limits::SCAN_KEYS_MAX;
 use katakv_core::{Bytes, Partition};
 use katakv_storage::disk::directory;

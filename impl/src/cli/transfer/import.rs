@@ -3,10 +3,11 @@
 use super::record::{LINE_BYTES_MAX, Record};
 use super::redis;
 use super::writer::Writer;
-use crate::cli::args::{input, target::Target};
+use crate::cli::args::input;
+use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_client::text::{self, Lines};
+use katakv_common::text::{self, Lines};
 use katakv_platform::unix_ms;
 use std::path::{Path, PathBuf};
 use std::thread;

@@ -5,7 +5,7 @@ use super::record::Record;
 use crate::cli::exit::CliError;
 use futures_util::future::try_join_all;
 use katakv_client::client::{AckLevel, Client, Error, put_with_ttl};
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::{Op, PARTITIONS, Partition, Transaction};
 use katakv_platform::unix_ms;
 use std::mem;

@@ -1,12 +1,12 @@
 //! Changes of a cluster's nodes and placement. The leader of a partition makes each, so it is found as for a write.
 
-use crate::client::connection::attempts::{AttemptError, Attempts};
-use crate::client::connection::backoff::Backoff;
 use crate::client::operations::Client;
 use crate::client::routing::cluster::{Cluster, with_grace};
 use crate::client::routing::leader_cache::LeaderSearch;
-use crate::placement::Layout;
-use crate::wire::{Error, LayoutChange, UpgradeReply, UpgradeRequest};
+use katakv_common::connection::attempts::{AttemptError, Attempts};
+use katakv_common::connection::backoff::Backoff;
+use katakv_common::placement::Layout;
+use katakv_common::wire::{Error, LayoutChange, UpgradeReply, UpgradeRequest};
 use katakv_core::NodeId;
 use std::time::Duration;
 

@@ -10,8 +10,8 @@
 //! [`Reapply`] knows what it has executed, and does nothing the second time.
 
 use crate::client::operations::Client;
-use crate::session::Session;
-use crate::wire::{ClientReply, ClientRequest, Error, QuarantinePage};
+use katakv_common::session::Session;
+use katakv_common::wire::{ClientReply, ClientRequest, Error, QuarantinePage};
 use katakv_core::{AckLevel, Bytes, Condition, Entry, EntryId, NodeId, Op, Partition, Transaction};
 use std::collections::BTreeMap;
 

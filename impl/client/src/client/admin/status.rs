@@ -1,12 +1,13 @@
 //! What each node says of itself.
 
 use super::upgrade::VERSIONS_TIMEOUT;
-use crate::client::connection::versions::Answer;
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
-use crate::placement::IDS_MAX;
-use crate::wire::{ClientReply, ClientRequest, ClusterStatus, Error};
-use crate::wire::{Hindrances, UpgradeReply, UpgradeRequest};
+use katakv_common::connection::versions::Answer;
+use katakv_common::placement::IDS_MAX;
+use katakv_common::wire::{
+    ClientReply, ClientRequest, ClusterStatus, Error, Hindrances, UpgradeReply, UpgradeRequest,
+};
 
 impl Client {
     /// The status of each node that answers. It fails only if the router does not answer.

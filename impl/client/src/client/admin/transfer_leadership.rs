@@ -4,12 +4,12 @@
 //! whether it leads, until it does. A leader that has not heard the target for a while refuses. One that
 //! waits for the target in vain gives up, serves on, and is asked again until the deadline.
 
-use crate::client::connection::attempts::{AttemptError, Attempts};
-use crate::client::connection::backoff::Backoff;
 use crate::client::operations::Client;
 use crate::client::routing::cluster::{Cluster, with_grace};
 use crate::client::routing::leader_cache::LeaderSearch;
-use crate::wire::{ClientReply, ClientRequest, Elections, Error};
+use katakv_common::connection::attempts::{AttemptError, Attempts};
+use katakv_common::connection::backoff::Backoff;
+use katakv_common::wire::{ClientReply, ClientRequest, Elections, Error};
 use katakv_core::{Epoch, NodeId, Partition};
 use std::time::Duration;
 

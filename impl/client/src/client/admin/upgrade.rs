@@ -1,14 +1,13 @@
 //! The versions of the nodes, and the end of a rolling upgrade. [`UpgradeState`] explains its steps.
 
-use crate::client::connection::attempts::AttemptError;
-use crate::client::connection::backoff::Backoff;
-use crate::client::connection::versions::Answer;
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
-use crate::clock::Clock;
-use crate::wire::greeting::{FIRST, Greeting};
-use crate::wire::{ClusterVersions, Error, NodeVersions, UpgradeReply, UpgradeRequest, UpgradeStep};
-use katakv_core::{NodeId, UpgradeState};
+use katakv_common::clock::Clock;
+use katakv_common::connection::attempts::AttemptError;
+use katakv_common::connection::backoff::Backoff;
+use katakv_common::connection::versions::Answer;
+use katakv_common::wire::{ClusterVersions, Error, NodeVersions, UpgradeReply, UpgradeRequest, UpgradeStep};
+use katakv_core::NodeId;
 use std::time::Duration;
 
 /// How long a node may take to say its versions.
@@ -50,11 +49,11 @@ impl Cluster {
         let text = |answer: Option<Result<_, AttemptError>>| {
             answer.ok_or("it was removed")?.map_err(|why| why.to_string())
         };
-        ClusterVersions {
-            router: None,
-            removed: removed.map(|(node, _)| *node).collect(),
-            nodes: answers.into_iter().map(|(_, answer)| text(answer)).collect(),
-        }
+        let removed = removed.map(|(node, _)| *node).collect();
+        ClusterVersions::of(
+            answers.into_iter().map(|(_, answer)| text(answer)).collect(),
+            removed,
+        )
     }
 
     /// Tells `clock` what the clock of `node` shows, for ever.
@@ -153,15 +152,7 @@ impl Cluster {
             // If it answers what 0.1.0 can be asked, it was not about to end.
             Answer::Silence if request == UpgradeRequest::Versions => {
                 let status = self.status(node).await?;
-                NodeVersions {
-                    cluster: status.cluster,
-                    node: status.node,
-                    program: Greeting::SILENT,
-                    state: UpgradeState::at(FIRST),
-                    ailment: None,
-                    unix_ms: None,
-                    ttl_keys: None,
-                }
+                NodeVersions::silent(status.cluster, status.node)
             }
             Answer::Silence | Answer::Reply(..) => return Err(AttemptError::UnexpectedReply),
         };

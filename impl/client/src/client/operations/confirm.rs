@@ -2,8 +2,8 @@
 
 use super::Client;
 use super::keys::any_key_in;
-use crate::session::Session;
-use crate::wire::Error;
+use katakv_common::session::Session;
+use katakv_common::wire::Error;
 use katakv_core::{LostRange, Partition, Reply, RequestBody};
 use tokio::task::JoinSet;
 

@@ -5,7 +5,7 @@
 //! state that was read. The next page of that partition reads the same state or a later one, even in another
 //! session.
 
-use crate::wire::ClusterId;
+use katakv_common::wire::ClusterId;
 use katakv_core::{Bytes, EntryId, Epoch, Index, PARTITIONS, Partition};
 use std::fmt;
 use std::str::FromStr;

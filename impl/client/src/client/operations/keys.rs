@@ -1,6 +1,6 @@
 //! Which keys are in which partition. A transaction needs keys of one.
 
-use crate::wire::Error;
+use katakv_common::wire::Error;
 use katakv_core::{Bytes, Partition, Transaction};
 use std::collections::{BTreeMap, BTreeSet};
 

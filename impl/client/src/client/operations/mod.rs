@@ -13,16 +13,18 @@ pub(crate) mod scan;
 pub(crate) mod write;
 pub(crate) mod write_ids;
 
-use crate::address::Address;
-use crate::client::connection::attempts::AttemptError;
 use crate::client::operations::write_ids::WriteIds;
 use crate::client::routing::answers::answers;
-use crate::client::routing::cluster::{ClientOptions, Cluster};
+use crate::client::routing::cluster::Cluster;
 use crate::client::routing::via_router::RouterClient;
-use crate::placement::Nodes;
-use crate::security::Credentials;
-use crate::wire::AccessToken;
-use crate::wire::{ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest};
+use katakv_common::Address;
+use katakv_common::connection::attempts::AttemptError;
+use katakv_common::options::ClientOptions;
+use katakv_common::placement::Nodes;
+use katakv_common::security::Credentials;
+use katakv_common::wire::{
+    AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest,
+};
 use katakv_core::{AckLevel, Partition, Reply, RequestBody};
 use std::sync::Arc;
 use std::time::Duration;

@@ -6,10 +6,10 @@
 
 use super::Client;
 use super::write::WriteResponse;
-use crate::client::connection::backoff::Backoff;
 use crate::client::routing::answers::includes;
-use crate::session::Session;
-use crate::wire::{Error, Response};
+use katakv_common::connection::backoff::Backoff;
+use katakv_common::session::Session;
+use katakv_common::wire::{Error, Response};
 use katakv_core::{AckLevel, Bytes, EntryId, Fate, NodeId, Partition, Payload, Reply, RequestBody};
 
 /// The answer to a read.
@@ -203,7 +203,7 @@ impl Client {
         self.read_after(session, partition, body(seen)).await
     }
 
-    /// Finds out whether a position in doubt is committed: see [`crate::session`].
+    /// Finds out whether a position in doubt is committed: see [`katakv_common::session`].
     pub(super) async fn resolve_in_doubt(
         &self,
         session: &mut Session,

@@ -6,8 +6,8 @@
 
 use super::Client;
 use super::cursor::Cursor;
-use crate::session::Session;
-use crate::wire::{Error, Response};
+use katakv_common::session::Session;
+use katakv_common::wire::{Error, Response};
 use katakv_core::limits::SCAN_BYTES_MAX;
 use katakv_core::{Bytes, EntryId, NodeId, PARTITIONS, Partition, Reply, RequestBody, Scan, Versioned};
 

@@ -10,9 +10,9 @@
 use super::Client;
 use super::keys::check_one_partition;
 use super::write_ids::{Allocation, WriteIdGuard};
-use crate::client::connection::attempts::AttemptError;
-use crate::session::Session;
-use crate::wire::{ClusterId, Error, Response};
+use katakv_common::connection::attempts::AttemptError;
+use katakv_common::session::Session;
+use katakv_common::wire::{ClusterId, Error, Response};
 use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, IdempotentWrite, NodeId, Op, Outcome, Partition, Reply, RequestBody,
     Transaction,

@@ -1,7 +1,7 @@
 //! Questions to all nodes at once.
 
 use super::cluster::Cluster;
-use crate::wire::ClusterStatus;
+use katakv_common::wire::ClusterStatus;
 use katakv_core::NodeId;
 use tokio::task::JoinSet;
 

@@ -2,7 +2,7 @@
 //! because it is sick, busy or cut off. They are asked last.
 
 use super::cluster::Cluster;
-use crate::client::connection::attempts::AttemptError;
+use katakv_common::connection::attempts::AttemptError;
 use katakv_core::{NodeId, Refusal};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

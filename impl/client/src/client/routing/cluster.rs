@@ -7,15 +7,15 @@ use super::answers::answers;
 use super::avoided::Avoided;
 use super::leader_cache::LeaderCache;
 use super::nearest::Nearest;
-use super::read_preference::ReadPreference;
-use crate::address::Address;
-use crate::client::connection::attempts::{AttemptError, Attempts};
-use crate::client::connection::backoff::Backoff;
-use crate::client::connection::endpoint::CONNECTIONS_MAX;
-use crate::client::connection::endpoint::Endpoint;
-use crate::placement::{IDS_MAX, KnownLayout, Nodes, Placement};
-use crate::security::{Credentials, Holder};
-use crate::wire::{
+use katakv_common::Address;
+use katakv_common::connection::attempts::{AttemptError, Attempts};
+use katakv_common::connection::backoff::Backoff;
+use katakv_common::connection::endpoint::{CONNECTIONS_MAX, Endpoint};
+use katakv_common::options::ClientOptions;
+use katakv_common::placement::{IDS_MAX, KnownLayout, Nodes, Placement};
+use katakv_common::read_preference::ReadPreference;
+use katakv_common::security::{Credentials, Holder};
+use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, Status, WrongCluster,
 };
 use katakv_core::{NodeId, Partition, RequestBody};
@@ -23,27 +23,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
-
-/// How long operations may take, and which replica reads go to first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClientOptions {
-    /// How long an operation may take before it fails.
-    pub timeout: Duration,
-    /// How long a replica may wait to catch up with a session before the next one is asked.
-    pub catch_up_timeout: Duration,
-    /// Which replica is asked first for reads.
-    pub prefer: ReadPreference,
-}
-
-impl Default for ClientOptions {
-    fn default() -> ClientOptions {
-        ClientOptions {
-            timeout: Duration::from_secs(5),
-            catch_up_timeout: Duration::from_millis(200),
-            prefer: ReadPreference::Follower,
-        }
-    }
-}
 
 /// How much longer than a node's own wait its reply may take.
 const REPLY_GRACE: Duration = Duration::from_millis(500);

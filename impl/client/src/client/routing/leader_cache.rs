@@ -4,7 +4,7 @@
 //! There are two sources: the elections that nodes publish, and their replies. The core's [`Directory`]
 //! decides which one counts.
 
-use crate::placement::KnownLayout;
+use katakv_common::placement::KnownLayout;
 use katakv_core::{Directory, Elected, NodeId, PARTITIONS, Partition, REPLICAS, Refusal};
 use parking_lot::{Mutex, MutexGuard};
 

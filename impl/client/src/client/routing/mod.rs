@@ -16,7 +16,6 @@ pub(crate) mod latency;
 pub(crate) mod leader_cache;
 pub(crate) mod nearest;
 pub(crate) mod probe;
-pub(crate) mod read_preference;
 pub(crate) mod to_leader;
 pub(crate) mod to_replicas;
 pub(crate) mod via_router;

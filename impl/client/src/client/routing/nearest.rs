@@ -13,7 +13,7 @@
 
 use super::answers::includes;
 use super::latency::LatencyEstimate;
-use crate::wire::Status;
+use katakv_common::wire::Status;
 use katakv_core::{EntryId, NodeId, PARTITIONS, Partition, REPLICAS};
 use parking_lot::Mutex;
 use std::time::Duration;
@@ -158,7 +158,7 @@ impl Nearest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::{ClusterId, DiskUsage};
+    use katakv_common::wire::{ClusterId, DiskUsage};
     use katakv_core::{Epoch, Index};
 
     const P: Partition = Partition(3);

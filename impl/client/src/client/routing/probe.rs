@@ -2,8 +2,8 @@
 
 use super::cluster::{Cluster, with_grace};
 use super::nearest::Nearest;
-use crate::client::connection::attempts::AttemptError;
-use crate::wire::{ClientReply, ClientRequest};
+use katakv_common::connection::attempts::AttemptError;
+use katakv_common::wire::{ClientReply, ClientRequest};
 use katakv_core::{EntryId, NodeId, Partition, REPLICAS, Refusal};
 use std::sync::Arc;
 use std::time::Duration;

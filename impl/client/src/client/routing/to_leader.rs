@@ -15,10 +15,10 @@
 
 use super::cluster::{Cluster, with_grace};
 use super::leader_cache::LeaderSearch;
-use crate::client::connection::attempts::{AttemptError, Attempts};
-use crate::client::connection::backoff::Backoff;
-use crate::client::connection::calls::CallError;
-use crate::wire::{Error, Response};
+use katakv_common::connection::attempts::{AttemptError, Attempts};
+use katakv_common::connection::backoff::Backoff;
+use katakv_common::connection::calls::CallError;
+use katakv_common::wire::{Error, Response};
 use katakv_core::{Partition, Refusal, Reply, RequestBody};
 
 impl Cluster {

@@ -9,11 +9,11 @@
 
 use super::avoided::Standing;
 use super::cluster::{Cluster, with_grace};
-use super::read_preference::ReadPreference;
-use crate::client::connection::attempts::{AttemptError, Attempts};
-use crate::client::connection::backoff::Backoff;
-use crate::wire::health::ONLY_IF_CURRENT;
-use crate::wire::{Error, Response};
+use katakv_common::connection::attempts::{AttemptError, Attempts};
+use katakv_common::connection::backoff::Backoff;
+use katakv_common::read_preference::ReadPreference;
+use katakv_common::wire::health::ONLY_IF_CURRENT;
+use katakv_common::wire::{Error, Response};
 use katakv_core::{EntryId, Fate, NodeId, Partition, REPLICAS, Reply, RequestBody};
 use std::time::Duration;
 

@@ -1,15 +1,15 @@
 //! Requests through a router: it finds the node, so each is one request and one reply.
 
-use crate::address::Address;
-use crate::client::connection::attempts::AttemptError;
-use crate::client::connection::backoff::Backoff;
-use crate::client::connection::endpoint::Endpoint;
-use crate::client::connection::versions::{Answer, NEEDED};
-use crate::placement::IDS_MAX;
-use crate::security::{Credentials, Holder};
-use crate::wire::greeting::Greeting;
-use crate::wire::{
-    ClientReply, ClientRequest, ClusterId, ClusterVersions, Error, Response, UpgradeReply, UpgradeRequest,
+use katakv_common::Address;
+use katakv_common::connection::attempts::AttemptError;
+use katakv_common::connection::backoff::Backoff;
+use katakv_common::connection::endpoint::Endpoint;
+use katakv_common::connection::versions::{Answer, NEEDED};
+use katakv_common::placement::IDS_MAX;
+use katakv_common::security::{Credentials, Holder};
+use katakv_common::wire::greeting::Greeting;
+use katakv_common::wire::{
+    ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest,
 };
 use katakv_core::Reply;
 use std::fmt::Display;
@@ -61,9 +61,11 @@ impl RouterClient {
             Error::unanswered(attempts, sent && finishes)
         };
         match self.endpoint.ask_about_upgrades(caller, request, within).await {
-            Ok(Answer::Reply(router, UpgradeReply::Cluster(versions))) if versions.nodes.len() <= IDS_MAX => {
-                let router = Some(router);
-                Ok(UpgradeReply::Cluster(ClusterVersions { router, ..versions }))
+            Ok(Answer::Reply(router, UpgradeReply::Cluster(mut versions)))
+                if versions.nodes.len() <= IDS_MAX =>
+            {
+                versions.router = Some(router);
+                Ok(UpgradeReply::Cluster(versions))
             }
             Ok(Answer::Reply(_, layout @ UpgradeReply::Layout(..))) => Ok(layout),
             Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => Err(error),

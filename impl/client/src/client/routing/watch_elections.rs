@@ -1,7 +1,7 @@
 //! Nodes publish the elections that they win, and routers listen.
 
 use super::cluster::Cluster;
-use crate::wire::{ClientReply, ClientRequest, Elections};
+use katakv_common::wire::{ClientReply, ClientRequest, Elections};
 use katakv_core::{Elected, Epoch, NodeId, PARTITIONS};
 use std::time::Duration;
 
@@ -56,9 +56,9 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Address;
     use crate::client::ClientOptions;
-    use crate::placement::{Nodes, Placement};
+    use katakv_common::Address;
+    use katakv_common::placement::{Nodes, Placement};
     use tokio::time::Instant;
 
     #[tokio::test(start_paused = true)]

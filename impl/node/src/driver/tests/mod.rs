@@ -7,8 +7,8 @@ mod refuse;
 mod reopen;
 
 use super::{Driver, DriverConfig, HandleError, OpenError, Output, Replica};
-use katakv_client::placement::Placement;
-use katakv_client::wire::ClusterId;
+use katakv_common::placement::Placement;
+use katakv_common::wire::ClusterId;
 use katakv_core::{
     AckLevel, Entries, EntryId, Epoch, Index, Input, Limits, Log, Message, NodeId, Op, Partition, Reply,
     Request, RequestBody, RequestId, Timer,

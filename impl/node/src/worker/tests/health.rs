@@ -1,7 +1,7 @@
 //! What a sick node leaves to others, and what it keeps.
 
 use super::*;
-use katakv_client::wire::health::ONLY_IF_CURRENT;
+use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_core::Ailment;
 
 impl SingleWorker {

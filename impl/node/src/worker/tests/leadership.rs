@@ -3,7 +3,7 @@
 use super::*;
 use crate::worker::balance::ENTRIES_BEHIND_MAX;
 use crate::worker::transfer_leadership::MISSED_HEARTBEATS_MAX;
-use katakv_client::wire::Elections;
+use katakv_common::wire::Elections;
 use katakv_core::Epoch;
 
 #[tokio::test(start_paused = true)]

@@ -13,7 +13,7 @@ use crate::config::ServerConfig;
 use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
 use crate::snapshots;
-use katakv_client::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame};
+use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame};
 use katakv_core::{
     AckLevel, Bytes, Entry, EntryId, Epoch, Index, Log, Message, NodeId, Op, Payload, Reply, RequestBody,
     Timer,
@@ -59,7 +59,7 @@ impl SingleWorker {
         let context = WorkerContext {
             health: Arc::new(Health::new(peers.clone(), Arc::clone(&disk_space))),
             peer_connections: peers,
-            layout: katakv_client::placement::KnownLayout::new(&config.nodes),
+            layout: katakv_common::placement::KnownLayout::new(&config.nodes),
             metrics: Arc::default(),
             snapshots: snapshots::channels().0,
             disk_space,

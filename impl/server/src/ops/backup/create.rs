@@ -3,7 +3,7 @@
 use super::files::{self, Writer};
 use super::{BackupError, Manifest, PartitionManifest, manifest};
 use katakv_client::client::{AttemptError, Attempts, Cluster, Error, any_key_in};
-use katakv_client::wire::{ClientReply, ClientRequest, Response};
+use katakv_common::wire::{ClientReply, ClientRequest, Response};
 use katakv_core::{Bytes, Index, NodeId, Partition, REPLICAS, Refusal, Reply, RequestBody};
 use katakv_storage::disk::directory;
 use std::fs;

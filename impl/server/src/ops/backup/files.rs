@@ -1,8 +1,8 @@
 //! The file of one partition: a header, then pages of items.
 
 use super::{BackupError, PartitionManifest};
-use katakv_client::wire::Items;
 use katakv_codec as codec;
+use katakv_common::wire::Items;
 use katakv_core::{EpochHistory, Partition};
 use katakv_storage::blocks;
 use serde::de::DeserializeOwned;

@@ -1,8 +1,8 @@
 //! The manifest: lines of text. The last one is the checksum of those before it.
 
 use super::BackupError;
-use katakv_client::wire::ClusterId;
-use katakv_client::wire::greeting::Release;
+use katakv_common::wire::ClusterId;
+use katakv_common::wire::greeting::Release;
 use katakv_core::{EntryId, Epoch, Index, Partition};
 use katakv_storage::disk::disk;
 use std::fmt::Write;

@@ -6,7 +6,7 @@
 
 use super::files::{Reader, Writer};
 use super::{BackupError, Manifest};
-use katakv_client::wire::{ClusterId, Items};
+use katakv_common::wire::{ClusterId, Items};
 use katakv_core::{Bytes, EntryId, Epoch, EpochHistory, Index, Partition};
 use katakv_storage::disk::directory;
 use katakv_storage::merge::merge;

@@ -124,8 +124,8 @@ fn held(manifest: &Manifest, config: DriverConfig) -> impl Iterator<Item = &Part
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_client::placement::Placement;
-    use katakv_client::wire::ClusterId;
+    use katakv_common::placement::Placement;
+    use katakv_common::wire::ClusterId;
     use katakv_core::{EntryId, Limits, NodeId, Partition};
     use katakv_storage::wal::WalConfig;
 

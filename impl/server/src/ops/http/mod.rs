@@ -19,9 +19,9 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use katakv_client::client::Cluster;
-use katakv_client::security::Credentials;
-use katakv_client::stream::{self, Socket};
-use katakv_client::wire::{ClientReply, ClientRequest};
+use katakv_common::security::Credentials;
+use katakv_common::stream::{self, Socket};
+use katakv_common::wire::{ClientReply, ClientRequest};
 use katakv_core::NodeId;
 use katakv_net::accept;
 use katakv_net::capacity::counters::{Bound, BoundCounters};
@@ -257,9 +257,9 @@ fn with(
 mod tests {
     use super::*;
     use katakv_client::client::ClientOptions;
-    use katakv_client::placement::Nodes;
-    use katakv_client::security::authority::{self, Wanted};
-    use katakv_client::wire::ClusterId;
+    use katakv_common::placement::Nodes;
+    use katakv_common::security::authority::{self, Wanted};
+    use katakv_common::wire::ClusterId;
     use katakv_node::inbox::Inbox;
     use katakv_node::metrics::Metrics;
     use tokio::net::UnixStream;

@@ -1,7 +1,7 @@
 //! What a node answers.
 
-use katakv_client::placement::{Layout, Placement};
-use katakv_client::wire::{ClusterStatus, PartitionStatus};
+use katakv_common::placement::{Layout, Placement};
+use katakv_common::wire::{ClusterStatus, PartitionStatus};
 use katakv_core::{NodeId, Partition};
 use katakv_node::bounds;
 use katakv_node::health::{Health, PeerHealth};

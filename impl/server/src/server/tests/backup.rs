@@ -1,7 +1,7 @@
 use super::{CLUSTER, Cluster, bind, guarded, value};
 use crate::ops::backup::{self, BackupError};
 use katakv_client::client::{self, ClientOptions};
-use katakv_client::placement::Placement;
+use katakv_common::placement::Placement;
 use katakv_core::{AckLevel, EntryId, Limits, NodeId, Partition};
 use katakv_node::driver::{DriverConfig, inspect};
 use katakv_storage::wal::WalConfig;

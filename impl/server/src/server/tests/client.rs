@@ -1,7 +1,7 @@
 //! A client that sends and receives frames, and the requests and replies of most tests.
 
 use super::{CLUSTER, guarded};
-use katakv_client::wire::{
+use katakv_common::wire::{
     ClientFrame, ClientReply, ClientRequest, Hello, Response, ServerFrame, Status, frame,
 };
 use katakv_core::{AckLevel, EntryId, Op, Partition, Reply, RequestBody};

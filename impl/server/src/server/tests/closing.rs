@@ -3,8 +3,8 @@
 use super::connections::{node_with, peer_hello};
 use super::{CLUSTER, Client, Cluster, bind, closed, connect, delete, guarded, write};
 use crate::server::{ConnectionBounds, ConnectionError};
-use katakv_client::stream::{Socket, WriteHalf};
-use katakv_client::wire::{ClientReply, ClientRequest, frame};
+use katakv_common::stream::{Socket, WriteHalf};
+use katakv_common::wire::{ClientReply, ClientRequest, frame};
 use katakv_core::AckLevel;
 use katakv_net::bounds::FRAME_TIMEOUT;
 use katakv_net::capacity::Place;

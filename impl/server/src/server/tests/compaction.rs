@@ -1,8 +1,8 @@
 use super::disk::{config, workers};
 use super::{Cluster, NEVER, P, guarded, keys_of};
 use crate::server::{ServerConfig, WORKERS_MAX};
-use katakv_client::placement::Placement;
 use katakv_codec as codec;
+use katakv_common::placement::Placement;
 use katakv_core::{
     AckLevel, Condition, Entry, EntryId, Epoch, HardState, Index, Payload, Record, Tail, Transaction,
 };

@@ -2,10 +2,10 @@
 
 use super::{CLUSTER, Cluster, P, closed, connect, framed, guarded};
 use crate::server::{ConnectionBounds, ConnectionError, ServerConfig};
-use katakv_client::placement::Placement;
-use katakv_client::stream::Socket;
-use katakv_client::wire::greeting::{FIRST, SPOKEN};
-use katakv_client::wire::{
+use katakv_common::placement::Placement;
+use katakv_common::stream::Socket;
+use katakv_common::wire::greeting::{FIRST, SPOKEN};
+use katakv_common::wire::{
     ClientFrame, ClientRequest, ClusterId, Hello, Items, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart,
     frame,
 };
@@ -262,7 +262,7 @@ pub(super) fn node_with(connections: ConnectionBounds, inbox: Inbox) -> Arc<Shar
         peers: InboundPeers::default(),
         health: Arc::default(),
         peer_connections: [Arc::new(PeerConnection::new(NodeId(1)))].into_iter().collect(),
-        layout: katakv_client::placement::KnownLayout::new(&[nobody; 3].into()),
+        layout: katakv_common::placement::KnownLayout::new(&[nobody; 3].into()),
         upgrade: Upgrade::fixed_at(FIRST),
         closing: Closing::default(),
     })

@@ -3,11 +3,11 @@
 use super::connections::{node_with, peer_hello};
 use super::{CLUSTER, Cluster, P, bind, delete, framed, guarded, keys_of, put, value, write, written};
 use crate::server::{ConnectionBounds, ServeError, ServerConfig, serve};
-use katakv_client::Address;
 use katakv_client::client::{ClientOptions, Session, put_with_ttl};
-use katakv_client::placement::Placement;
-use katakv_client::stream::Socket;
-use katakv_client::wire::{NodeFrame, PeerFrame};
+use katakv_common::Address;
+use katakv_common::placement::Placement;
+use katakv_common::stream::Socket;
+use katakv_common::wire::{NodeFrame, PeerFrame};
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{
     AckLevel, EntryId, Epoch, Message, NodeId, Partition, Refusal, Reply, RequestBody, Transaction,
@@ -52,7 +52,7 @@ pub(super) fn workers(
     let (snapshots, queues) = snapshots::channels();
     let context = WorkerContext {
         peer_connections: Default::default(),
-        layout: katakv_client::placement::KnownLayout::new(&config.nodes),
+        layout: katakv_common::placement::KnownLayout::new(&config.nodes),
         metrics: Arc::default(),
         health: Arc::default(),
         snapshots,
@@ -264,7 +264,7 @@ fn only_the_disks_of_a_partitions_own_replicas_matter_to_its_writes() {
     let peers = peers.map(|peer| Arc::new(PeerConnection::connected(peer, replicas.contains(&peer))));
     let node = Arc::get_mut(&mut shared).unwrap();
     node.config.nodes.placement = placement;
-    node.layout = katakv_client::placement::KnownLayout::new(&node.config.nodes);
+    node.layout = katakv_common::placement::KnownLayout::new(&node.config.nodes);
     node.peer_connections = peers.into_iter().collect();
     let has_room = |op| {
         let level = AckLevel::Quorum;

@@ -2,8 +2,8 @@ use super::{
     CLUSTER, Cluster, NEVER, RunningNode, ServeError, ServerConfig, bind, guarded, panicking_log, serve_on,
 };
 use katakv_client::client::Connection;
-use katakv_client::placement::Placement;
-use katakv_client::wire::ClientRequest;
+use katakv_common::placement::Placement;
+use katakv_common::wire::ClientRequest;
 use katakv_core::{AckLevel, EntryId, NodeId, Partition};
 use std::future::pending;
 use std::net::SocketAddr;

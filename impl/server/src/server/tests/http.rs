@@ -1,7 +1,7 @@
 use super::{Cluster, guarded, written};
 use crate::server::ServerConfig;
-use katakv_client::Address;
-use katakv_client::wire::ClientRequest;
+use katakv_common::Address;
+use katakv_common::wire::ClientRequest;
 use katakv_core::{AckLevel, EntryId, Epoch, Index, PARTITIONS, Partition, Refusal, Reply, RequestBody};
 use std::net::SocketAddr;
 use std::time::Duration;

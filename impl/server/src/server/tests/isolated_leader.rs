@@ -3,7 +3,7 @@
 use super::{Cluster, NEVER, P, guarded, keys_of, protocol, put, write};
 use crate::server::ServerConfig;
 use katakv_client::client::{self, ClientOptions};
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{AckLevel, NodeId, Refusal, Reply};
 use katakv_net::bounds::REQUESTS_KIB_MAX;

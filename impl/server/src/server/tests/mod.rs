@@ -20,7 +20,7 @@ mod workers;
 
 use super::{ServeError, ServerConfig, serve_on};
 use client::{Client, closed, connect, delete, framed, protocol, put, read, value, write, written};
-use katakv_client::wire::ClusterId;
+use katakv_common::wire::ClusterId;
 use katakv_core::{AckLevel, EntryId, NodeId, Partition, Reply};
 use katakv_platform::loopback::unused_addresses;
 use std::io::Sink;

@@ -1,6 +1,6 @@
 use super::{CLUSTER, Cluster, P, framed, guarded, keys_of, protocol, put, read, value, write, written};
 use katakv_client::client::{self, ClientOptions, Session};
-use katakv_client::wire::{ClientFrame, ClientReply, ClientRequest, ClusterId, Error};
+use katakv_common::wire::{ClientFrame, ClientReply, ClientRequest, ClusterId, Error};
 use katakv_core::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use katakv_core::{AckLevel, EntryId, Epoch, Index, NodeId, Partition, Refusal, Reply, RequestBody};
 use katakv_node::bounds;

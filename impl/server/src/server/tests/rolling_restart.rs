@@ -1,7 +1,7 @@
 use super::{Cluster, guarded};
 use crate::server::Timing;
 use katakv_client::client::{Client, ClientOptions};
-use katakv_client::session::Session;
+use katakv_common::session::Session;
 use katakv_core::{AckLevel, NodeId, Partition};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

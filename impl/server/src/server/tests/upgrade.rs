@@ -4,8 +4,8 @@ use super::connections::peer_hello;
 use super::{CLUSTER, Cluster, bind, closed, connect, guarded};
 use crate::server::ServerConfig;
 use katakv_client::client::{Client, ClientOptions, Error, Session, UpgradeStep};
-use katakv_client::wire::greeting::{FIRST, FOUNDINGS, Greeting, Release, SPOKEN};
-use katakv_client::wire::{Introduction, frame};
+use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, Release, SPOKEN};
+use katakv_common::wire::{Introduction, frame};
 use katakv_core::{
     AckLevel, EntryId, Epoch, Index, Message, NodeId, Origin, UpgradeState, WireVersion, WireVersions,
 };

@@ -3,7 +3,7 @@
 use super::disk::{config, workers};
 use super::{Cluster, NEVER, P, guarded, keys_of};
 use crate::server::{ServerConfig, WORKERS_MAX};
-use katakv_client::wire::{ClientReply, ClientRequest, Elections, PeerFrame};
+use katakv_common::wire::{ClientReply, ClientRequest, Elections, PeerFrame};
 use katakv_core::{AckLevel, Epoch, Message, NodeId, PARTITIONS, Partition};
 use katakv_net::handle::{CloseReason, ConnectionHandle};
 use std::num::NonZeroUsize;

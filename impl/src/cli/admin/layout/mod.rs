@@ -6,8 +6,8 @@ use super::transfer_leadership::node;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::Subcommand;
-use katakv_client::Address;
-use katakv_client::placement::{Plan, PlannedMove};
+use katakv_common::Address;
+use katakv_common::placement::{Plan, PlannedMove};
 use katakv_core::{NodeId, Partition};
 use work::{Options, Work};
 

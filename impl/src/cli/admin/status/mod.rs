@@ -7,7 +7,7 @@ use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::{former, print};
 use katakv_client::client::Error;
-use katakv_client::wire::Hindrances;
+use katakv_common::wire::Hindrances;
 use katakv_server::ops::status;
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! The state of a cluster as text.
 
-use katakv_client::placement::Layout;
-use katakv_client::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
+use katakv_common::placement::Layout;
+use katakv_common::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 use katakv_core::{Move, NodeId, Partition};
 use katakv_server::ops::status::partitions;
 use std::fmt::Write;
@@ -157,7 +157,7 @@ pub(crate) fn size(bytes: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_client::wire::ClusterId;
+    use katakv_common::wire::ClusterId;
     use katakv_core::{Epoch, Membership, Partition};
 
     fn node(id: u8, epoch: u64, serving: bool) -> Option<Status> {

@@ -1,7 +1,7 @@
 //! The versions in a cluster, its sick nodes, and what an upgrade waits for: as text, and as JSON.
 
-use katakv_client::wire::greeting::{FOUNDINGS, Greeting};
-use katakv_client::wire::{ClusterVersions, NodeVersions, UpgradeStep};
+use katakv_common::wire::greeting::{FOUNDINGS, Greeting};
+use katakv_common::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use katakv_core::Ailment;
 use serde_json::{Value, json};
 use std::fmt::Write;

@@ -2,12 +2,12 @@
 
 use crate::cli::config;
 use crate::cli::exit::CliError;
-use katakv_client::Address;
 use katakv_client::client::{Client, ClientOptions};
-use katakv_client::placement::{Nodes, Placement};
-use katakv_client::security::Credentials;
-use katakv_client::security::authority::{self, Wanted};
-use katakv_client::wire::ClusterId;
+use katakv_common::Address;
+use katakv_common::placement::{Nodes, Placement};
+use katakv_common::security::Credentials;
+use katakv_common::security::authority::{self, Wanted};
+use katakv_common::wire::ClusterId;
 use katakv_core::{NodeId, Partition};
 use katakv_node::driver::{Driver, OpenError};
 use katakv_server::server::ServerConfig;
@@ -207,7 +207,7 @@ fn make_credentials(data: &Path, nodes: u8) -> Result<Credentials, CliError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_client::security::Holder;
+    use katakv_common::security::Holder;
     use std::collections::BTreeSet;
 
     #[test]

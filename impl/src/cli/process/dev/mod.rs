@@ -14,7 +14,7 @@ use crate::cli::args::target::DEV_PORT;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::value_parser;
-use katakv_client::placement::NODES_MAX;
+use katakv_common::placement::NODES_MAX;
 use katakv_server::ops;
 use std::convert::Infallible;
 use std::ffi::OsString;

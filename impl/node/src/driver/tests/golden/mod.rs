@@ -7,8 +7,8 @@ pub(crate) mod records;
 pub(crate) mod replies;
 pub(crate) mod requests;
 
-use katakv_client::wire::frame;
 use katakv_codec as codec;
+use katakv_common::wire::frame;
 use katakv_core::{
     ClientRecord, ClientTable, Condition, Entries, Entry, EntryId, Epoch, EpochHistory, IdempotentWrite,
     Index, Op, Outcome, Payload, Record, Snapshot, SnapshotData, StoreData, Transaction, Versioned, WriteId,

@@ -1,7 +1,7 @@
 //! What nodes say to one another, and how a connection begins.
 
 use super::{assert_frame, entries, id, snapshot};
-use katakv_client::wire::{ClusterId, Hello, Items, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
+use katakv_common::wire::{ClusterId, Hello, Items, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Entries, Epoch, Index, Message, NodeId, Partition, Promise};
 
 #[test]

@@ -1,7 +1,7 @@
 //! What clients are answered.
 
 use super::{assert_frame, id};
-use katakv_client::wire::{
+use katakv_common::wire::{
     ClientReply, ClusterId, ClusterStatus, DiskUsage, Elections, Error, FollowerLag, Items, PartitionStatus,
     QuarantinePage, Response, Role, ServerFrame, Status, WrongCluster,
 };

@@ -1,7 +1,7 @@
 //! What clients ask.
 
 use super::{assert_frame, id, idempotent_write, living, transaction};
-use katakv_client::wire::{ClientFrame, ClientRequest, ClusterId};
+use katakv_common::wire::{ClientFrame, ClientRequest, ClusterId};
 use katakv_core::{AckLevel, Epoch, NodeId, Op, Partition, RequestBody, Scan};
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::Error;
 use super::health::HealthQuestion;
-use crate::address::Address;
+use crate::Address;
 use crate::placement::{LISTING, Layout};
 use katakv_core::{InvalidRequest, NodeId, PARTITIONS, Partition};
 use serde::{Deserialize, Serialize};

@@ -83,6 +83,20 @@ pub struct NodeVersions {
 }
 
 impl NodeVersions {
+    /// Those of a node that runs 0.1.0, which says nothing about versions.
+    #[doc(hidden)]
+    pub fn silent(cluster: ClusterId, node: NodeId) -> NodeVersions {
+        NodeVersions {
+            cluster,
+            node,
+            program: Greeting::SILENT,
+            state: UpgradeState::at(super::greeting::FIRST),
+            ailment: None,
+            unix_ms: None,
+            ttl_keys: None,
+        }
+    }
+
     /// Those of a node that runs this program.
     #[doc(hidden)]
     pub fn own(
@@ -130,6 +144,16 @@ pub enum UpgradeStep {
 }
 
 impl ClusterVersions {
+    /// What the nodes themselves have answered.
+    #[doc(hidden)]
+    pub fn of(nodes: Vec<Result<NodeVersions, String>>, removed: Vec<NodeId>) -> ClusterVersions {
+        ClusterVersions {
+            router: None,
+            nodes,
+            removed,
+        }
+    }
+
     /// The nodes that are not removed, each with its answer.
     #[doc(hidden)]
     pub fn asked(&self) -> impl Iterator<Item = (NodeId, &Result<NodeVersions, String>)> {

@@ -1,7 +1,7 @@
 //! Which process may go without credentials.
 
 use super::{Credentials, CredentialsError, Holder};
-use crate::address::Address;
+use crate::Address;
 use serde::{Deserialize, Deserializer};
 use std::path::PathBuf;
 use std::time::Duration;

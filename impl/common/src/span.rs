@@ -41,7 +41,7 @@ pub fn begin_spans() {
 
 impl Span {
     /// Below the span in which this code runs, which may be the application's own.
-    pub(crate) fn here(name: &'static str) -> Span {
+    pub fn here(name: &'static str) -> Span {
         let current = Context::map_current(|current| {
             let is_sampled = current.span().span_context().is_sampled();
             is_sampled.then(|| current.clone())

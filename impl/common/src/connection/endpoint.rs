@@ -4,8 +4,8 @@
 
 use super::calls::{Call, CallError};
 use super::versions::{self, Answer, PROBE_TIMEOUT};
-use crate::address::Address;
-use crate::client::connection::Connection;
+use crate::Address;
+use crate::connection::Connection;
 use crate::security::{Credentials, Holder};
 use crate::stream::{Lookup, ReadHalf, WriteHalf};
 use crate::wire::{AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeRequest};
@@ -21,14 +21,14 @@ use tokio::time::{Instant, timeout};
 const RECONNECT_AFTER: Duration = Duration::from_millis(100);
 
 /// How many connections there are at most.
-pub(crate) const CONNECTIONS_MAX: usize = 16;
+pub const CONNECTIONS_MAX: usize = 16;
 
 /// How many of them, the first ones, take requests that ask the node to wait. However many of these there are, the
 /// other connections have room for requests that are answered at once.
 const WAITING_CONNECTIONS_MAX: usize = CONNECTIONS_MAX / 2;
 
 #[derive(Debug)]
-pub(crate) struct Endpoint {
+pub struct Endpoint {
     address: Address,
     lookup: Lookup,
     /// This process's credentials, and who must be at the other end.
@@ -48,7 +48,7 @@ enum State {
 }
 
 impl Endpoint {
-    pub(crate) fn new(address: Address, security: Option<(Credentials, Holder)>) -> Endpoint {
+    pub fn new(address: Address, security: Option<(Credentials, Holder)>) -> Endpoint {
         Endpoint {
             address,
             lookup: Lookup::default(),
@@ -57,22 +57,22 @@ impl Endpoint {
         }
     }
 
-    pub(crate) fn address(&self) -> &Address {
+    pub fn address(&self) -> &Address {
         &self.address
     }
 
     /// The same address, for another connection.
-    pub(crate) fn again(&self) -> Endpoint {
+    pub fn again(&self) -> Endpoint {
         Endpoint::new(self.address.clone(), self.security.clone())
     }
 
     /// This process's own access token.
-    pub(crate) fn own_token(&self) -> Option<AccessToken> {
+    pub fn own_token(&self) -> Option<AccessToken> {
         self.security.as_ref()?.0.token()
     }
 
     /// Sends one request and waits for the reply, `within` at most, connecting included.
-    pub(crate) async fn call(
+    pub async fn call(
         &self,
         cluster: Option<ClusterId>,
         token: Option<AccessToken>,
@@ -102,7 +102,7 @@ impl Endpoint {
     }
 
     /// Sends a request about upgrades on a connection of its own, and waits for the answer, `within` at most.
-    pub(crate) async fn ask_about_upgrades(
+    pub async fn ask_about_upgrades(
         &self,
         (cluster, token): (Option<ClusterId>, Option<AccessToken>),
         request: UpgradeRequest,

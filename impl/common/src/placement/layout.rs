@@ -4,7 +4,7 @@
 //! is a copy of what is committed there. Each part has a version, so copies can be merged in any order.
 
 use super::{Nodes, Placement};
-use crate::address::Address;
+use crate::Address;
 use katakv_core::{Group, Index, Members, Move, NodeId, PARTITIONS, Partition, REPLICAS, bounded_list};
 use katakv_platform::Watched;
 use parking_lot::RwLockReadGuard;
@@ -162,7 +162,8 @@ impl Layout {
     }
 
     /// The replicas of `partition` in the order of the placement, and then a newcomer.
-    pub(crate) fn holders(&self, partition: Partition) -> Vec<NodeId> {
+    #[doc(hidden)]
+    pub fn holders(&self, partition: Partition) -> Vec<NodeId> {
         let Held { replicas, moving, .. } = self.partitions[usize::from(partition.0)];
         replicas
             .into_iter()

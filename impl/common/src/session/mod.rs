@@ -33,7 +33,7 @@
 //!
 //! So a client learns of a lost write when it next uses the partition, at the latest one write after that. One
 //! that is about to end asks at once:
-//! [`Client::confirm`](crate::client::Client::confirm) checks every position of the token.
+//! `Client::confirm` checks every position of the token.
 //!
 //! `token` is the text, `file` keeps a session between two commands, `merge` combines sessions.
 
@@ -98,7 +98,8 @@ impl Session {
 
     /// Every position that it holds, of all partitions. Together they cover each write that it saw
     /// acknowledged.
-    pub(crate) fn positions(&self) -> impl Iterator<Item = (Partition, EntryId)> {
+    #[doc(hidden)]
+    pub fn positions(&self) -> impl Iterator<Item = (Partition, EntryId)> {
         Partition::all().flat_map(|partition| {
             let Seen { newest, in_doubt } = self.slot(partition);
             let newest = Some(newest).filter(|at| *at != EntryId::ZERO);

@@ -82,7 +82,8 @@ impl Credentials {
     }
 
     /// This process's own access token, if it has one.
-    pub(crate) fn token(&self) -> Option<AccessToken> {
+    #[doc(hidden)]
+    pub fn token(&self) -> Option<AccessToken> {
         self.0.files().token
     }
 

@@ -35,7 +35,7 @@ pub use layout::{IDS_MAX, Layout};
 pub use layout::{KnownLayout, LISTING, ListedNode, NodeList};
 pub use plan::{Plan, PlannedMove};
 
-use crate::address::Address;
+use crate::Address;
 use katakv_core::{NodeId, PARTITIONS, Partition, REPLICAS};
 use std::collections::BTreeMap;
 use std::fmt;

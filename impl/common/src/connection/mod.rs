@@ -4,14 +4,14 @@
 //! A request whose bytes were never written to the socket was surely not executed. About any other, nobody
 //! knows.
 
-pub(crate) mod attempts;
-pub(crate) mod backoff;
-pub(crate) mod calls;
-pub(crate) mod endpoint;
-pub(crate) mod versions;
+pub mod attempts;
+pub mod backoff;
+pub mod calls;
+pub mod endpoint;
+pub mod versions;
 
-use crate::address::Address;
-use crate::client::connection::calls::{Call, CallError, PendingCalls};
+use crate::Address;
+use crate::connection::calls::{Call, CallError, PendingCalls};
 use crate::security::{Credentials, Holder};
 use crate::span::Span;
 use crate::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};

@@ -11,14 +11,14 @@ use tokio::io::AsyncWriteExt;
 
 /// What the other end has made of a request about upgrades.
 #[derive(Debug)]
-pub(crate) enum Answer {
+pub enum Answer {
     Reply(Greeting, UpgradeReply),
     /// It has closed the connection instead of greeting. It may be 0.1.0.
     Silence,
 }
 
 /// What is offered on a connection for a request about upgrades.
-pub(crate) const NEEDED: Greeting = Greeting {
+pub const NEEDED: Greeting = Greeting {
     speaks: WireVersions {
         oldest: UPGRADES,
         ..SPOKEN

@@ -14,13 +14,13 @@ const BUDGET_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// One operation's deadline and pauses. Each pause is about twice as long as the one before, up to a bound.
 /// Jitter keeps clients from retrying all at once after the same failure.
 #[derive(Debug)]
-pub(crate) struct Backoff {
+pub struct Backoff {
     deadline: Instant,
     delay: Duration,
 }
 
 impl Backoff {
-    pub(crate) fn new(budget: Duration) -> Backoff {
+    pub fn new(budget: Duration) -> Backoff {
         Backoff {
             deadline: Instant::now() + budget.min(BUDGET_MAX),
             delay: BACKOFF_MIN,
@@ -28,12 +28,12 @@ impl Backoff {
     }
 
     /// The time that is left, if any.
-    pub(crate) fn remaining(&self) -> Option<Duration> {
+    pub fn remaining(&self) -> Option<Duration> {
         Some(self.deadline.saturating_duration_since(Instant::now())).filter(|left| !left.is_zero())
     }
 
     /// Waits before the next round, but not past the deadline.
-    pub(crate) async fn wait(&mut self) {
+    pub async fn wait(&mut self) {
         let jittered = self.delay.mul_f64(platform::rng().random_range(0.5..1.0));
         self.delay = (self.delay * 2).min(BACKOFF_MAX);
         sleep_until(self.deadline.min(Instant::now() + jittered)).await;

@@ -2,7 +2,7 @@
 
 use super::lookup::Lookup;
 use super::{ReadHalf, WriteHalf};
-use crate::address::Address;
+use crate::Address;
 use katakv_platform as platform;
 use katakv_platform::tcp::{Duplex, TcpStream};
 use std::io;

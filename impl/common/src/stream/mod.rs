@@ -71,7 +71,7 @@ pub async fn connect(
 }
 
 /// Whether the other end did not accept the certificate of this process. Then it has read nothing else.
-pub(crate) fn is_certificate_rejected(error: &io::Error) -> bool {
+pub fn is_certificate_rejected(error: &io::Error) -> bool {
     use rustls::AlertDescription::{
         AccessDenied, BadCertificate, CertificateExpired, CertificateRequired, CertificateRevoked,
         CertificateUnknown, DecryptError, UnknownCA, UnsupportedCertificate,

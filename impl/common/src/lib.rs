@@ -1,0 +1,34 @@
+//! What the clients and the servers of KataKV share. Applications use it through the crate `katakv`.
+//!
+//! - [`session`]: what a client has seen, as a token
+//! - [`placement`]: which nodes hold which partition
+//! - `stream`: what carries frames, plain or encrypted
+//! - [`security`]: who may connect, and what they may do
+//! - [`wire`]: the frames on the network
+//! - `connection`: requests to one server; `options`, `read_preference`: what a caller chooses; `find`: the nodes of a cluster
+//! - `clock`: the time of the cluster, for nodes and routers
+//! - `span`: how long a request takes where, for OpenTelemetry
+//! - `text`: text files, as people save them
+
+mod address;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod clock;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod connection;
+mod find;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod former;
+pub mod options;
+pub mod placement;
+pub mod read_preference;
+pub mod security;
+pub mod session;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod span;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod stream;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
+pub mod text;
+pub mod wire;
+
+pub use address::{Address, AddressError};
