@@ -4,6 +4,7 @@
 use super::bounds;
 use super::disk_space::DiskSpace;
 use super::metrics::Metrics;
+pub use super::peer_connection::PeerHealth;
 use super::peers::Peers;
 use super::standing::Standing;
 use katakv_common::clock::Clock;
@@ -19,14 +20,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 /// From how wrong on a clock is reported.
 const CLOCK_ERROR_MAX_MS: u64 = 1000;
-
-/// What a node knows of a peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PeerHealth {
-    Fit,
-    Sick(Ailment),
-    Silent,
-}
 
 #[derive(Debug, Default)]
 pub struct Health {

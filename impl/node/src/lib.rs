@@ -3,9 +3,10 @@
 //! - `driver` runs the protocol, without sockets and clocks; `worker` is the thread around a driver.
 //! - `lockstep` is a driver that a test steps.
 //! - `service` is the node's side of the connections that it accepts.
-//! - `inbox` brings events to the workers; `peer_connection` and `reply_slot` take messages and replies away.
+//! - `inbox` brings events to the workers; `peer_connection` and `reply_slot` take messages and replies away, and
+//!   `dial` connects to the peers.
 //! - `snapshots` sends and receives snapshots page by page.
-//! - `event_log` records what the node does; `metrics`, `worker_progress` and `gather` are for operators.
+//! - `event_log` records what the node does, and `recording` begins that; `metrics`, `worker_progress` and `gather` are for operators.
 //! - `health` knows whether this node and its peers can do their duty.
 //! - `peers` follows the layout of the cluster, and `rates` limits how fast a partition moves.
 //! - `standing` knows how its cluster was founded, and stops partitions that meet another history.
@@ -16,6 +17,7 @@
 
 pub mod bounds;
 pub mod config;
+pub mod dial;
 pub mod disk_space;
 #[warn(missing_docs)]
 pub mod driver;
@@ -30,6 +32,7 @@ pub mod metrics;
 pub mod peer_connection;
 pub mod peers;
 pub(crate) mod rates;
+mod recording;
 pub(crate) mod reply_slot;
 pub mod service;
 pub mod snapshots;

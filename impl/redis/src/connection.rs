@@ -1,33 +1,25 @@
-//! A Redis client's connection: its loop, and what it remembers for the next command.
+//! A Redis client's connection: its loop.
 
 mod dispatch;
 
 use super::Gateway;
-use super::answer::Protocol;
-use super::failure::Failure;
 use super::outbox::{self, Outbox};
-use super::queue::Queue;
 use super::request::{self, ReadError, Request};
 use crate::commands::info::Member;
-use crate::commands::keyspace::READS_MAX;
-use crate::settings::Reads;
-use katakv_client::client::{AckLevel, Client, Condition, EntryId, Error, Partition, Session};
+use crate::commands::state::Connection;
 use katakv_common::stream::{self, ReadHalf, Socket};
-use katakv_common::wire::AccessToken;
-use katakv_core::{Bytes, LostRange};
 use katakv_net::bounds::{FRAME_PART_BYTES, HELLO_TIMEOUT, ROOM_CHECK_INTERVAL, WRITE_TIMEOUT};
 use katakv_net::capacity::Place;
 use katakv_net::capacity::budget::Share;
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::{READ_BYTES, Reader, WRITE_BYTES};
 use katakv_net::handle::ConnectionHandle;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::mem;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::io::{self, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 /// How many requests of a connection are executed together.
 const TOGETHER_MAX: usize = 64;
@@ -37,44 +29,6 @@ const PART_OVERHEAD_BYTES: usize = 128;
 
 /// How much is still read, and forgotten, after something that is no request.
 const DISCARDED_BYTES_MAX: u64 = 64 << 20;
-
-/// What a connection remembers.
-pub(super) struct Connection {
-    pub(super) gateway: Arc<Gateway>,
-    pub(super) handle: Arc<ConnectionHandle>,
-    /// Its share of the connections that this process may have.
-    pub(super) place: Arc<Share>,
-    /// The address that the client has connected to.
-    pub(super) own_address: SocketAddr,
-    /// The name by which it has asked for this host, with TLS.
-    pub(super) own_name: Option<String>,
-    /// Sends requests with the client's access token.
-    pub(super) client: Client,
-    pub(super) session: Session,
-    /// When its access token was last checked. `None` before it has shown a valid one.
-    pub(super) token_checked: Option<Instant>,
-    pub(super) protocol: Protocol,
-    pub(super) name: Bytes,
-    /// When writes are acknowledged.
-    pub(super) level: AckLevel,
-    pub(super) reads: Reads,
-    /// How many reads of a pipeline are tried at the same time: fewer after they had to be repeated.
-    pub(super) reads_together: usize,
-    /// The last write in each partition.
-    pub(super) written: BTreeMap<Partition, EntryId>,
-    /// The versions that keys had when they were watched.
-    pub(super) watched: Vec<Condition>,
-    /// After MULTI: the commands until EXEC.
-    pub(super) queue: Option<Queue>,
-    /// The memory of the reply.
-    pub(super) reply_memory: Vec<Share>,
-    /// Whether the client has yet to read earlier replies.
-    has_unread: bool,
-    /// Reads are answered here, even if another node leads the partition.
-    pub(super) reads_anywhere: bool,
-    /// It ends when its answers are sent: the client has sent `QUIT`, or its access token has been revoked.
-    pub(super) quits: bool,
-}
 
 /// Serves a client until it closes the connection, or sends something that ends it.
 pub(super) async fn serve(
@@ -122,75 +76,6 @@ pub(super) async fn serve(
 }
 
 impl Connection {
-    fn new(
-        gateway: Arc<Gateway>,
-        handle: Arc<ConnectionHandle>,
-        own_address: SocketAddr,
-        place: Arc<Share>,
-    ) -> Connection {
-        Connection {
-            client: gateway.client.clone(),
-            level: gateway.settings.level,
-            reads: gateway.settings.reads,
-            reads_together: READS_MAX,
-            gateway,
-            handle,
-            place,
-            own_address,
-            own_name: None,
-            session: Session::default(),
-            token_checked: None,
-            protocol: Protocol::default(),
-            name: Bytes::default(),
-            written: BTreeMap::new(),
-            watched: Vec::new(),
-            queue: None,
-            reply_memory: Vec::new(),
-            has_unread: false,
-            reads_anywhere: false,
-            quits: false,
-        }
-    }
-
-    /// A copy that can execute commands at the same time, in the same session.
-    pub(super) fn fork(&self) -> Connection {
-        Connection {
-            client: self.client.clone(),
-            session: self.session.clone(),
-            written: self.written.clone(),
-            level: self.level,
-            reads: self.reads,
-            has_unread: self.has_unread,
-            ..self.fresh()
-        }
-    }
-
-    /// Forgets everything that the client has said and seen.
-    pub(super) fn reset(&mut self) {
-        *self = Connection {
-            reply_memory: mem::take(&mut self.reply_memory),
-            own_name: self.own_name.take(),
-            ..self.fresh()
-        };
-    }
-
-    /// The same connection as it was at first.
-    fn fresh(&self) -> Connection {
-        let (gateway, handle) = (Arc::clone(&self.gateway), Arc::clone(&self.handle));
-        Connection::new(gateway, handle, self.own_address, Arc::clone(&self.place))
-    }
-
-    /// Whether a new connection would do something else. Libraries connect again in silence, so this one is not closed
-    /// when it is idle.
-    fn has_something_to_lose(&self) -> bool {
-        let (settings, session) = (&self.gateway.settings, &self.session);
-        (self.level, self.reads) != (settings.level, settings.reads)
-            || (self.level == AckLevel::Leader || self.reads == Reads::Session)
-                && *session != Session::default()
-            || self.queue.is_some()
-            || !self.watched.is_empty()
-    }
-
     async fn run(&mut self, reader: ReadHalf, mut outbox: Outbox) -> Result<(), ConnectionError> {
         let gateway = Arc::clone(&self.gateway);
         let mut reader = Reader::with_capacity(READ_BYTES, reader);
@@ -308,49 +193,6 @@ impl Connection {
         }
         outbox.put(mem::take(output), memory);
         outbox.wait_for_client(requests).await;
-    }
-
-    /// Takes memory for a part of the reply, until the client has read it.
-    pub(super) fn take_reply_memory(&mut self, bytes: usize) -> Result<(), Failure> {
-        if bytes > 0 {
-            let capacity = &self.gateway.capacity;
-            let memory = capacity.unread_replies.take(&self.handle, bytes);
-            let none = || Failure::error("no memory for the reply: too many wait to be read. Try again");
-            let memory = memory.ok_or_else(none)?;
-            if !self.has_unread {
-                // It waits for this process, and not the other way round.
-                memory.keep();
-            }
-            self.reply_memory.push(memory);
-        }
-        Ok(())
-    }
-
-    /// Whether the client has to show an access token before it may do anything else.
-    pub(super) fn must_authenticate(&self) -> bool {
-        self.gateway.credentials.is_some() && self.token_checked.is_none()
-    }
-
-    /// Sends further requests with this access token.
-    pub(super) fn authenticate(&mut self, token: AccessToken) {
-        self.client = self.gateway.client.with_token(token);
-        self.token_checked = Some(Instant::now());
-    }
-
-    /// What to answer if an operation failed. The client learns of a loss once: the session goes on
-    /// without what is lost.
-    pub(super) fn failed(&mut self, error: Error) -> Failure {
-        if let Error::Lost { partition, range } = &error {
-            self.forget(*partition, range);
-        }
-        error.into()
-    }
-
-    /// The client learns that this is lost.
-    pub(super) fn forget(&mut self, partition: Partition, range: &LostRange) {
-        self.session.forget(partition, range);
-        self.written
-            .retain(|of, at| *of != partition || !range.contains(*at));
     }
 }
 

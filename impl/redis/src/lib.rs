@@ -5,10 +5,10 @@
 //! learns of a loss, and can read from followers without going back in time.
 //!
 //! - `request.rs`: bytes to commands; `answer.rs` and `failure.rs`: answers to bytes
-//! - `connection.rs`: what a connection remembers, and its loop; `queue.rs`: the commands of a transaction;
-//!   `outbox.rs`: answers that the client has yet to read
-//! - `topology.rs`: which server has which slots; `settings.rs`: what an operator chooses
-//! - `commands/`: every command, each in one place
+//! - `connection.rs`: the loop of a connection; `outbox.rs`: answers that the client has yet to read
+//! - `settings.rs`: what an operator chooses
+//! - `commands/`: every command, each in one place. They work on `state.rs`, what a connection remembers, `queue.rs`, the
+//!   commands of a transaction, and `topology.rs`, which server has which slots
 //! - `commands/keyspace/`: reads the keys that commands need, and makes their changes as one transaction
 //!
 //! What differs from Redis is in `specs/redis.md`.
@@ -21,13 +21,11 @@ mod connection;
 mod cursors;
 mod failure;
 mod outbox;
-mod queue;
 mod request;
 mod settings;
-mod topology;
 
+pub use commands::topology::RedisNodes;
 pub use settings::{Reads, RedisSettings};
-pub use topology::RedisNodes;
 
 use commands::info::Statistics;
 use commands::keyspace::Turns;

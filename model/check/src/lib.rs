@@ -140,7 +140,9 @@ pub mod search {
     /// What has occurred in a search, and what never has.
     pub mod coverage {
         #[doc(inline)]
-        pub use katakv_model_search::coverage::{Section, Seen, Unseen, is_whole, render, unseen};
+        pub use katakv_model_search::coverage::{Section, Seen};
+        #[doc(inline)]
+        pub use katakv_model_search::unseen::{Unseen, is_whole, render, unseen};
 
         /// Pairs of features.
         pub mod pairs {

@@ -100,6 +100,7 @@ mod role;
 mod rules;
 mod state_machine;
 mod step;
+mod sync_queue;
 mod upgrade;
 mod validate;
 mod vocabulary;

@@ -14,10 +14,10 @@
 //! can learn that a quorum has an entry before its own disk has it. An entry is applied when it is below
 //! both. By the same rule, a snapshot is installed once its record is synced.
 
-use crate::durability::sync_queue::SyncQueue;
 use crate::life::Lives;
 use crate::life::doubt::Recall;
 use crate::moves::peers::Moves;
+use crate::sync_queue::SyncQueue;
 use crate::{
     Config, EntryId, Epoch, HardState, Index, Leadership, Log, MemLog, MemStore, Membership, Message, NodeId,
     Promise, REPLICAS, Role, Snapshot, SnapshotData, Store,

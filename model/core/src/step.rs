@@ -1,7 +1,7 @@
 //! The only way in: [`step`]. An input is handled in the file of the idea that it belongs to. What all steps
 //! share is here: how a message is received, how messages are held until synced, and how a step ends.
 
-use crate::durability::sync_queue::HeldEffect;
+use crate::sync_queue::HeldEffect;
 use crate::{
     Base, Branch, Effect, Entries, Entry, EntryId, Index, Input, Log, Membership, Message, Node, NodeId,
     Payload, Record, Rules, Store, Tail, Timer,

@@ -3,7 +3,7 @@
 //! | file | what it does |
 //! |---|---|
 //! | `check` | searches scopes, exhaustively or by random walks, and reports the result |
-//! | `progress` | how far a search is |
+//! | `options`, `progress`, `scope_report` | how to search; how far a search is; what it has found |
 //! | `shortest` | breadth-first search for the shortest path to a state |
 //! | `find` | the same, with progress and within the limits of a scope |
 //! | `shard` | one of several shares of the work |
@@ -11,18 +11,21 @@
 //! | `random_walks` | random walks that a seed reproduces |
 //! | `recoverability` | from which states the replicas can recover |
 //! | `mutant_search`, `matrix` | which property catches which mutant |
-//! | `coverage` | what a search covers of the protocol and its faults |
+//! | `coverage`, `unseen` | what a search covers of the protocol and its faults, and what no search does |
 
 pub mod check;
 pub mod coverage;
 pub mod find;
 pub mod matrix;
 pub mod mutant_search;
+mod options;
 mod progress;
 pub mod random_walks;
 pub mod recoverability;
+mod scope_report;
 pub mod shard;
 pub mod shortest;
+pub mod unseen;
 pub mod verdicts;
 
 pub use random_walks::Walks;

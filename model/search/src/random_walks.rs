@@ -4,7 +4,8 @@
 //! any number of threads, and a search can continue where an earlier one ended. A walk does not end where
 //! another one has been: the same state may continue differently.
 
-use crate::check::{Progress, SearchOptions};
+use crate::options::SearchOptions;
+use crate::progress::Progress;
 use katakv_model_lib::process::memory;
 use katakv_model_lib::properties::{self, witnesses};
 use katakv_model_lib::system::step::Step;

@@ -9,6 +9,7 @@
 
 use crate::diagram::{self, TraceSteps};
 use crate::trace_source;
+pub use crate::trace_source::golden_file as of_mutant;
 use katakv_core::Sound;
 use katakv_model_lib::mutants::{self, Killer, Mutant};
 use katakv_model_lib::properties::witnesses::{self, Witness};
@@ -104,11 +105,6 @@ pub fn present(specs: &Path) -> BTreeSet<PathBuf> {
         entries.map(move |entry| Path::new(folder).join(entry.file_name()))
     });
     files.collect()
-}
-
-/// The file of a mutant's counterexample.
-pub fn of_mutant(mutant: &Mutant) -> PathBuf {
-    format!("traces/mutants/{}.trace", mutant.name).into()
 }
 
 /// The file of the trace to a witness.

@@ -1,6 +1,5 @@
 //! The trace that a mutant's name, a scope or a file stands for.
 
-use crate::golden;
 use katakv_core::Sound;
 use katakv_model_lib::mutants::{self, Killer, Mutant};
 use katakv_model_lib::process::suggest;
@@ -67,10 +66,15 @@ fn scope(name: &str) -> Result<Option<Scope>, SourceError> {
     chosen.map_err(|error| SourceError::NoTrace(name.to_owned(), error.to_string()))
 }
 
+/// The file of a mutant's counterexample.
+pub fn golden_file(mutant: &Mutant) -> std::path::PathBuf {
+    format!("traces/mutants/{}.trace", mutant.name).into()
+}
+
 /// The mutant's counterexample without a search, if the sources are where this was built, and it still is one.
 pub fn golden_counterexample(mutant: &Mutant) -> Option<Trace> {
     let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs");
-    let trace = Trace::read(&specs.join(golden::of_mutant(mutant))).ok()?.pop()?;
+    let trace = Trace::read(&specs.join(golden_file(mutant))).ok()?.pop()?;
     let is_its_own = trace.scope == mutant.scope && trace.mutant.as_deref() == Some(mutant.name);
     let violations = trace.violations(&trace.system().ok()?).ok()?;
     (is_its_own && !violations.is_empty()).then_some(trace)

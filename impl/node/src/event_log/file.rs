@@ -59,7 +59,7 @@ pub enum EventLogError {
 }
 
 impl EventLogError {
-    pub(super) fn io(file: &Path) -> impl Fn(io::Error) -> EventLogError {
+    pub(crate) fn io(file: &Path) -> impl Fn(io::Error) -> EventLogError {
         |source| EventLogError::Io {
             file: file.to_owned(),
             source,

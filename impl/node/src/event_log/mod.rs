@@ -32,7 +32,7 @@
 mod event;
 mod file;
 mod recorder;
-mod shared;
+pub(crate) mod shared;
 #[cfg(test)]
 mod tests;
 

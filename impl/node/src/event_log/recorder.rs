@@ -1,22 +1,14 @@
 //! The recorder encodes the events of one partition worker, iteration by iteration.
 
 use super::event::{Checksum, Event};
-use super::file::{EventLogError, EventLogWriter, files};
 use super::shared::SharedLog;
-use crate::driver::{Driver, DriverConfig, OutgoingSnapshot, Replica};
-use crate::error::ServeError;
+use crate::driver::{OutgoingSnapshot, Replica};
 use katakv_codec as codec;
 use katakv_common::wire::PeerFrame;
-use katakv_core::{
-    EntryId, Input, Log, MemStore, Message, NodeId, Partition, Reply, RequestId, SnapshotData, Store, Timer,
-};
+use katakv_core::{Input, MemStore, Message, NodeId, Partition, Reply, RequestId, SnapshotData, Timer};
 use serde::Serialize;
-use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
-
-/// Reserved for the file's header and the last event.
-const LAST_BYTES: u64 = 64;
 
 /// Where and how much to record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,54 +33,13 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    fn new(shared: Option<Arc<SharedLog>>) -> Recorder {
+    pub(crate) fn new(shared: Option<Arc<SharedLog>>) -> Recorder {
         Recorder {
             buffer: Vec::new(),
             scratch: Vec::new(),
             recent_sums: Vec::new(),
             shared,
         }
-    }
-
-    /// Begins with the node as it is after recovery.
-    ///
-    /// # Errors
-    /// [`ServeError::Record`] or [`ServeError::Store`].
-    pub fn start(
-        config: &EventLogConfig,
-        node: &DriverConfig,
-        driver: &Driver,
-    ) -> Result<Recorder, ServeError> {
-        let mut used = LAST_BYTES;
-        if config.dir.exists() {
-            for file in files(&config.dir, node.id)? {
-                used += fs::metadata(&file).map_err(EventLogError::io(&file))?.len();
-            }
-        }
-        let writer = EventLogWriter::create(&config.dir, node.id)?;
-        let shared = SharedLog::new(writer, config.bytes_max.saturating_sub(used));
-        let shared = shared.map_err(EventLogError::io(&config.dir))?;
-        let mut recorder = Recorder::new(Some(Arc::new(shared)));
-        recorder.put(&Event::<Input, ()>::Started {
-            cluster: node.cluster,
-            node: node.id,
-        });
-        for partition in driver.partitions() {
-            let replica = driver.node(partition);
-            let applied = replica.applied();
-            let data = match replica.log().compacted() {
-                EntryId::ZERO => Default::default(),
-                _ => driver.stores().dump(partition).map_err(ServeError::Store)?,
-            };
-            let quarantine = replica.store().quarantined(EntryId::ZERO, usize::MAX, usize::MAX);
-            // A failed read looks like an empty quarantine.
-            if let Some(failure) = driver.stores().failure() {
-                return Err(ServeError::Store(failure));
-            }
-            let replica = replica.to_mem(MemStore::new(applied, data, quarantine), SnapshotData::clone);
-            recorder.put(&Event::<Input, _>::Recovered { partition, replica });
-        }
-        Ok(recorder)
     }
 
     /// The driver has added a replica, which has nothing yet.
@@ -198,7 +149,7 @@ impl Recorder {
         }
     }
 
-    fn put<I: Serialize, N: Serialize>(&mut self, event: &Event<I, N>) {
+    pub(crate) fn put<I: Serialize, N: Serialize>(&mut self, event: &Event<I, N>) {
         if self.shared.is_some() {
             codec::encode_into(&mut self.buffer, event);
         }

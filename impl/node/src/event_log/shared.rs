@@ -25,7 +25,7 @@ const WAITING_BYTES_MAX: usize = 64 << 20;
 const LAST_BLOCKS_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
-pub(super) struct SharedLog(Mutex<State>);
+pub(crate) struct SharedLog(Mutex<State>);
 
 #[derive(Debug)]
 struct State {
@@ -43,7 +43,7 @@ struct State {
 
 impl SharedLog {
     /// With room for `left` bytes.
-    pub(super) fn new(mut writer: EventLogWriter, left: u64) -> io::Result<SharedLog> {
+    pub(crate) fn new(mut writer: EventLogWriter, left: u64) -> io::Result<SharedLog> {
         let has_failed = Arc::<AtomicBool>::default();
         let failed = Arc::clone(&has_failed);
         let write = move |block: &[u8]| {

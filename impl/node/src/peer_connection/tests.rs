@@ -1,11 +1,7 @@
 use super::*;
 use katakv_core::{Entries, Entry, EntryId, Epoch, Index, Message, Op, Partition, Payload};
+use std::pin::pin;
 use std::task::{Context, Poll, Waker};
-use tokio::net::UnixStream;
-
-fn three_nodes() -> KnownLayout {
-    KnownLayout::new(&[std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3].into())
-}
 
 impl PeerConnection {
     /// Takes the messages that wait to be sent.
@@ -58,108 +54,4 @@ fn messages_to_a_peer_that_does_not_keep_up_are_dropped() {
     );
     send(3);
     assert_eq!(connection.take_messages().len(), 3, "there is room again");
-}
-
-/// Otherwise each burst of writes would begin the snapshots to a distant peer again.
-#[tokio::test(start_paused = true)]
-async fn a_peer_behind_a_slow_link_stays_connected() {
-    const READ_BYTES: usize = 64 << 10;
-    const PARTS: usize = 32;
-    let connection = PeerConnection::new(NodeId(1));
-    connection.set_connected(true);
-    for number in 0..PARTS as u64 {
-        let row = vec![0; READ_BYTES].into();
-        connection.send_snapshot_part(&EncodedPart::new(SnapshotFrame {
-            partition: Partition(0),
-            transfer: 1,
-            part: katakv_common::wire::SnapshotPart::Page {
-                number,
-                items: [("k".into(), row)].into_iter().collect(),
-                is_last: false,
-            },
-        }));
-    }
-    let hello = Hello::Client;
-    let (writer, mut peer) = tokio::io::duplex(READ_BYTES);
-    let reading = async {
-        let mut bytes = vec![0; READ_BYTES];
-        for _ in 0..PARTS {
-            peer.read_exact(&mut bytes).await.unwrap();
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
-    };
-    tokio::select! {
-        written = connection.write(Box::new(writer), &hello) => panic!("{written:?}"),
-        () = reading => {}
-    }
-}
-
-#[tokio::test]
-async fn a_follower_with_a_nearly_full_disk_takes_no_write_that_needs_room() {
-    let followers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
-    let hears = async |follower: usize, bytes: &'static [u8]| {
-        followers[follower]
-            .read(Box::new(bytes), &Health::default(), &three_nodes())
-            .await
-            .unwrap();
-        have_room(followers.iter())
-    };
-    assert!(hears(0, &[]).await, "both are away");
-    assert!(!hears(0, &[1]).await, "the other one is away");
-    followers[1].set_connected(true);
-    assert!(hears(0, &[]).await);
-    assert!(!hears(1, &[1]).await);
-    assert!(hears(1, &[1, 0]).await);
-    assert!(!hears(1, &[1]).await);
-    followers[1].set_connected(true);
-    assert!(hears(1, &[]).await, "it has restarted, and may have space");
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_old_connection_ends_when_the_peer_connects_again() {
-    const OLD: Duration = bounds::PEER_CONNECTION_NEW_FOR.saturating_mul(2);
-    let (connection, started) = (PeerConnection::new(NodeId(1)), Instant::now());
-    let (socket, _vanished) = UnixStream::pair().unwrap();
-    let hello = Hello::Peer {
-        cluster: ClusterId(7),
-        from: NodeId(0),
-        to: NodeId(1),
-    };
-    let peer = async {
-        for pause in [Duration::ZERO, bounds::PEER_CONNECTION_NEW_FOR / 2, OLD] {
-            sleep(pause).await;
-            connection.notify_reachable();
-        }
-    };
-    let serving = async {
-        let (reader, writer) = stream::connect(Socket::Unix(socket), None).await.unwrap();
-        let upgrade = Upgrade::fixed_at(FIRST);
-        let (health, layout) = (Health::default(), three_nodes());
-        let serving = connection.serve(
-            async { Ok((reader, writer, FIRST)) },
-            (&upgrade, &health, &layout),
-            &hello,
-        );
-        (timeout(2 * OLD, serving).await, started.elapsed())
-    };
-    let ((served, after), ()) = tokio::join!(serving, peer);
-    assert!(matches!(served, Ok(Err(ConnectionError::Replaced))), "{served:?}");
-    assert!(after >= OLD, "a new one stays");
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_pause_ends_when_the_peer_is_reachable() {
-    const PAUSE: Duration = Duration::from_secs(60);
-    let (connection, started) = (PeerConnection::new(NodeId(1)), Instant::now());
-    connection.notify_reachable();
-    connection.pause(PAUSE).await;
-    assert_eq!(started.elapsed(), Duration::ZERO, "by the clock of the test");
-    connection.pause(PAUSE).await;
-    assert!(started.elapsed() >= PAUSE, "each notification ends one pause");
-}
-
-#[test]
-fn only_a_connection_that_has_lasted_was_accepted() {
-    let longest_pause = bounds::RECONNECT_DELAY_MAX;
-    assert!(!was_accepted(longest_pause) && was_accepted(2 * longest_pause));
 }

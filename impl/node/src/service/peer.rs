@@ -1,6 +1,7 @@
 //! A peer's connection to this node: its messages go to the partition worker.
 
 use super::connection::Shared;
+use crate::peer_connection::message_bytes;
 use crate::peers::peers_of;
 use crate::snapshots::IncomingPart;
 use katakv_common::stream::WriteHalf;
@@ -8,7 +9,7 @@ use katakv_common::wire::greeting::{FIRST, FOUNDINGS, UPGRADES};
 use katakv_common::wire::health::ANSWER_FOLLOWS;
 use katakv_common::wire::limits::{self, LimitError, kib};
 use katakv_common::wire::{Introduction, NodeFrame, PeerNote, SnapshotPart, frame};
-use katakv_core::{Entry, EntryId, Message, NodeId, PARTITIONS};
+use katakv_core::{EntryId, Message, NodeId, PARTITIONS};
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;
 use katakv_net::handle::{CloseReason, ConnectionHandle};
@@ -156,16 +157,6 @@ fn snapshot_part_bytes(part: &SnapshotPart) -> usize {
             SnapshotPart::Begin { epoch_history, .. } => epoch_history.runs() * size_of::<EntryId>(),
             SnapshotPart::Page { items, .. } => items.memory_bytes(),
             SnapshotPart::Stored { .. } | SnapshotPart::Rejected => 0,
-        }
-}
-
-/// A bound on the memory that a message takes.
-pub(crate) fn message_bytes(message: &Message) -> usize {
-    const OVERHEAD: usize = 64;
-    OVERHEAD
-        + match message {
-            Message::Append { entries, .. } => entries.iter().map(Entry::bytes).sum(),
-            _ => 0,
         }
 }
 

@@ -1,7 +1,7 @@
 //! Appends to a newcomer that wait for its rate limit. To the protocol they are late messages. Its window bounds how many there are.
 
 use super::Worker;
-use crate::service::peer::message_bytes;
+use crate::peer_connection::message_bytes;
 use katakv_common::wire::PeerFrame;
 use katakv_core::{Message, NodeId, Partition};
 use std::collections::{BTreeMap, VecDeque};

@@ -2,9 +2,9 @@
 
 use super::{Command, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
-use crate::connection::Connection;
+use crate::commands::state::Connection;
+use crate::commands::topology::{Server, Shard};
 use crate::failure::Failure;
-use crate::topology::{Server, Shard};
 use katakv_core::{Bytes, Partition, SLOTS, slot_of_key};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

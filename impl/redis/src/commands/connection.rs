@@ -2,7 +2,7 @@
 
 use super::{Access, Command, Run, capitals, check_database, shown, unknown_subcommand, wrong_number};
 use crate::answer::{Answer, Protocol};
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use crate::failure::Failure;
 use katakv_client::client::{Client, EntryId, Error, Partition};
 use katakv_common::wire::AccessToken;

@@ -3,7 +3,7 @@
 use super::server::REDIS_VERSION;
 use super::{AnswerFuture, capitals, scans};
 use crate::answer::Answer;
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use katakv_core::{Bytes, Partition};
 use parking_lot::Mutex;
 use std::sync::Arc;

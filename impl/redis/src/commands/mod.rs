@@ -9,19 +9,22 @@ mod keys;
 pub(crate) mod keyspace;
 mod numbers;
 mod pattern;
+pub(crate) mod queue;
 mod replication;
 mod scans;
 pub(crate) mod scripts;
 mod server;
 mod sessions;
+pub(crate) mod state;
 mod strings;
+pub(crate) mod topology;
 mod transactions;
 
 use super::answer::Answer;
-use super::connection::Connection;
 use super::failure::Failure;
 use katakv_core::{Bytes, decimal};
 use keyspace::{Combine, Stop, View};
+use state::Connection;
 use std::pin::Pin;
 
 /// What a command on keys does. The first word is its name.

@@ -2,7 +2,7 @@
 
 use super::{AnswerFuture, Command, Run};
 use crate::answer::Answer;
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use crate::failure::Failure;
 use katakv_client::client::{AckLevel, Error};
 use katakv_core::{Bytes, REPLICAS, decimal};

@@ -4,7 +4,7 @@ use super::pattern::{literal_prefix, matches};
 use super::{Access, AnswerFuture, Command, Keys, Run, capitals};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, Combine};
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use crate::cursors::Position;
 use crate::failure::Failure;
 use crate::settings::Reads;

@@ -4,7 +4,7 @@ use super::pattern::matches;
 use super::scans::check_pattern;
 use super::{Access, Command, GROUPS, Keys, Run, all, capitals, find, unknown_subcommand};
 use crate::answer::Answer;
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use crate::failure::Failure;
 use katakv_core::Bytes;
 use katakv_platform as platform;

@@ -2,7 +2,7 @@
 
 use super::{AnswerFuture, Command, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use crate::failure::Failure;
 use crate::settings::{Reads, level_named};
 use katakv_client::client::{EntryId, Partition, Session};

@@ -3,7 +3,7 @@
 use super::{AnswerFuture, Command, Keys, Run};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, one_partition};
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use crate::failure::Failure;
 use katakv_client::client::Condition;
 use katakv_core::Bytes;

@@ -5,12 +5,15 @@ use katakv_common::Address;
 use katakv_common::placement::{Nodes, Placement};
 use katakv_common::security::Credentials;
 use katakv_common::security::authority::{self, Wanted};
+use katakv_core::{Bytes, EntryId, Partition};
 use katakv_core::{Epoch, Index, NodeId};
 use katakv_net::bounds::{MEMORY_KEPT_FOR, PLACE_KEPT_FOR};
 use katakv_net::capacity::counters::BoundCounters;
 use katakv_net::capacity::{Capacity, ConnectionBounds};
 use katakv_net::closing::Closing;
+use std::net::SocketAddr;
 use std::time::Duration;
+use tokio::time::Instant;
 
 fn handle(host: u8) -> Arc<ConnectionHandle> {
     Arc::new(ConnectionHandle::new(([10, 0, 0, host], 1).into()))

@@ -203,7 +203,14 @@ async fn run(
         let (own, credentials, inbox) = ((config.cluster, config.id), credentials.clone(), inbox.clone());
         let node = (Arc::clone(&upgrade), Arc::clone(&health), cluster.known.clone());
         move |peer: Arc<PeerConnection>, address| {
-            peer.run(address, own, credentials.clone(), node.clone(), inbox.clone())
+            katakv_node::dial::run(
+                peer,
+                address,
+                own,
+                credentials.clone(),
+                node.clone(),
+                inbox.clone(),
+            )
         }
     };
     let followed = peer_connections

@@ -1,6 +1,5 @@
 //! What must be synced before it counts, and how a replica comes back from its disk.
 //!
-//! - `sync_queue.rs`: messages and votes that are held until their records are synced
 //! - `recover.rs`, `recover_error.rs`: from the synced records to a replica that restarts
 //! - `checkpoint.rs`: a few records that replace all records before them
 //! - `quarantine.rs`: the operations of truncated entries, for questions about lost writes
@@ -9,4 +8,3 @@ pub(crate) mod checkpoint;
 pub(crate) mod quarantine;
 pub(crate) mod recover;
 pub(crate) mod recover_error;
-pub(crate) mod sync_queue;

@@ -2,10 +2,10 @@
 
 use crate::durability::checkpoint::Beginning;
 use crate::durability::quarantine::{missing_in, quarantine, truncated_after};
-use crate::durability::sync_queue::SyncQueue;
 use crate::life::doubt::Recall;
 use crate::life::promotion::promotion;
 use crate::moves::dismissal::{empty_log, empty_store};
+use crate::sync_queue::SyncQueue;
 use crate::{
     Base, Config, Effect, Entry, EntryId, EpochHistory, HardState, Index, Input, Limits, Log, Membership,
     Node, NodeId, Payload, Record, RecoverError, Role, Snapshot, Sound, Store, Tail, Timer, step,

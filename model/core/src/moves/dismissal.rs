@@ -7,8 +7,8 @@
 //! What is left is a *vacant* replica: a learner with an empty log, as after a lost disk. It keeps its epoch, and never votes. If it
 //! becomes a member again, it is promoted like any learner. A node that has never held the partition begins the same way.
 
-use crate::durability::sync_queue::SyncQueue;
 use crate::step::Step;
+use crate::sync_queue::SyncQueue;
 use crate::{
     Base, Branch, Bytes, EntryId, EpochHistory, Group, Index, Log, Members, Membership, Message, Node,
     NodeId, Recovery, Rules, Snapshot, SnapshotData, Store,

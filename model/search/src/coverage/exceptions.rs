@@ -3,7 +3,7 @@
 use super::Section;
 
 /// What does not occur, and why.
-pub(super) const ALL: &[(Section, &str, &str)] = &[
+pub(crate) const ALL: &[(Section, &str, &str)] = &[
     (
         Section::Branches,
         "ClockDuringTransfer",

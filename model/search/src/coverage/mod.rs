@@ -10,11 +10,8 @@
 pub(crate) mod faults;
 pub(crate) mod kinds;
 pub mod pairs;
-pub(crate) mod report;
 
-mod exceptions;
-
-pub use report::{Unseen, is_whole, render, unseen};
+pub(crate) mod exceptions;
 
 use katakv_core::{Branch, Effect, Index, Input, Log, Record, Rules};
 use katakv_model_lib::properties::witnesses;

@@ -7,9 +7,9 @@ use katakv_model_lib::mutants::Killer;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::properties;
 use katakv_model_search::check::Verdict;
-use katakv_model_search::coverage;
 use katakv_model_search::matrix::Matrix;
 use katakv_model_search::mutant_search::MutantResult;
+use katakv_model_search::unseen;
 use katakv_model_search::verdicts::{self, PropertyVerdict};
 
 /// The whole page.
@@ -29,7 +29,7 @@ pub(super) fn of(report: &Report) -> String {
     }
     body.extend(report.seeded_bugs.as_ref().map(seeded_bugs::section));
     if report.checked.iter().any(|checked| checked.coverage.is_some()) {
-        body += &preformatted("Coverage of the model", &coverage::render(&report.checked));
+        body += &preformatted("Coverage of the model", &unseen::render(&report.checked));
     }
     body.extend(report.texts.iter().map(|(title, text)| preformatted(title, text)));
     format!(

@@ -16,7 +16,7 @@ pub(crate) use view::{Known, Stop, Value, View};
 
 use super::{Access, Command, OnKeys};
 use crate::answer::Answer;
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{Condition, Error, Partition};

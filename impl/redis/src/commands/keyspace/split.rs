@@ -4,7 +4,7 @@
 use super::{Batches, Call, one_partition};
 use crate::answer::Answer;
 use crate::commands::Run;
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use crate::failure::Failure;
 use futures_util::future::join_all;
 use katakv_client::client::Partition;

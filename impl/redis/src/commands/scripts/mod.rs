@@ -15,7 +15,7 @@ pub(crate) use cache::Scripts;
 use super::{AnswerFuture, Command, Keys, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Stop, View};
-use crate::connection::Connection;
+use crate::commands::state::Connection;
 use crate::failure::Failure;
 use katakv_core::{Bytes, decimal};
 

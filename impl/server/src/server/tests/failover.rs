@@ -112,7 +112,7 @@ async fn answers(addr: SocketAddr) -> bool {
 #[tokio::test]
 async fn a_node_ends_when_a_task_in_the_background_panics() {
     // The node's tasks run on this thread.
-    let _log = panicking_log("katakv_node::peer_connection");
+    let _log = panicking_log("katakv_node::dial");
     let (own, peers) = (bind().await, [bind().await, bind().await]);
     let addrs = [&own, &peers[0], &peers[1]].map(|listener| listener.local_addr().unwrap());
     let data_dir = tempfile::tempdir().unwrap();

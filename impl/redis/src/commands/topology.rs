@@ -3,11 +3,11 @@
 //! A router finds the right node by itself, so it has all slots. Nodes can do the same, or each can have the slots
 //! of the partitions that it leads: then these clients send their commands to the leader at once.
 
-use super::answer::Answer;
-use super::commands::{Access, Command};
-use super::connection::Connection;
-use super::failure::Failure;
-use super::settings::Reads;
+use crate::answer::Answer;
+use crate::commands::state::Connection;
+use crate::commands::{Access, Command};
+use crate::failure::Failure;
+use crate::settings::Reads;
 use katakv_client::client::Cluster;
 use katakv_common::Address;
 use katakv_common::wire::Status;
@@ -25,19 +25,19 @@ pub struct RedisNodes {
 }
 
 /// A server that clients can ask.
-pub(super) struct Server {
+pub(crate) struct Server {
     /// Forty hexadecimal digits, as in Redis.
-    pub(super) id: String,
-    pub(super) host: String,
-    pub(super) port: u16,
+    pub(crate) id: String,
+    pub(crate) host: String,
+    pub(crate) port: u16,
     /// Whether it has answered just now.
-    pub(super) is_up: bool,
+    pub(crate) is_up: bool,
 }
 
 /// Some slots, and who has them: the leader, then the others.
-pub(super) struct Shard {
-    pub(super) slots: Range<u16>,
-    pub(super) servers: Vec<Server>,
+pub(crate) struct Shard {
+    pub(crate) slots: Range<u16>,
+    pub(crate) servers: Vec<Server>,
 }
 
 impl RedisNodes {
@@ -81,7 +81,7 @@ impl RedisNodes {
 
 impl Connection {
     /// Sends clients of Redis Cluster to the leader, if each node has its own slots.
-    pub(super) fn moved(&self, command: &Command, words: &[Bytes]) -> Option<Failure> {
+    pub(crate) fn moved(&self, command: &Command, words: &[Bytes]) -> Option<Failure> {
         let nodes = self.gateway.nodes.as_ref()?;
         let mut keys = command.keys.among(words);
         let first = keys.next()?;
@@ -94,7 +94,7 @@ impl Connection {
             .then(|| Failure::new("MOVED", format_args!("{} {host}:{port}", slot_of_key(first))))
     }
 
-    pub(super) fn reads_anywhere(&mut self, anywhere: bool) -> Result<Answer, Failure> {
+    pub(crate) fn reads_anywhere(&mut self, anywhere: bool) -> Result<Answer, Failure> {
         self.reads_anywhere = anywhere;
         self.reads = if anywhere {
             Reads::Session
@@ -105,7 +105,7 @@ impl Connection {
     }
 
     /// Whether clients have to follow `MOVED`, in the words of Redis.
-    pub(super) fn mode(&self) -> &'static str {
+    pub(crate) fn mode(&self) -> &'static str {
         if self.gateway.nodes.is_some() {
             "cluster"
         } else {
@@ -114,7 +114,7 @@ impl Connection {
     }
 
     /// The partitions whose keys this server lists and counts. Clients of Redis Cluster add up what all masters say.
-    pub(super) async fn own_partitions(&self) -> Result<VecDeque<Partition>, Failure> {
+    pub(crate) async fn own_partitions(&self) -> Result<VecDeque<Partition>, Failure> {
         let Some(nodes) = &self.gateway.nodes else {
             return Ok(Partition::all().collect());
         };
@@ -126,7 +126,7 @@ impl Connection {
     }
 
     /// How this server is called in Redis Cluster.
-    pub(super) fn id(&self) -> String {
+    pub(crate) fn id(&self) -> String {
         let gateway = &self.gateway;
         gateway
             .nodes
@@ -135,7 +135,7 @@ impl Connection {
     }
 
     /// `status` is what the nodes say of themselves, by their ids.
-    pub(super) fn shards(&self, status: &[Option<Status>]) -> Vec<Shard> {
+    pub(crate) fn shards(&self, status: &[Option<Status>]) -> Vec<Shard> {
         let gateway = &self.gateway;
         let Some(nodes) = &gateway.nodes else {
             let own = Server {

@@ -1,7 +1,7 @@
 //! What has occurred in which scope, and what has not.
 
-use super::{Section, Seen, exceptions};
 use crate::check::ScopeReport;
+use crate::coverage::{Section, Seen, exceptions};
 use crate::matrix::letter;
 use katakv_model_lib::{ScopeSet, scopes};
 use std::fmt::Write;

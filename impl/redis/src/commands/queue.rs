@@ -1,9 +1,9 @@
 //! The commands between MULTI and EXEC.
 
-use super::answer::Answer;
-use super::failure::Failure;
-use super::request::bytes_of;
+use crate::answer::Answer;
 use crate::commands::keyspace::Call;
+use crate::failure::Failure;
+use crate::request::bytes_of;
 use katakv_net::capacity::budget::Share;
 
 /// How many commands a transaction may have, and how many bytes they may have together. They fit into a
@@ -13,10 +13,10 @@ const CALLS_BYTES_MAX: usize = katakv_core::limits::TRANSACTION_BYTES_MAX;
 
 /// The commands of a transaction.
 #[derive(Debug, Default)]
-pub(super) struct Queue {
-    pub(super) calls: Vec<Call>,
+pub(crate) struct Queue {
+    pub(crate) calls: Vec<Call>,
     /// One of them was wrong, so none will be executed.
-    pub(super) is_invalid: bool,
+    pub(crate) is_invalid: bool,
     /// What they take.
     memory: Vec<Share>,
     bytes: usize,
@@ -25,7 +25,7 @@ pub(super) struct Queue {
 impl Queue {
     /// Adds a command, and the memory that it takes until the transaction ends. The commands may be for so many
     /// `partitions`.
-    pub(super) fn push(
+    pub(crate) fn push(
         &mut self,
         call: Call,
         memory: Option<Share>,

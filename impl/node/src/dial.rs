@@ -1,0 +1,205 @@
+//! Connects to a peer, again and again, and sends what its [`PeerConnection`] has queued.
+
+use super::bounds;
+use super::health::Health;
+use super::inbox::Inbox;
+use super::upgrade::Upgrade;
+use crate::peer_connection::PeerConnection;
+use katakv_common::Address;
+use katakv_common::placement::KnownLayout;
+use katakv_common::security::{Credentials, Holder};
+use katakv_common::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
+use katakv_common::wire::greeting::{FIRST, Greeting, UPGRADES};
+use katakv_common::wire::health::{self, HealthAnswer};
+use katakv_common::wire::{ClusterId, Hello, LAYOUT_FOLLOWS, frame};
+use katakv_core::{NodeId, WireVersion};
+use katakv_net as net;
+use katakv_net::error::ConnectionError;
+use katakv_platform as platform;
+use katakv_platform::wait::{self, seldom};
+use rand::Rng;
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::time::{Instant, sleep, timeout};
+
+/// How much memory a buffer keeps between two writes.
+const BUFFER_KEPT_BYTES: usize = 1 << 20;
+
+/// Connects and sends for ever. After a failure it connects again, after longer and longer pauses.
+pub async fn run(
+    connection: Arc<PeerConnection>,
+    addr: Address,
+    (cluster, own): (ClusterId, NodeId),
+    credentials: Option<Credentials>,
+    (upgrade, health, layout): (Arc<Upgrade>, Arc<Health>, KnownLayout),
+    inbox: Inbox,
+) {
+    let security = credentials.map(|credentials| (credentials, Holder::Node(connection.peer)));
+    let hello = Hello::Peer {
+        cluster,
+        from: own,
+        to: connection.peer,
+    };
+    let lookup = Lookup::default();
+    let mut pause = bounds::RECONNECT_DELAY_MIN;
+    loop {
+        let connect = || Socket::connect(&addr, &lookup, bounds::CONNECT_TIMEOUT);
+        match connect().await {
+            Ok(socket) => {
+                tracing::info!(peer = %connection.peer, %addr, "connected");
+                let started = Instant::now();
+                connection.set_connected(true);
+                inbox.connected(connection.peer);
+                let ended = serve(
+                    &connection,
+                    open(socket, connect, security.as_ref(), &upgrade),
+                    (&upgrade, &health, &layout),
+                    &hello,
+                )
+                .await;
+                connection.set_connected(false);
+                let reason = ended.err().map(tracing::field::display);
+                tracing::info!(peer = %connection.peer, %addr, reason, "disconnected");
+                if was_accepted(started.elapsed()) {
+                    pause = bounds::RECONNECT_DELAY_MIN;
+                }
+            }
+            // Once, and not at first: the peer may be starting, too.
+            Err(error) if pause < bounds::RECONNECT_DELAY_MAX && pause * 2 >= bounds::RECONNECT_DELAY_MAX => {
+                tracing::warn!(peer = %connection.peer, %addr, %error, "cannot connect, and keeps trying");
+            }
+            Err(_) => {}
+        }
+        let jittered = pause.mul_f64(platform::rng().random_range(0.5..1.0));
+        wait_for_peer(&connection, jittered).await;
+        pause = (pause * 2).min(bounds::RECONNECT_DELAY_MAX);
+    }
+}
+
+/// Waits before the next attempt to connect, or until the peer is reachable.
+async fn wait_for_peer(connection: &PeerConnection, pause: Duration) {
+    let _ = timeout(pause, connection.reachable.notified()).await;
+}
+
+/// Sends until the connection ends.
+async fn serve(
+    connection: &PeerConnection,
+    open: impl Future<Output = Result<Opened, ConnectionError>>,
+    (upgrade, health, layout): (&Upgrade, &Health, &KnownLayout),
+    hello: &Hello,
+) -> Result<(), ConnectionError> {
+    let (reader, writer, version) = open.await?;
+    tracing::debug!(peer = %connection.peer, %version, "agreed on a version");
+    connection.agreed(version);
+    health.standing.introduce_to(connection);
+    connection.send_layout();
+    connection.ask(health.question());
+    tokio::select! {
+        biased;
+        written = write(connection, writer, hello) => written,
+        read = seldom(read(connection, reader, health, layout)) => read,
+        () = seldom(peer_restarted(connection)) => Err(ConnectionError::Replaced),
+        () = seldom(upgrade.outgrows(version)) => Ok(()),
+    }
+}
+
+/// Resolves when the peer connects to this node again. Then it has restarted, or the network was down. After a
+/// power failure the system would notice that only up to a minute later. A new connection stays: the peer may
+/// connect because of it.
+async fn peer_restarted(connection: &PeerConnection) {
+    sleep(bounds::PEER_CONNECTION_NEW_FOR).await;
+    // What was notified until now does not count.
+    wait_for_peer(connection, Duration::ZERO).await;
+    connection.reachable.notified().await;
+}
+
+/// All that the peer says on this connection is how it is, or that this node is removed. Resolves when the peer closes.
+async fn read(
+    connection: &PeerConnection,
+    reader: ReadHalf,
+    health: &Health,
+    layout: &KnownLayout,
+) -> Result<(), ConnectionError> {
+    let (mut reader, mut byte) = (BufReader::with_capacity(health::BYTES_MAX, reader), [0]);
+    while reader.read(&mut byte).await? > 0 {
+        if byte == [LAYOUT_FOLLOWS] {
+            if let Some(frame) = frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
+                layout.merge(&frame.decode_as(UPGRADES)?);
+            }
+        } else if byte != [health::ANSWER_FOLLOWS] {
+            connection.has_low_disk.store(byte != [0], Ordering::Relaxed);
+        } else if let Some(frame) = frame::read_any(&mut reader, health::BYTES_MAX).await? {
+            let answer: HealthAnswer = frame.decode_as(UPGRADES)?;
+            health
+                .clock
+                .hear(connection.peer, answer.question.asked_ms, answer.unix_ms);
+            connection.answered(answer);
+        }
+    }
+    Ok(())
+}
+
+async fn write(
+    connection: &PeerConnection,
+    mut writer: WriteHalf,
+    hello: &Hello,
+) -> Result<(), ConnectionError> {
+    let mut buffer = Vec::new();
+    frame::encode(&mut buffer, hello);
+    loop {
+        // Each part has this time: over a slow link, all that waits may take longer.
+        for part in buffer.chunks(net::exchange::WRITE_BYTES) {
+            wait::timeout(net::bounds::WRITE_TIMEOUT, pin!(writer.write_all(part)))
+                .await
+                .map_err(|_| ConnectionError::WriteTimeout)??;
+        }
+        buffer.clear();
+        buffer.shrink_to(BUFFER_KEPT_BYTES);
+        connection.take_frames(&mut buffer).await;
+    }
+}
+
+/// A connection to a peer, and its version.
+type Opened = (ReadHalf, WriteHalf, WireVersion);
+
+/// Agrees on a version with the peer at the other end of `socket`. 0.1.0 closes a connection that begins with a
+/// greeting. So if the peer does that, and this node may still use that version, it connects `again`.
+async fn open<F: Future<Output = io::Result<Socket>>>(
+    socket: Socket,
+    again: impl FnOnce() -> F,
+    security: Option<&(Credentials, Holder)>,
+    upgrade: &Upgrade,
+) -> Result<Opened, ConnectionError> {
+    let secure =
+        |socket| async move { timeout(bounds::CONNECT_TIMEOUT, stream::connect(socket, security)).await? };
+    let (mut reader, mut writer) = secure(socket).await?;
+    let own = upgrade.greeting();
+    let greeted = timeout(net::bounds::HELLO_TIMEOUT, own.exchange(&mut reader, &mut writer)).await;
+    match greeted.map_err(|_| ConnectionError::HelloTimeout)?? {
+        Some(other) => Ok((reader, writer, own.agree(other)?)),
+        None if own.speaks.oldest == FIRST => {
+            let (reader, writer) = secure(again().await?).await?;
+            Ok((reader, writer, FIRST))
+        }
+        None => {
+            let why = format!(
+                "it did not greet: it is stopping, or {}",
+                own.mismatch(Greeting::SILENT)
+            );
+            Err(io::Error::other(why).into())
+        }
+    }
+}
+
+/// Whether the peer has accepted a connection that has lasted so long. If it closes at once, it refuses this node, and
+/// the pauses stay long.
+fn was_accepted(lasted: Duration) -> bool {
+    lasted > bounds::RECONNECT_DELAY_MAX
+}
+
+#[cfg(test)]
+mod tests;

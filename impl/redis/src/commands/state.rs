@@ -1,0 +1,170 @@
+//! What a connection remembers for the next command. Commands read and change it.
+
+use super::queue::Queue;
+use crate::Gateway;
+use crate::answer::Protocol;
+use crate::commands::keyspace::READS_MAX;
+use crate::failure::Failure;
+use crate::settings::Reads;
+use katakv_client::client::{AckLevel, Client, Condition, EntryId, Error, Partition, Session};
+use katakv_common::wire::AccessToken;
+use katakv_core::{Bytes, LostRange};
+use katakv_net::capacity::budget::Share;
+use katakv_net::handle::ConnectionHandle;
+use std::collections::BTreeMap;
+use std::mem;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// What a connection remembers.
+pub(crate) struct Connection {
+    pub(crate) gateway: Arc<Gateway>,
+    pub(crate) handle: Arc<ConnectionHandle>,
+    /// Its share of the connections that this process may have.
+    pub(crate) place: Arc<Share>,
+    /// The address that the client has connected to.
+    pub(crate) own_address: SocketAddr,
+    /// The name by which it has asked for this host, with TLS.
+    pub(crate) own_name: Option<String>,
+    /// Sends requests with the client's access token.
+    pub(crate) client: Client,
+    pub(crate) session: Session,
+    /// When its access token was last checked. `None` before it has shown a valid one.
+    pub(crate) token_checked: Option<Instant>,
+    pub(crate) protocol: Protocol,
+    pub(crate) name: Bytes,
+    /// When writes are acknowledged.
+    pub(crate) level: AckLevel,
+    pub(crate) reads: Reads,
+    /// How many reads of a pipeline are tried at the same time: fewer after they had to be repeated.
+    pub(crate) reads_together: usize,
+    /// The last write in each partition.
+    pub(crate) written: BTreeMap<Partition, EntryId>,
+    /// The versions that keys had when they were watched.
+    pub(crate) watched: Vec<Condition>,
+    /// After MULTI: the commands until EXEC.
+    pub(crate) queue: Option<Queue>,
+    /// The memory of the reply.
+    pub(crate) reply_memory: Vec<Share>,
+    /// Whether the client has yet to read earlier replies.
+    pub(crate) has_unread: bool,
+    /// Reads are answered here, even if another node leads the partition.
+    pub(crate) reads_anywhere: bool,
+    /// It ends when its answers are sent: the client has sent `QUIT`, or its access token has been revoked.
+    pub(crate) quits: bool,
+}
+
+impl Connection {
+    pub(crate) fn new(
+        gateway: Arc<Gateway>,
+        handle: Arc<ConnectionHandle>,
+        own_address: SocketAddr,
+        place: Arc<Share>,
+    ) -> Connection {
+        Connection {
+            client: gateway.client.clone(),
+            level: gateway.settings.level,
+            reads: gateway.settings.reads,
+            reads_together: READS_MAX,
+            gateway,
+            handle,
+            place,
+            own_address,
+            own_name: None,
+            session: Session::default(),
+            token_checked: None,
+            protocol: Protocol::default(),
+            name: Bytes::default(),
+            written: BTreeMap::new(),
+            watched: Vec::new(),
+            queue: None,
+            reply_memory: Vec::new(),
+            has_unread: false,
+            reads_anywhere: false,
+            quits: false,
+        }
+    }
+
+    /// A copy that can execute commands at the same time, in the same session.
+    pub(crate) fn fork(&self) -> Connection {
+        Connection {
+            client: self.client.clone(),
+            session: self.session.clone(),
+            written: self.written.clone(),
+            level: self.level,
+            reads: self.reads,
+            has_unread: self.has_unread,
+            ..self.fresh()
+        }
+    }
+
+    /// Forgets everything that the client has said and seen.
+    pub(crate) fn reset(&mut self) {
+        *self = Connection {
+            reply_memory: mem::take(&mut self.reply_memory),
+            own_name: self.own_name.take(),
+            ..self.fresh()
+        };
+    }
+
+    /// The same connection as it was at first.
+    fn fresh(&self) -> Connection {
+        let (gateway, handle) = (Arc::clone(&self.gateway), Arc::clone(&self.handle));
+        Connection::new(gateway, handle, self.own_address, Arc::clone(&self.place))
+    }
+
+    /// Whether a new connection would do something else. Libraries connect again in silence, so this one is not closed
+    /// when it is idle.
+    pub(crate) fn has_something_to_lose(&self) -> bool {
+        let (settings, session) = (&self.gateway.settings, &self.session);
+        (self.level, self.reads) != (settings.level, settings.reads)
+            || (self.level == AckLevel::Leader || self.reads == Reads::Session)
+                && *session != Session::default()
+            || self.queue.is_some()
+            || !self.watched.is_empty()
+    }
+
+    /// Takes memory for a part of the reply, until the client has read it.
+    pub(crate) fn take_reply_memory(&mut self, bytes: usize) -> Result<(), Failure> {
+        if bytes > 0 {
+            let capacity = &self.gateway.capacity;
+            let memory = capacity.unread_replies.take(&self.handle, bytes);
+            let none = || Failure::error("no memory for the reply: too many wait to be read. Try again");
+            let memory = memory.ok_or_else(none)?;
+            if !self.has_unread {
+                // It waits for this process, and not the other way round.
+                memory.keep();
+            }
+            self.reply_memory.push(memory);
+        }
+        Ok(())
+    }
+
+    /// Whether the client has to show an access token before it may do anything else.
+    pub(crate) fn must_authenticate(&self) -> bool {
+        self.gateway.credentials.is_some() && self.token_checked.is_none()
+    }
+
+    /// Sends further requests with this access token.
+    pub(crate) fn authenticate(&mut self, token: AccessToken) {
+        self.client = self.gateway.client.with_token(token);
+        self.token_checked = Some(Instant::now());
+    }
+
+    /// What to answer if an operation failed. The client learns of a loss once: the session goes on
+    /// without what is lost.
+    pub(crate) fn failed(&mut self, error: Error) -> Failure {
+        if let Error::Lost { partition, range } = &error {
+            self.forget(*partition, range);
+        }
+        error.into()
+    }
+
+    /// The client learns that this is lost.
+    pub(crate) fn forget(&mut self, partition: Partition, range: &LostRange) {
+        self.session.forget(partition, range);
+        self.written
+            .retain(|of, at| *of != partition || !range.contains(*at));
+    }
+}

@@ -1,0 +1,87 @@
+//! What a search of one scope has found.
+
+use crate::coverage;
+use crate::random_walks::Walks;
+use crate::recoverability::Recoverability;
+use katakv_model_lib::{Scope, Trace};
+use katakv_model_proof::refinement;
+
+/// The result for one scope.
+pub struct ScopeReport {
+    /// The scope.
+    pub scope: Scope,
+    /// States generated, repetitions included.
+    pub states: usize,
+    /// Unique states: up to renaming, if the scope says so.
+    pub unique: usize,
+    /// Unique states that were not expanded, because the search ended early.
+    pub left: usize,
+    /// The longest path.
+    pub depth: usize,
+    /// How long it took.
+    pub seconds: f64,
+    /// The highest resident memory of the process.
+    pub memory_mib: u64,
+    /// Whether every state of the scope was seen.
+    pub exhausted: bool,
+    /// The random walks, if the scope is too large for an exhaustive search.
+    pub walks: Option<Walks>,
+    /// The properties that are violated somewhere.
+    pub violated: Vec<&'static str>,
+    /// The properties whose subject has occurred. The others say nothing in this scope.
+    pub exercised: Vec<&'static str>,
+    /// The witnesses that the scope must show and did not.
+    pub missing: Vec<&'static str>,
+    /// The witnesses that were looked for and seen.
+    pub shown: Vec<&'static str>,
+    /// From which states the replicas can recover, in the scopes that ask for it.
+    pub recovery: Option<Recoverability>,
+    /// What was covered, if that was asked for.
+    pub coverage: Option<coverage::Seen>,
+    /// A path to a violation, if there is one: the shortest that is known.
+    pub counterexample: Option<Trace>,
+}
+
+impl ScopeReport {
+    /// Whether every state was seen, every property holds, and no witness is missing.
+    pub fn passes(&self) -> bool {
+        self.verdict() == Verdict::Holds
+    }
+
+    /// The result in one word.
+    pub fn verdict(&self) -> Verdict {
+        let is_stuck = self.recovery.as_ref().is_some_and(|recovery| recovery.stuck > 0);
+        if !self.violated.is_empty() || is_stuck || (self.exhausted && !self.missing.is_empty()) {
+            Verdict::Fails
+        } else if self.exhausted {
+            Verdict::Holds
+        } else {
+            Verdict::NotExhausted
+        }
+    }
+
+    /// How many edges were checked against the proved protocol, if all refine it. Those that lose a disk are among them,
+    /// although the proof says nothing about these.
+    pub fn refined_edges(&self) -> usize {
+        let holds = self.exercised.contains(&refinement::NAME) && !self.violated.contains(&refinement::NAME);
+        if holds { self.states.saturating_sub(1) } else { 0 }
+    }
+
+    /// The probability that two unique states had the same 64-bit fingerprint, so that the search missed one
+    /// of them: the birthday bound.
+    pub fn collision_probability(&self) -> f64 {
+        let unique = self.unique as f64;
+        unique * unique / 2.0 / 2f64.powi(64)
+    }
+}
+
+/// The result for a scope in one word. The worst one counts for several scopes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verdict {
+    /// Every property holds in every state, and no witness is missing.
+    Holds,
+    /// Nothing was found, but not every state was seen.
+    NotExhausted,
+    /// A property is violated, a state is stuck, or a witness is missing although every state was seen.
+    Fails,
+}
