@@ -2,13 +2,11 @@
 //! clients.
 
 use super::Worker;
-use super::scans::Page;
-use crate::bounds;
 use crate::driver::Output;
 use crate::error::ServeError;
 use crate::metrics::Kind;
 use katakv_common::wire::PeerFrame;
-use katakv_core::{NodeId, Refusal, Reply, RequestId};
+use katakv_core::{NodeId, Reply, RequestId};
 use std::collections::BTreeMap;
 use std::mem;
 use tokio::time::Instant;
@@ -34,16 +32,7 @@ impl Worker {
                     snapshots.push(outgoing);
                 }
                 Output::Reply { request, reply } => self.reply(request, reply),
-                Output::Page { request, at, view } => {
-                    let worker = self.index;
-                    // It fails only while the node ends.
-                    let _ = self.scans.send(Page {
-                        worker,
-                        request,
-                        at,
-                        view,
-                    });
-                }
+                Output::Page { request, at, view } => self.scans.read(request, at, view),
                 Output::Arm { partition, timer } => {
                     self.timers.arm(&self.driver, &self.health, partition, timer, now);
                     self.recorder.armed(partition, timer);
@@ -62,7 +51,7 @@ impl Worker {
         self.recorder.effects_executed();
         for (to, mut frames) in frames {
             frames.retain(|frame| self.repeated_acks.must_send(frame.partition, &frame.message, now));
-            let frames = self.hold_limited(to, frames);
+            let frames = self.moves.held.hold_limited(&self.driver, to, frames);
             // A member may be a node that was removed, or of which this one has yet to hear.
             if let Some(connection) = self.peer_connections.get(to).filter(|_| !frames.is_empty()) {
                 connection.send(frames.into_iter());
@@ -76,26 +65,10 @@ impl Worker {
 
     /// Replies to a client, or defers the request if it may wait for a better reply.
     pub(super) fn reply(&mut self, id: RequestId, reply: Reply) {
-        let pending = self.pending.get_mut(&id).expect("each request gets one reply");
-        let is_early = match &reply {
-            // A learner answers no reads, however far it gets.
-            Reply::Refused(Refusal::NotCaughtUp { .. }) => pending
-                .deferrable
-                .as_ref()
-                .is_some_and(|read| self.driver.node(read.partition()).membership().is_voter()),
-            Reply::NotYet { .. } => true,
-            _ => false,
-        };
-        if is_early
-            && self.deferred.len() < bounds::DEFERRED_MAX / self.workers
-            && let Some(deferrable) = &pending.deferrable
-        {
-            pending.was_deferred = true;
-            self.deferred.insert(id, deferrable.clone());
+        let Some(mut pending) = self.requests.answer(id, &reply, &self.driver) else {
             return self.recorder.deferred(id);
-        }
+        };
         self.recorder.replied(id, &reply);
-        let mut pending = self.pending.remove(&id).expect("it was there just now");
         let took = pending.since.elapsed();
         self.metrics.answered(pending.kind, took);
         if pending.was_deferred && pending.kind == Kind::Read {

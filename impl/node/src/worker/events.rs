@@ -1,7 +1,8 @@
 //! Handles one event after the other: each becomes an input of the driver, or a reply.
 
+use super::Worker;
+use super::requests::PendingRequest;
 use super::ttl::stamp_ttls;
-use super::{PendingRequest, Worker};
 use crate::bounds;
 use crate::driver::HandleError;
 use crate::error::ServeError;
@@ -13,8 +14,7 @@ use crate::worker::deferred::DeferredRequest;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_common::wire::{ClientReply, ClientRequest, PeerFrame};
 use katakv_core::{
-    Bytes, EntryId, Input, Log, Message, NodeId, Partition, Refusal, Request, RequestBody, RequestId,
-    SnapshotData, Violation,
+    Bytes, EntryId, Input, Log, Message, NodeId, Partition, Refusal, RequestBody, SnapshotData, Violation,
 };
 use katakv_net::handle::{CloseReason, ConnectionHandle};
 use katakv_platform::Mechanism;
@@ -66,8 +66,8 @@ impl Worker {
                 Ok(())
             }
             Event::Page { request, reply } => {
-                if let Some(pending) = self.pending.get(&request) {
-                    self.open_scans[usize::from(pending.partition.0)] -= 1;
+                if let Some(partition) = self.requests.partition_of(request) {
+                    self.scans.closed(partition);
                 }
                 self.reply(request, reply);
                 Ok(())
@@ -216,8 +216,6 @@ impl Worker {
         if kind == Kind::Write {
             self.log_spans.push(partition, reply_slot.span.as_parent());
         }
-        self.last_request = RequestId(self.last_request.0 + self.workers as u64);
-        let id = self.last_request;
         let pending = PendingRequest {
             partition,
             reply_slot,
@@ -226,8 +224,7 @@ impl Worker {
             since,
             was_deferred: false,
         };
-        self.pending.insert(id, pending);
-        self.batches.push(partition, Request { id, body });
+        self.requests.add(pending, body);
     }
 
     /// Whether the replica has about what its leader has. A sick one lags, and one without a leader may be cut off.

@@ -1,35 +1,53 @@
 //! Appends to a newcomer that wait for its rate limit. To the protocol they are late messages. Its window bounds how many there are.
 
-use super::Worker;
+use crate::driver::Driver;
 use crate::peer_connection::message_bytes;
+use crate::peers::Peers;
+use crate::rates::Rates;
 use katakv_common::wire::PeerFrame;
 use katakv_core::{Message, NodeId, Partition};
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use tokio::time::Instant;
 
-/// By partition and newcomer, in order.
-pub(super) type HeldAppends = BTreeMap<(Partition, NodeId), VecDeque<PeerFrame>>;
+#[derive(Debug)]
+pub(super) struct HeldAppends {
+    /// Shared with the other workers, and with the transfers of snapshots.
+    pub(super) rates: Arc<Rates>,
+    /// By partition and newcomer, in order.
+    frames: BTreeMap<(Partition, NodeId), VecDeque<PeerFrame>>,
+}
 
-impl Worker {
-    /// Whether `frame` has entries from before the move that brings its partition to `to`.
-    fn is_limited(&self, to: NodeId, frame: &PeerFrame) -> bool {
-        let Some(group) = self.driver.node(frame.partition).group() else {
-            return false;
-        };
-        let catches_up = group.members.contains(to) && !group.members.counts(to);
-        catches_up
-            && matches!(&frame.message, Message::Append { prev, entries, .. } if !entries.is_empty() && prev.index.next() < group.at)
+/// Whether `frame` has entries from before the move that brings its partition to `to`.
+fn is_limited(driver: &Driver, to: NodeId, frame: &PeerFrame) -> bool {
+    let Some(group) = driver.node(frame.partition).group() else {
+        return false;
+    };
+    let catches_up = group.members.contains(to) && !group.members.counts(to);
+    catches_up
+        && matches!(&frame.message, Message::Append { prev, entries, .. } if !entries.is_empty() && prev.index.next() < group.at)
+}
+
+impl HeldAppends {
+    pub(super) fn new(rates: Arc<Rates>) -> HeldAppends {
+        let frames = BTreeMap::new();
+        HeldAppends { rates, frames }
     }
 
     /// Holds the frames that have to wait, and those of the same partition behind them. Returns the others.
-    pub(super) fn hold_limited(&mut self, to: NodeId, mut frames: Vec<PeerFrame>) -> Vec<PeerFrame> {
-        if self.held_appends.is_empty() && !frames.iter().any(|frame| self.is_limited(to, frame)) {
+    pub(super) fn hold_limited(
+        &mut self,
+        driver: &Driver,
+        to: NodeId,
+        mut frames: Vec<PeerFrame>,
+    ) -> Vec<PeerFrame> {
+        if self.frames.is_empty() && !frames.iter().any(|frame| is_limited(driver, to, frame)) {
             return frames;
         }
         for frame in std::mem::take(&mut frames) {
-            match self.held_appends.contains_key(&(frame.partition, to)) || self.is_limited(to, &frame) {
+            match self.frames.contains_key(&(frame.partition, to)) || is_limited(driver, to, &frame) {
                 true => self
-                    .held_appends
+                    .frames
                     .entry((frame.partition, to))
                     .or_default()
                     .push_back(frame),
@@ -40,31 +58,29 @@ impl Worker {
     }
 
     /// Sends those whose time has come.
-    pub(super) fn send_held_appends(&mut self) {
+    pub(super) fn send(&mut self, driver: &Driver, peers: &Peers) {
         let has_ended =
-            |partition| self.driver.has(partition) && self.driver.node(partition).members().moving.is_none();
+            |partition| driver.has(partition) && driver.node(partition).members().moving.is_none();
         self.rates.end(has_ended);
-        for ((partition, to), mut held) in std::mem::take(&mut self.held_appends) {
+        for ((partition, to), mut held) in std::mem::take(&mut self.frames) {
             while let Some(frame) = held.pop_front_if(|_| self.rates.waits_until(partition, to).is_none()) {
-                if self.is_limited(to, &frame) {
+                if is_limited(driver, to, &frame) {
                     self.rates.sent(partition, to, message_bytes(&frame.message));
                 }
-                self.peer_connections
-                    .get(to)
-                    .inspect(|peer| peer.send([frame].into_iter()));
+                peers.get(to).inspect(|peer| peer.send([frame].into_iter()));
             }
             if !held.is_empty() {
-                self.held_appends.insert((partition, to), held);
+                self.frames.insert((partition, to), held);
             }
         }
     }
 
-    pub(super) fn next_held_append(&self) -> Option<Instant> {
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
         let next = |(partition, to): &(Partition, NodeId)| {
             self.rates
                 .waits_until(*partition, *to)
                 .unwrap_or_else(Instant::now)
         };
-        self.held_appends.keys().map(next).min()
+        self.frames.keys().map(next).min()
     }
 }

@@ -5,7 +5,7 @@
 //! node, the more operations share a step, a sync and a system call.
 //!
 //! # The way of a PUT
-//! 1. `events.rs` puts the request into the batch of its partition (`batches.rs`).
+//! 1. `events.rs` gives the request to `requests.rs`, which puts it into the batch of its partition (`batches.rs`).
 //! 2. The driver's `step` appends the entry to the replica's log. `effects.rs` sends the record to the WAL,
 //!    and the entry to the followers.
 //! 3. The WAL reports the sync, and the followers acknowledge: both are events of later iterations. When
@@ -35,6 +35,7 @@ mod leaders;
 mod lives;
 mod moves;
 mod repeated_acks;
+mod requests;
 mod scans;
 mod spans;
 mod start;
@@ -53,58 +54,45 @@ use super::error::ServeError;
 use super::event_log::Recorder;
 use super::health::Health;
 use super::inbox::Event;
-use super::metrics::{Kind, Metrics};
+use super::metrics::Metrics;
 use super::peers::Peers;
-use super::rates::Rates;
-use super::reply_slot::ReplySlot;
 use super::snapshots::{ActiveTransfers, SnapshotChannels};
 use backpressure::Backpressure;
 use balance::Balance;
-use batches::Batches;
 use compaction::CompactionProgress;
-use deferred::{DeferredRequest, DeferredRequests};
 use idle::PacedTimers;
-use katakv_core::{Input, PARTITIONS, Partition, Refusal, Request, RequestId, Role};
+use katakv_core::{Input, Partition, Request, Role};
 use katakv_storage::wal::WalHandle;
 use leaders::Leaders;
 use repeated_acks::RepeatedAcks;
 use spans::LogSpans;
-use std::collections::BTreeMap;
 use std::future::ready;
 use std::ops::ControlFlow;
 use std::pin::Pin;
 use std::sync::Arc;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep};
 
 struct Worker {
     /// Its number among the node's workers.
     index: usize,
-    /// How many workers there are. No two of them use the same request id: theirs are so far apart.
-    workers: usize,
     snapshots: SnapshotChannels,
     active_transfers: Arc<ActiveTransfers>,
-    /// The pages of scans to read.
-    scans: UnboundedSender<scans::Page>,
-    /// By partition: how many of them are not read yet.
-    open_scans: [usize; PARTITIONS as usize],
+    requests: requests::Requests,
+    scans: scans::Scans,
     driver: Driver,
     wal: Arc<WalHandle>,
     events: UnboundedReceiver<Event>,
     peer_connections: Peers,
     moves: moves::Moves,
-    rates: Arc<Rates>,
-    held_appends: held_appends::HeldAppends,
     repeated_acks: RepeatedAcks,
     timers: PacedTimers,
     lives: lives::Lives,
     /// Wakes the worker at the next deadline. It stays registered: a new timer for each iteration would wake
     /// the runtime each time.
     alarm: Pin<Box<Sleep>>,
-    batches: Batches,
     log_spans: LogSpans,
-    deferred: DeferredRequests,
     leaders: Leaders,
     balance: Balance,
     compaction: CompactionProgress,
@@ -112,29 +100,13 @@ struct Worker {
     health: Arc<Health>,
     /// How many keys of a partition may have a TTL.
     ttl_keys_max: usize,
-    /// Requests without a reply.
-    pending: BTreeMap<RequestId, PendingRequest>,
     backpressure: Backpressure,
-    last_request: RequestId,
     /// Set while the node transfers its leadership; dropped when this worker leads nothing.
     stopping: Option<Arc<oneshot::Sender<()>>>,
     /// What the driver has returned since the last effects were executed.
     outputs: Vec<Output>,
-    /// The partition whose requests come first: the one after that which has had too many replies.
-    first: Partition,
     recorder: Recorder,
     metrics: Arc<Metrics>,
-}
-
-/// A request without a reply.
-struct PendingRequest {
-    partition: Partition,
-    reply_slot: ReplySlot,
-    /// The request, if it may be deferred.
-    deferrable: Option<DeferredRequest>,
-    kind: Kind,
-    since: Instant,
-    was_deferred: bool,
 }
 
 impl Worker {
@@ -179,7 +151,7 @@ impl Worker {
         self.hand_over_if_sick()?;
         self.balance_leaders()?;
         self.execute_effects()?;
-        self.send_held_appends();
+        self.moves.held.send(&self.driver, &self.peer_connections);
         self.publish_groups();
         self.timers.end_idleness(&self.driver);
         self.backpressure.release_applied(&self.driver);
@@ -199,10 +171,10 @@ impl Worker {
     async fn wait_for_events(&mut self, events: &mut Vec<Event>) {
         let deadlines = [
             self.timers.next(),
-            self.deferred.next_deadline(),
+            self.requests.next_deadline(),
             self.next_clock_check(),
             self.leaders.next_deadline(),
-            self.next_held_append(),
+            self.moves.held.next_deadline(),
         ];
         let deadline = deadlines.into_iter().flatten().min();
         let deadline = deadline.unwrap_or_else(|| Instant::now() + bounds::ITERATION_TIMEOUT);
@@ -235,12 +207,8 @@ impl Worker {
         if !self.backpressure.may_go_on() {
             return Ok(());
         }
-        let mut partitions: Vec<Partition> = self.driver.partitions().collect();
-        let first = partitions.partition_point(|partition| *partition < self.first);
-        partitions.rotate_left(first);
-        for partition in partitions {
+        for partition in self.requests.in_turn(&self.driver) {
             while let Some(batch) = self.next_batch(partition) {
-                let batch = self.refuse_reads_without_room(batch);
                 if !batch.is_empty() {
                     let (spans, first) = (self.log_spans.take_batch(partition), self.outputs.len());
                     self.handle(partition, Input::Requests(batch))?;
@@ -249,7 +217,7 @@ impl Worker {
                 self.send_large_replies()?;
             }
             if self.backpressure.is_behind() {
-                self.first = Partition(partition.0 + 1);
+                self.requests.end_turn_at(partition);
                 break;
             }
         }
@@ -262,27 +230,8 @@ impl Worker {
             return None;
         }
         let linearizable_reads_max = self.linearizable_reads_max(partition);
-        let scans_max = bounds::OPEN_SCANS_MAX.saturating_sub(self.open_scans[usize::from(partition.0)]);
-        self.batches.pop(partition, linearizable_reads_max, scans_max)
-    }
-
-    /// Answers the reads for whose replies there is no memory, and returns the other requests. To read the
-    /// value first would take the time of others.
-    fn refuse_reads_without_room(&mut self, mut batch: Vec<Request>) -> Vec<Request> {
-        batch.retain(|request| {
-            let Some(pending) = self.pending.get(&request.id) else {
-                return true;
-            };
-            // A deferred one is in the event log, and has to get the protocol's reply.
-            let is_read =
-                matches!(pending.kind, Kind::Read | Kind::LinearizableRead) && !pending.was_deferred;
-            let has_room = !is_read || pending.reply_slot.reply.has_room();
-            if !has_room && let Some(pending) = self.pending.remove(&request.id) {
-                pending.reply_slot.reply(Refusal::Busy);
-            }
-            has_room
-        });
-        batch
+        self.requests
+            .next_batch(partition, linearizable_reads_max, self.scans.room(partition))
     }
 
     /// How many linearizable reads the replica takes now. All that wait there are answered in one step, so
@@ -315,25 +264,10 @@ impl Worker {
 
     /// Submits deferred requests again if they may be answered now, or if their time is up.
     fn retry_deferred(&mut self) -> Result<(), ServeError> {
-        if self.deferred.len() == 0 {
-            return Ok(());
+        match self.requests.retry_deferred(&self.driver) {
+            true => self.submit_batches(),
+            false => Ok(()),
         }
-        for partition in self.driver.partitions() {
-            let node = self.driver.node(partition);
-            let reached = |level| node.reached_to(level);
-            for (id, request) in self.deferred.take_ready(partition, node.applied(), reached) {
-                self.batches.push(partition, request.request(id));
-            }
-        }
-        let now = Instant::now();
-        while let Some((id, request)) = self.deferred.pop_overdue(now) {
-            // It is not deferred again: the client gets whatever the protocol replies now.
-            if let Some(pending) = self.pending.get_mut(&id) {
-                pending.deferrable = None;
-            }
-            self.batches.push(request.partition(), request.request(id));
-        }
-        self.submit_batches()
     }
 
     /// Gives the driver an input of this node itself, which is never refused.
@@ -353,8 +287,7 @@ impl Worker {
             Ok(()) => {
                 let outputs = &self.outputs[before..];
                 self.backpressure.add_replies(outputs);
-                let is_scan = |output: &&Output| matches!(output, Output::Page { .. });
-                self.open_scans[usize::from(partition.0)] += outputs.iter().filter(is_scan).count();
+                self.scans.opened(partition, outputs);
             }
             Err(HandleError::Violation(_) | HandleError::Limit(_)) => self.recorder.refused(),
             // It ends the process.

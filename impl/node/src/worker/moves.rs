@@ -2,6 +2,7 @@
 //! the node what its replicas have committed about their members.
 
 use super::Worker;
+use super::held_appends::HeldAppends;
 use crate::error::ServeError;
 use crate::inbox::ChangeResult;
 use katakv_common::placement::{IDS_MAX, KnownLayout, Layout, ListedNode, NODES_MAX, NodeList, PlannedMove};
@@ -18,12 +19,14 @@ pub(super) struct Moves {
     published: [Index; PARTITIONS as usize],
     /// See `Node::allow_moves`.
     start_id: u64,
+    pub(super) held: HeldAppends,
 }
 
 impl Moves {
-    pub(super) fn new(layout: KnownLayout) -> Moves {
+    pub(super) fn new(layout: KnownLayout, held: HeldAppends) -> Moves {
         Moves {
             layout,
+            held,
             published: Default::default(),
             start_id: platform::rng().random(),
         }
@@ -117,7 +120,7 @@ impl Worker {
             } => {
                 let is_left = PlannedMove { partition, from, to }.is_left_to_do(&layout, node.members());
                 if is_left == Ok(true) {
-                    self.rates.set(partition, to, bytes_per_second);
+                    self.moves.held.rates.set(partition, to, bytes_per_second);
                 }
                 is_left.map(|is_left| is_left.then_some(Regroup::Move { from, to }))
             }

@@ -1,13 +1,14 @@
 //! Starts the workers: opens the node, and divides its partitions among several tasks.
 
 use super::compaction::{CompactionProgress, WalUsage};
+use super::held_appends::HeldAppends;
 use super::leaders::{Leaders, Watchers};
 use super::lives::Lives;
 use super::moves::Moves;
+use super::requests::Requests;
+use super::scans::Scans;
 use super::timers::{Pace, Timers};
-use super::{
-    Backpressure, Balance, Batches, DeferredRequests, LogSpans, PacedTimers, RepeatedAcks, Worker, scans,
-};
+use super::{Backpressure, Balance, LogSpans, PacedTimers, RepeatedAcks, Worker, scans};
 use crate::config::ServerConfig;
 use crate::disk_space::DiskSpace;
 use crate::driver::{Driver, Output};
@@ -20,11 +21,9 @@ use crate::peers::Peers;
 use crate::rates::Rates;
 use crate::snapshots::{ActiveTransfers, SnapshotChannels, SnapshotQueues};
 use katakv_common::placement::KnownLayout;
-use katakv_core::{PARTITIONS, Partition, RequestId};
 use katakv_platform::{self as platform, blocking};
 use katakv_storage::store::Staging;
 use katakv_storage::wal::{GroupResult, WalHandle};
-use std::collections::BTreeMap;
 use std::future::pending;
 use std::sync::Arc;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -183,37 +182,29 @@ pub(super) fn open(
         .zip(timers);
     let worker = |(index, (((driver, events), recorder), timers))| Worker {
         index,
-        workers: count,
+        requests: Requests::new(index, count),
         snapshots: snapshots.clone(),
         active_transfers: Arc::clone(&active_transfers),
-        scans: scans.clone(),
-        open_scans: [0; PARTITIONS as usize],
+        scans: Scans::new(index, scans.clone()),
         lives: Lives::new(&driver),
         driver,
         wal: Arc::clone(&wal),
         events,
         peer_connections: peer_connections.clone(),
-        moves: Moves::new(layout.clone()),
-        rates: Arc::clone(&rates),
-        held_appends: BTreeMap::new(),
+        moves: Moves::new(layout.clone(), HeldAppends::new(Arc::clone(&rates))),
         repeated_acks: RepeatedAcks::new(config.timing.heartbeat),
         timers: PacedTimers::new(timers),
         alarm: Box::pin(sleep_until(now)),
-        batches: Batches::default(),
         log_spans: LogSpans::default(),
-        deferred: DeferredRequests::default(),
         leaders: Leaders::new(Arc::clone(&watchers), index == 0),
         balance: Balance::new(config.balance_after, layout.clone()),
         compaction: CompactionProgress::new(Arc::clone(&usage)),
         disk_space: Arc::clone(&disk_space),
         health: Arc::clone(&health),
         ttl_keys_max: config.ttl_keys_max as usize,
-        pending: BTreeMap::new(),
         backpressure: Backpressure::new(metrics.bounds.clone()),
-        last_request: RequestId(index as u64),
         stopping: None,
         outputs: Vec::new(),
-        first: Partition(0),
         recorder,
         metrics: Arc::clone(&metrics),
     };

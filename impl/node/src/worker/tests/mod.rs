@@ -12,12 +12,14 @@ use super::*;
 use crate::config::ServerConfig;
 use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
+use crate::reply_slot::ReplySlot;
 use crate::snapshots;
 use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame};
 use katakv_core::{
     AckLevel, Bytes, Entry, EntryId, Epoch, Index, Log, Message, NodeId, Op, Payload, Reply, RequestBody,
     Timer,
 };
+use katakv_core::{PARTITIONS, Refusal};
 use katakv_net::handle::ConnectionHandle;
 use katakv_net::replies::ReplyPermit;
 use std::net::SocketAddr;

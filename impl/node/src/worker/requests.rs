@@ -1,0 +1,154 @@
+//! The requests of clients, from their arrival until their reply. Each is in a batch, at the replica, or deferred.
+
+use super::batches::Batches;
+use super::deferred::{DeferredRequest, DeferredRequests};
+use crate::bounds;
+use crate::driver::Driver;
+use crate::metrics::Kind;
+use crate::reply_slot::ReplySlot;
+use katakv_core::{Partition, Refusal, Reply, Request, RequestBody, RequestId};
+use std::collections::BTreeMap;
+use tokio::time::Instant;
+
+pub(super) struct Requests {
+    pending: BTreeMap<RequestId, PendingRequest>,
+    batches: Batches,
+    deferred: DeferredRequests,
+    last: RequestId,
+    /// How many workers there are. No two of them use the same request id: theirs are so far apart.
+    workers: usize,
+    /// The partition whose requests come first: the one after that which has had too many replies.
+    first: Partition,
+}
+
+/// A request without a reply.
+pub(super) struct PendingRequest {
+    pub(super) partition: Partition,
+    pub(super) reply_slot: ReplySlot,
+    /// The request, if it may be deferred.
+    pub(super) deferrable: Option<DeferredRequest>,
+    pub(super) kind: Kind,
+    pub(super) since: Instant,
+    pub(super) was_deferred: bool,
+}
+
+impl Requests {
+    /// Those of the worker with this `index`.
+    pub(super) fn new(index: usize, workers: usize) -> Requests {
+        Requests {
+            pending: BTreeMap::new(),
+            batches: Batches::default(),
+            deferred: DeferredRequests::default(),
+            last: RequestId(index as u64),
+            workers,
+            first: Partition(0),
+        }
+    }
+
+    /// Gives a request its id, and puts it into the batch of its partition.
+    pub(super) fn add(&mut self, pending: PendingRequest, body: RequestBody) {
+        self.last = RequestId(self.last.0 + self.workers as u64);
+        let id = self.last;
+        self.batches.push(pending.partition, Request { id, body });
+        self.pending.insert(id, pending);
+    }
+
+    pub(super) fn partition_of(&self, id: RequestId) -> Option<Partition> {
+        self.pending.get(&id).map(|pending| pending.partition)
+    }
+
+    /// The driver's partitions in the order in which they are served.
+    pub(super) fn in_turn(&self, driver: &Driver) -> Vec<Partition> {
+        let mut partitions: Vec<Partition> = driver.partitions().collect();
+        let first = partitions.partition_point(|partition| *partition < self.first);
+        partitions.rotate_left(first);
+        partitions
+    }
+
+    /// The next turn begins after `partition`.
+    pub(super) fn end_turn_at(&mut self, partition: Partition) {
+        self.first = Partition(partition.0 + 1);
+    }
+
+    /// The partition's next batch, with so many linearizable reads and scans at most. It may be empty.
+    pub(super) fn next_batch(
+        &mut self,
+        partition: Partition,
+        reads_max: usize,
+        scans_max: usize,
+    ) -> Option<Vec<Request>> {
+        let batch = self.batches.pop(partition, reads_max, scans_max)?;
+        Some(self.refuse_reads_without_room(batch))
+    }
+
+    /// Answers the reads for whose replies there is no memory, and returns the other requests. To read the
+    /// value first would take the time of others.
+    fn refuse_reads_without_room(&mut self, mut batch: Vec<Request>) -> Vec<Request> {
+        batch.retain(|request| {
+            let Some(pending) = self.pending.get(&request.id) else {
+                return true;
+            };
+            // A deferred one is in the event log, and has to get the protocol's reply.
+            let is_read =
+                matches!(pending.kind, Kind::Read | Kind::LinearizableRead) && !pending.was_deferred;
+            let has_room = !is_read || pending.reply_slot.reply.has_room();
+            if !has_room && let Some(pending) = self.pending.remove(&request.id) {
+                pending.reply_slot.reply(Refusal::Busy);
+            }
+            has_room
+        });
+        batch
+    }
+
+    /// Takes a request out to give it `reply`. `None` if it is deferred instead: it may wait for a better reply.
+    pub(super) fn answer(&mut self, id: RequestId, reply: &Reply, driver: &Driver) -> Option<PendingRequest> {
+        let pending = self.pending.get_mut(&id).expect("each request gets one reply");
+        let is_early = match reply {
+            // A learner answers no reads, however far it gets.
+            Reply::Refused(Refusal::NotCaughtUp { .. }) => pending
+                .deferrable
+                .as_ref()
+                .is_some_and(|read| driver.node(read.partition()).membership().is_voter()),
+            Reply::NotYet { .. } => true,
+            _ => false,
+        };
+        if is_early
+            && self.deferred.len() < bounds::DEFERRED_MAX / self.workers
+            && let Some(deferrable) = &pending.deferrable
+        {
+            pending.was_deferred = true;
+            self.deferred.insert(id, deferrable.clone());
+            return None;
+        }
+        self.pending.remove(&id)
+    }
+
+    /// Puts deferred requests into their batches again if they may be answered now, or if their time is up. Returns whether
+    /// any was deferred.
+    pub(super) fn retry_deferred(&mut self, driver: &Driver) -> bool {
+        if self.deferred.len() == 0 {
+            return false;
+        }
+        for partition in driver.partitions() {
+            let node = driver.node(partition);
+            let reached = |level| node.reached_to(level);
+            for (id, request) in self.deferred.take_ready(partition, node.applied(), reached) {
+                self.batches.push(partition, request.request(id));
+            }
+        }
+        let now = Instant::now();
+        while let Some((id, request)) = self.deferred.pop_overdue(now) {
+            // It is not deferred again: the client gets whatever the protocol replies now.
+            if let Some(pending) = self.pending.get_mut(&id) {
+                pending.deferrable = None;
+            }
+            self.batches.push(request.partition(), request.request(id));
+        }
+        true
+    }
+
+    /// When the time of a deferred request is up.
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.deferred.next_deadline()
+    }
+}
