@@ -8,7 +8,7 @@
 //! | `replay` | model to nodes: real nodes follow every edge of a scope's state graph |
 //! | `processes` | real processes: their leader is killed, their disks are lost, and they are restarted in turn |
 //! | `simulate` | whole clusters with faults, in one process, each decided by one seed |
-//! | `validate` | processes to model: what nodes have recorded is replayed through the protocol |
+//! | `validate` | processes to model: what nodes have recorded is replayed through the protocol. It is a crate of its own |
 //! | `seeded_bugs` | a test of the tests: patches put bugs into the code, and a layer must catch each. The crate in `mutate` builds them |
 //! | `cli` | the commands, and the main job that runs every check in turn |
 #![allow(
@@ -24,6 +24,13 @@ pub mod replay;
 #[doc(hidden)]
 pub mod seeded_bugs;
 mod simulate;
-pub mod validate;
+
+/// Processes to model: what real nodes have recorded is replayed through the protocol, and checked.
+pub mod validate {
+    #[doc(inline)]
+    pub use katakv_validate::{
+        EventError, KnownFaults, Rejection, Report, ValidateError, validate, validate_with,
+    };
+}
 
 pub use data_dir::temporary_in_memory;

@@ -3,11 +3,11 @@
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::layers::Layer;
 use crate::simulate::plan::{Part, Seed};
-use crate::validate::excerpt::Place;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use katakv_model_lib::Scope;
 use katakv_model_lib::scopes::{self, ScopeError};
+use katakv_validate::excerpt::Place;
 use std::ffi::OsString;
 use std::path::PathBuf;
 

@@ -1,8 +1,8 @@
 //! The names that commands, flags and JSON keys had before 0.1.0. They work, and `--help` does not show them.
 
-use crate::validate::Report;
 use anyhow::anyhow;
 use katakv_model_lib::process::terminal::note;
+use katakv_validate::Report;
 use serde_json::Value;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;

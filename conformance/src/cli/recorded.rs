@@ -5,12 +5,12 @@ use super::former;
 use super::part::Part;
 use super::visited_edges::VisitedEdges;
 use crate::processes::{failover, lifecycle};
-use crate::validate::excerpt::Place;
-use crate::validate::{self, Report, ValidateError};
 use anyhow::{Context, anyhow, ensure};
 use katakv_model_lib::Scope;
 use katakv_model_lib::process::terminal::{note, say};
 use katakv_model_show::diagram;
+use katakv_validate::excerpt::Place;
+use katakv_validate::{Report, ValidateError};
 use serde_json::json;
 use std::path::Path;
 
@@ -42,7 +42,7 @@ pub fn lifecycle(data_dir: &Path, scopes: &[Scope], on_step: fn(&str)) -> anyhow
 /// Validates what nodes have recorded in `dir`.
 pub fn validate(dir: &Path, scopes: &[Scope]) -> anyhow::Result<Part> {
     ensure_directory(dir)?;
-    let report = validate::validate(dir).map_err(|error| match &error {
+    let report = katakv_validate::validate(dir).map_err(|error| match &error {
         ValidateError::Rejected(wrong) => anyhow!(
             "{error}\nThe steps that led there: katakv-conformance show {} --at {}",
             dir.display(),
@@ -59,7 +59,7 @@ pub fn validate(dir: &Path, scopes: &[Scope]) -> anyhow::Result<Part> {
 /// Lists the steps that have led to an event, and draws them.
 pub fn show(excerpt: Excerpt) -> anyhow::Result<()> {
     ensure_directory(&excerpt.dir)?;
-    let steps = validate::excerpt::excerpt(&excerpt.dir, excerpt.at, excerpt.steps.into())?;
+    let steps = katakv_validate::excerpt::excerpt(&excerpt.dir, excerpt.at, excerpt.steps.into())?;
     say(format_args!("{}:\n{}", steps.title, steps.lines().trim_end()));
     match excerpt.output {
         Some(file) => {

@@ -247,7 +247,7 @@ fn result(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replay::edge_class::EdgeClass;
+    use katakv_model_search::edge_class::EdgeClass;
 
     #[test]
     fn edges_that_were_not_replayed_are_missing() {

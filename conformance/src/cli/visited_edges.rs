@@ -2,8 +2,8 @@
 
 use super::args::REPLAYED;
 use super::main_job::found;
-use crate::validate::coverage::{self, NOT_COMPARED, TransitionCounts};
 use katakv_model_lib::Scope;
+use katakv_validate::coverage::{self, NOT_COMPARED, TransitionCounts};
 use serde_json::{Value, json};
 
 /// The comparison, as a table, in a line, and for programs.

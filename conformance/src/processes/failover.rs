@@ -2,12 +2,12 @@
 //! from a follower, restart the old leader and read from it, too.
 
 use super::{HANG_TIMEOUT, Processes, node_ids, runtime};
-use crate::validate::{Report, validate};
 use anyhow::{Context, ensure};
 use katakv_client::client::{Client, ClientOptions, Error, ReadPreference, WriteResponse};
 use katakv_common::session::Session;
 use katakv_core::{AckLevel, NodeId, Partition};
 use katakv_server::server::CHECKPOINT_BYTES;
+use katakv_validate::{Report, validate};
 use std::path::Path;
 use std::time::Instant;
 

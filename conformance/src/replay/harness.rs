@@ -1,10 +1,10 @@
 //! Replays traces on real nodes. After each step it compares the whole state with the model's, and which
 //! steps are possible next.
 
-use crate::replay::edge_class::EdgeClass;
 use crate::replay::real::{Mismatch, RealCluster};
 use katakv_model_lib::process::panic_guard::guard_panic;
 use katakv_model_lib::{Action, System, Trace};
+use katakv_model_search::edge_class::EdgeClass;
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Display};
 use std::path::{Path, PathBuf};

@@ -2,17 +2,13 @@
 //!
 //! | file | what it does |
 //! |---|---|
-//! | `graph` | records a scope's state graph and finds paths that cover every edge |
-//! | `edge_class` | groups edges for the tables: deliveries, timeouts, crashes, ... |
-//! | `traces` | turns the paths into traces, and traces into files |
+//! | `traces` | turns paths that cover every edge of a scope into traces, and traces into files |
 //! | `real` | real nodes whose disk, network and clock belong to the harness |
 //! | `harness` | replays traces, and compares the whole state after each step |
 //! | `shrink` | finds the shortest trace that still diverges |
 //! | `divergence_page` | draws it, with the states of model and node side by side |
 
 pub mod divergence_page;
-pub(crate) mod edge_class;
-pub(crate) mod graph;
 pub mod harness;
 pub mod real;
 pub mod shrink;

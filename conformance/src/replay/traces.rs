@@ -1,13 +1,13 @@
 //! Traces that cover every edge of a scope, files of traces, and parts of them.
 
-use crate::replay::edge_class::EdgeClass;
-use crate::replay::graph::Graph;
 use crate::replay::shrink;
 use anyhow::{Context, anyhow, ensure};
 use katakv_core::Sound;
 use katakv_model_lib::trace::file::ReadError;
 use katakv_model_lib::{Scope, System, Trace, scopes};
 use katakv_model_search::check;
+use katakv_model_search::edge_class::EdgeClass;
+use katakv_model_search::graph::Graph;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufWriter, Write};

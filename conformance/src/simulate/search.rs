@@ -3,9 +3,9 @@
 use super::plan::{FaultKind, LeftOut, Seed};
 use super::run::{Run, run, run_twice};
 use crate::replay::traces::Shard;
-use crate::validate::coverage::TransitionCounts;
 use katakv_model_lib::process::terminal::ParallelProgress;
 use katakv_platform::Mechanism;
+use katakv_validate::coverage::TransitionCounts;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};

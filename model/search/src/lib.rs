@@ -6,6 +6,7 @@
 //! | `options`, `progress`, `scope_report` | how to search; how far a search is; what it has found |
 //! | `shortest` | breadth-first search for the shortest path to a state |
 //! | `find` | the same, with progress and within the limits of a scope |
+//! | `graph`, `edge_class` | a scope's state graph, and paths that cover every edge; classes of edges |
 //! | `shard` | one of several shares of the work |
 //! | `verdicts` | the verdict on a property over several scopes |
 //! | `random_walks` | random walks that a seed reproduces |
@@ -15,7 +16,11 @@
 
 pub mod check;
 pub mod coverage;
+#[allow(missing_docs, reason = "for the conformance suite alone")]
+pub mod edge_class;
 pub mod find;
+#[allow(missing_docs, reason = "for the conformance suite alone")]
+pub mod graph;
 pub mod matrix;
 pub mod mutant_search;
 mod options;

@@ -10,12 +10,12 @@ mod requests;
 
 use super::failover::write;
 use super::{HANG_TIMEOUT, Processes, node_ids, runtime};
-use crate::validate::{Report, validate};
 use anyhow::{Context, ensure};
 use katakv_client::client::{ClientOptions, ReadPreference};
 use katakv_common::session::Session;
 use katakv_common::wire::PartitionStatus;
 use katakv_core::{Index, NodeId, Partition, REPLICAS};
+use katakv_validate::{Report, validate};
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;

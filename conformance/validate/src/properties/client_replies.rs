@@ -2,8 +2,8 @@
 
 use super::list::{BrokenProperty, CheckCounts, Property};
 use super::{MAJORITY, PropertyChecks, StepTaken};
-use crate::validate::group::Replicas;
-use crate::validate::replica::ReplayedReplica;
+use crate::group::Replicas;
+use crate::replica::ReplayedReplica;
 use katakv_core::{AckLevel, Effect, EntryId, Fate, Index, Log, REPLICAS, Reply, RequestBody};
 
 /// What a client has asked, as far as the reply can be checked.

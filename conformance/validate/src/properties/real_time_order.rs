@@ -10,7 +10,7 @@
 //! begin there are not checked until the node is in a later epoch than any leader so far.
 
 use super::list::{BrokenProperty, CheckCounts, Property};
-use crate::validate::by_node::ByNode;
+use crate::by_node::ByNode;
 use katakv_core::{Epoch, Index, NodeId};
 
 #[derive(Default)]

@@ -2,9 +2,9 @@
 
 use super::MAJORITY;
 use super::list::{BrokenProperty, CheckCounts, Property};
-use crate::validate::by_node::ByNode;
-use crate::validate::group::Replicas;
-use crate::validate::replica::ModelNode;
+use crate::by_node::ByNode;
+use crate::group::Replicas;
+use crate::replica::ModelNode;
 use katakv_core::{EntryId, Log, NodeId, Store};
 use std::collections::VecDeque;
 

@@ -4,11 +4,11 @@
 //! a cluster that has run for months and one of a small scope are of the same kind if they are the same
 //! decision.
 
-use crate::replay::edge_class::EdgeClass;
 use katakv_core::{
     Effect, EntryId, Epoch, Index, Input, Log, Message, Node, RequestBody, Role, Store, Timer,
 };
 use katakv_model_lib::{Action, StoreAfterCrash};
+use katakv_model_search::edge_class::EdgeClass;
 use std::any::TypeId;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -193,11 +193,11 @@ impl TransitionKind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replay::graph::Graph;
     use katakv_core::{
         Base, Entries, EpochHistory, HardState, NodeId, Record, Refusal, Reply, RequestId, Sound, Tail,
     };
     use katakv_model_lib::{System, scopes};
+    use katakv_model_search::graph::Graph;
 
     /// With entries up to 5, of which 4 are committed and 3 applied.
     const BEFORE: ReplicaStatus = ReplicaStatus {

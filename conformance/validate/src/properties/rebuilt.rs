@@ -3,8 +3,8 @@
 
 use super::StepTaken;
 use super::list::{BrokenProperty, CheckCounts, Property};
-use crate::validate::by_node::ByNode;
-use crate::validate::replica::ModelNode;
+use crate::by_node::ByNode;
+use crate::replica::ModelNode;
 use katakv_core::{Effect, Index, Log, Membership, Message, NodeId, Payload, Role};
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Replies that contradict what the replicas have.
 
 use super::*;
-use crate::validate::properties::Property::{self, *};
+use crate::properties::Property::{self, *};
 use katakv_core::{AckLevel, Bytes, Fate, LostRange, Outcome, Reply, ScanPage};
 
 /// Four entries are committed. The fifth is on two disks, and those after it are on one. A failover has truncated

@@ -2,7 +2,7 @@
 
 use super::steps::broken;
 use super::*;
-use crate::validate::properties::Property::*;
+use crate::properties::Property::*;
 use katakv_core::{Effect, Move, Regroup, Tail};
 
 fn dismissal(at: &str) -> Input {

@@ -2,8 +2,8 @@
 
 use super::store::RewindableStore;
 use super::{RecordedNode, ReplayedReplica, ids};
-use crate::validate::coverage::transition::Cause;
-use crate::validate::error::EventError;
+use crate::coverage::transition::Cause;
+use crate::error::EventError;
 use katakv_core::{
     Entries, EntryId, HardState, Index, Input, Log, MemLog, MemStore, Membership, Message, Node, NodeId,
     Record, Recovery, Snapshot, Sound, StoreData, rebuild, step,

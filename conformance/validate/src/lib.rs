@@ -20,10 +20,12 @@
 //! **Gaps.** After `kill -9` the last moments are missing from an event log. A message that only such a gap
 //! can have sent is accepted, and counted. If it promises something, its sender must have restarted with that promise.
 
+#![allow(missing_docs, reason = "a test suite: most names say it all")]
+
 mod by_node;
-pub(crate) mod coverage;
+pub mod coverage;
 mod error;
-pub(crate) mod excerpt;
+pub mod excerpt;
 mod group;
 mod node;
 mod properties;

@@ -1,6 +1,6 @@
 //! The effects that a replica still has to execute.
 
-use crate::validate::error::EventError;
+use crate::error::EventError;
 use katakv_core::{Effect, Message, NodeId, Record, Refusal, Reply, RequestId, Timer};
 use katakv_node::event_log::Checksum;
 use std::collections::VecDeque;

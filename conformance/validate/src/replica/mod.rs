@@ -11,7 +11,7 @@ pub mod expected;
 pub mod restart;
 pub mod store;
 
-use crate::validate::error::EventError;
+use crate::error::EventError;
 use expected::ExpectedEffects;
 use katakv_common::wire::limits;
 use katakv_core::{

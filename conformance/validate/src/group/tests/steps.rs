@@ -1,7 +1,7 @@
 //! Steps that no sound replica takes.
 
 use super::*;
-use crate::validate::properties::Property::{self, *};
+use crate::properties::Property::{self, *};
 use katakv_core::{
     AckLevel, Base, Effect, EpochHistory, Outcome, Reply, Request, Snapshot, SnapshotData, Tail,
 };

@@ -6,10 +6,10 @@
 
 pub mod transition;
 
-use crate::replay::edge_class::EdgeClass;
-use crate::replay::graph::Graph;
 use katakv_core::{Effect, Sound};
 use katakv_model_lib::{Scope, State, System};
+use katakv_model_search::edge_class::EdgeClass;
+use katakv_model_search::graph::Graph;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use transition::{Cause, ReplicaStatus, TransitionKind};
