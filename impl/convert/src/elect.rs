@@ -8,7 +8,8 @@ use katakv::placement::Placement;
 use katakv::store::{PartitionStore, StoreSnapshot, Stores, row_of_format_3};
 use katakv::wire::Items;
 use katakv_core::{
-    Bytes, Entry, EntryId, Epoch, Log, NodeId, Partition, REPLICAS, Snapshot, SnapshotData, Store,
+    Bytes, Entry, EntryId, Epoch, Log, NodeId, Partition, REPLICAS, Snapshot, SnapshotData, Store, Survivor,
+    salvage,
 };
 use std::collections::BTreeMap;
 use std::{iter, mem};
@@ -38,7 +39,7 @@ pub(crate) fn replay(
         .iter_mut()
         .filter(|node| placement.holds(node.id, partition))
         .collect();
-    let (mut voters, mut epoch, mut entries) = (0, Epoch::ZERO, BTreeMap::new());
+    let (mut survivors, mut epoch, mut entries) = (Vec::new(), Epoch::ZERO, BTreeMap::new());
     for node in &replicas {
         let recovery = &node.logs[place];
         let damaged = || {
@@ -51,7 +52,7 @@ pub(crate) fn replay(
             .agrees_with(node.position(partition)?.0)
             .with_context(damaged)?;
         let (hard, log) = recovery.state();
-        voters += usize::from(hard.membership.is_voter());
+        survivors.push(Survivor::of(node.id, hard, log));
         epoch = epoch.max(hard.epoch);
         entries.extend(recovery.quarantined().clone());
         for entry in node
@@ -62,15 +63,16 @@ pub(crate) fn replay(
             entries.insert(id, payload);
         }
     }
+    let voters = survivors.iter().filter(|survivor| survivor.is_voter).count();
     ensure!(
         voters > REPLICAS / 2,
         "these directories have {voters} of the {REPLICAS} voters of {partition}. Acknowledged writes may be missing \
          with fewer than two: name the directories of all nodes"
     );
-    let winner = replicas
-        .iter_mut()
-        .max_by_key(|node| node.logs[place].state().1.last());
-    let winner = winner.expect("there is a majority");
+    // If none has an entry, any of them will do.
+    let kept = salvage(&survivors).map_or(replicas[0].id, |kept| kept.node);
+    let winner = replicas.iter_mut().find(|node| node.id == kept);
+    let winner = winner.expect("it is one of them");
     let recovery = mem::take(&mut winner.logs[place]);
     let (_, log) = recovery.state();
     let last = log.last();

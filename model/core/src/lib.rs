@@ -48,7 +48,8 @@
 //! | `replication/` | the leader's and the follower's side, commitment, snapshots |
 //! | `life/` | whether a replica may count: after a restart, a lost disk, a move, and at the founding |
 //! | `moves/` | replacing one replica by another |
-//! | `durability/` | what is held until synced, recovery, checkpoints, the quarantine |
+//! | `durability/` | recovery, checkpoints, the quarantine, the log to keep of stopped replicas |
+//! | `sync_queue.rs` | messages and votes that are held until their records are synced |
 //! | `state_machine/` | applying entries, idempotent writes, TTLs, the store |
 //! | `reads/` | session reads, linearizable reads, stale reads, the fate of a write |
 //! | `health.rs`, `clocks.rs` | when a node is too sick to lead, and which time counts if clocks disagree |
@@ -110,6 +111,8 @@ pub use crate::clocks::{AgreedTime, ClockReading};
 pub use crate::coverage::{Branch, Coverage};
 pub use crate::durability::recover::{Recovery, recover};
 pub use crate::durability::recover_error::RecoverError;
+#[doc(hidden)]
+pub use crate::durability::salvage::{Salvage, Survivor, salvage};
 pub use crate::election::directory::{Directory, Elected};
 pub use crate::election::transfer::Transfer;
 pub use crate::health::Ailment;

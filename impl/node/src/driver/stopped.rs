@@ -20,6 +20,8 @@ pub struct StoppedNode {
     logs: Vec<Recovery<ReplicaLog>>,
     /// The partitions of which the log has a record.
     recorded: BTreeSet<u8>,
+    /// Whether it knows of a change of nodes or placement.
+    has_changed: bool,
 }
 
 /// The cluster and the node that an identity stands for.
@@ -56,12 +58,20 @@ impl StoppedNode {
             scanned,
             logs: log.finish(),
             recorded,
+            has_changed: !matches!(super::layout_file::read(dir), Ok(None)),
         })
     }
 
     /// The identity of its log and its store.
     pub fn identity(&self) -> Identity {
         self.identity
+    }
+
+    /// Whether the two cannot be of one cluster. A node that is added later is initialized under the placement of that time, so
+    /// this says something only if neither knows of a change.
+    #[doc(hidden)]
+    pub fn has_other_placement_than(&self, other: &StoppedNode) -> bool {
+        !self.has_changed && !other.has_changed && self.identity.0[8..12] != other.identity.0[8..12]
     }
 
     /// Its cluster, and its id.

@@ -1,6 +1,7 @@
 //! What must be synced before it counts, and how a replica comes back from its disk.
 //!
 //! - `recover.rs`, `recover_error.rs`: from the synced records to a replica that restarts
+//! - `salvage.rs`: which log to keep if the replicas are stopped for good
 //! - `checkpoint.rs`: a few records that replace all records before them
 //! - `quarantine.rs`: the operations of truncated entries, for questions about lost writes
 
@@ -8,3 +9,4 @@ pub(crate) mod checkpoint;
 pub(crate) mod quarantine;
 pub(crate) mod recover;
 pub(crate) mod recover_error;
+pub(crate) mod salvage;

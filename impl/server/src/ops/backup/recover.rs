@@ -1,13 +1,13 @@
 //! Makes a backup from the disks of stopped nodes, when too few are left for a majority.
 //!
-//! For each partition it takes the log that would win an election among them, and applies all of it. The store's engine
+//! For each partition it takes the log that the core chooses (`salvage`), and applies all of it. The store's engine
 //! changes its files when it opens them, so that happens in a copy.
 
 use super::create::{claim, remove_files};
 use super::files::Writer;
 use super::{BackupError, Manifest, PartitionManifest};
 use katakv_core::{
-    EntryId, EpochHistory, Index, Log, Members, NodeId, Partition, Payload, REPLICAS, Recovery, Store,
+    AckLevel, EntryId, EpochHistory, Log, NodeId, Partition, Recovery, Store, Survivor, salvage,
 };
 use katakv_node::driver::replica_log::ReplicaLog;
 use katakv_node::driver::{OpenError, StoppedNode, owner_of};
@@ -131,6 +131,14 @@ pub fn recover(nodes: &[PathBuf], dir: &Path, done: impl FnMut(Recovered)) -> Re
             let [one, other] = [other, &node].map(|node| owner_of(node.identity()));
             return Err(RecoverError::Mixed { one, other });
         }
+        if let Some((other, _)) = stopped
+            .iter()
+            .find(|(other, _)| other.has_other_placement_than(&node))
+        {
+            let one = owner_of(other.identity());
+            let other = format!("{} under another placement", owner_of(node.identity()));
+            return Err(RecoverError::Mixed { one, other });
+        }
         stopped.push((node, data));
     }
     let (cluster, _) = stopped.first().ok_or(RecoverError::NoNode)?.0.owner();
@@ -157,24 +165,9 @@ struct Replica {
 }
 
 impl Replica {
-    fn is_voter(&self) -> bool {
-        self.log.state().0.membership.is_voter()
-    }
-
-    fn last(&self) -> EntryId {
-        self.log.state().1.last()
-    }
-
-    /// The members by its log, if they have ever changed.
-    fn members(&self) -> Option<Members> {
-        let log = self.log.state().1;
-        let compacted = log.compacted().index;
-        let mut indexes = (compacted.next().0..=log.last().index.0).rev();
-        let in_log = indexes.find_map(|index| match &log.entry(Index(index))?.payload {
-            Payload::Group(group) => Some(group.members),
-            _ => None,
-        });
-        in_log.or_else(|| Some(log.epoch_history(compacted).group()?.members))
+    fn survivor(&self) -> Survivor {
+        let (hard, log) = self.log.state();
+        Survivor::of(self.node, hard, log)
     }
 }
 
@@ -218,7 +211,7 @@ fn write(
 
 fn write_partition(
     partition: Partition,
-    mut replicas: Vec<Replica>,
+    replicas: Vec<Replica>,
     dir: &Path,
 ) -> Result<Recovered, RecoverError> {
     for Replica { log, store, data, .. } in &replicas {
@@ -229,41 +222,24 @@ fn write_partition(
         };
         log.agrees_with(store.applied()).map_err(contradiction)?;
     }
-    // Without an entry it may be no replica at all, or a lost disk that was taken for a new one.
-    replicas.retain(|replica| replica.last() != EntryId::ZERO);
-    let voters = replicas.iter().filter(|replica| replica.is_voter());
-    let voters = Vec::from_iter(voters.map(|replica| replica.node));
-    let Some(winner) = replicas
-        .into_iter()
-        .max_by_key(|replica| (replica.is_voter(), replica.last()))
-    else {
+    let Some(kept) = salvage(&Vec::from_iter(replicas.iter().map(Replica::survivor))) else {
         let manifest = Writer::create(dir, partition, EpochHistory::default())?.finish()?;
         return Ok(Recovered {
             manifest,
             source: None,
         });
     };
+    let winner = replicas.into_iter().find(|replica| replica.node == kept.node);
+    let winner = winner.expect("it is one of them");
     let (node, committed) = (winner.node, winner.store.applied());
-    // A replica that was replaced while it was away takes itself for a voter. Only the winner's own group could have elected it.
-    let is_majority = match winner.members() {
-        Some(members) => members.quorum(|member| voters.contains(&member)),
-        None => voters.len() > REPLICAS / 2,
+    let missing = match kept.has_writes_at {
+        Some(AckLevel::All) => Missing::AtLevelQuorum,
+        Some(_) => Missing::AtLevelLeader,
+        None => Missing::AtAnyLevel,
     };
-    let missing = match voters.is_empty() {
-        true => Missing::AtAnyLevel,
-        false if is_majority => Missing::AtLevelLeader,
-        false => Missing::AtLevelQuorum,
-    };
-    let mut writer = Writer::create(
-        dir,
-        partition,
-        winner
-            .log
-            .state()
-            .1
-            .epoch_history(winner.last().index)
-            .with_group(None),
-    )?;
+    let (_, log) = winner.log.state();
+    let history = log.epoch_history(log.last().index).with_group(None);
+    let mut writer = Writer::create(dir, partition, history)?;
     winner.log.apply_all(winner.store).expect("log and store agree");
     let snapshot = winner.stores.snapshot(partition);
     for page in snapshot.pages(None, PAGE_BYTES) {

@@ -1,0 +1,113 @@
+//! Which log to keep if the replicas of a partition are stopped for good, and what it may lack.
+//!
+//! It is the log that would win an election among them: the one whose last entry is of the latest epoch, and of those the
+//! longest. Length alone says nothing, because a deposed leader may have appended much that nobody else has.
+
+use crate::moves::peers::Moves;
+use crate::{AckLevel, EntryId, HardState, Log, Members, NodeId, REPLICAS};
+
+/// What is on the disk of a stopped replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Survivor {
+    /// Whose disk it is.
+    pub node: NodeId,
+    /// A learner has lost a disk, or has not caught up.
+    pub is_voter: bool,
+    /// The last entry of its log.
+    pub last: EntryId,
+    /// The members by its log, if they have ever changed.
+    pub members: Option<Members>,
+}
+
+/// The log to keep.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Salvage {
+    /// Who has it.
+    pub node: NodeId,
+    /// It has every write that was acknowledged at this level, or at a higher one. `None` if any write may be missing.
+    pub has_writes_at: Option<AckLevel>,
+}
+
+impl Survivor {
+    /// The replica of `node`, by its synced records.
+    pub fn of(node: NodeId, hard: HardState, log: &impl Log) -> Survivor {
+        let (mut moves, last) = (Moves::default(), log.last());
+        moves.read(log);
+        Survivor {
+            node,
+            is_voter: hard.membership.is_voter(),
+            last,
+            members: moves.group_at(last.index).map(|group| group.members),
+        }
+    }
+}
+
+/// The log to keep of one partition. `None` if none of the `survivors` has an entry.
+pub fn salvage(survivors: &[Survivor]) -> Option<Salvage> {
+    // Without an entry it may be no replica at all, or a lost disk that was taken for a new one.
+    let survivors = survivors.iter().filter(|survivor| survivor.last != EntryId::ZERO);
+    let winner = (survivors.clone()).max_by_key(|survivor| (survivor.is_voter, survivor.last))?;
+    let voters = survivors.filter(|survivor| survivor.is_voter);
+    // A replica that was replaced while it was away takes itself for a voter. Only the winner's own group could have elected it.
+    let is_majority = match winner.members {
+        Some(members) => members.quorum(|member| voters.clone().any(|voter| voter.node == member)),
+        None => voters.count() > REPLICAS / 2,
+    };
+    let level = if is_majority {
+        AckLevel::Quorum
+    } else {
+        AckLevel::All
+    };
+    Some(Salvage {
+        node: winner.node,
+        has_writes_at: winner.is_voter.then_some(level),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Epoch, Index};
+
+    fn voter(node: u8, epoch: u64, index: u64) -> Survivor {
+        Survivor {
+            node: NodeId(node),
+            is_voter: true,
+            last: EntryId::new(Epoch(epoch), Index(index)),
+            members: None,
+        }
+    }
+
+    #[test]
+    fn the_latest_log_of_a_voter_is_kept_and_only_a_majority_has_all_that_is_committed() {
+        let learner = |node, epoch, index| Survivor {
+            is_voter: false,
+            ..voter(node, epoch, index)
+        };
+        let members = Some(Members::new([1, 2, 3].map(NodeId)));
+        let moved = |node, epoch, index| Survivor {
+            members,
+            ..voter(node, epoch, index)
+        };
+        let (quorum, all) = (Some(AckLevel::Quorum), Some(AckLevel::All));
+        for (survivors, expected) in [
+            (&[voter(0, 2, 3), voter(1, 1, 9)][..], Some((0, quorum))),
+            (
+                &[voter(0, 2, 3), voter(1, 2, 4), voter(2, 2, 2)],
+                Some((1, quorum)),
+            ),
+            (&[voter(2, 1, 1)], Some((2, all))),
+            (&[voter(0, 1, 1), learner(1, 2, 5)], Some((0, all))),
+            (&[learner(0, 1, 1), learner(1, 1, 2)], Some((1, None))),
+            (&[voter(0, 0, 0), voter(1, 1, 1)], Some((1, all))),
+            (&[voter(0, 1, 1), moved(1, 1, 5)], Some((1, all))),
+            (&[moved(3, 1, 4), moved(1, 1, 5)], Some((1, quorum))),
+            (&[voter(0, 0, 0)], None),
+        ] {
+            let found = salvage(survivors).map(|found| (found.node.0, found.has_writes_at));
+            assert_eq!(found, expected, "{survivors:?}");
+        }
+    }
+}
