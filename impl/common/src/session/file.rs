@@ -53,8 +53,12 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
         Ok(text) => Vec::from_iter(text::entries(&text).map(|(_, entry)| entry)).join("\n"),
         Err(why) => match why.kind() {
             io::ErrorKind::NotFound => String::new(),
-            // No token, as the parser will say.
-            io::ErrorKind::InvalidData | io::ErrorKind::FileTooLarge => why.to_string(),
+            kind @ (io::ErrorKind::InvalidData | io::ErrorKind::FileTooLarge) => {
+                let why =
+                    format!("{why}. Restore it, or delete it to start a new session that has seen nothing");
+                let (path, why) = (path.to_owned(), io::Error::new(kind, why));
+                return Err(SessionFileError::Read { path, why });
+            }
             _ => {
                 let path = path.to_owned();
                 return Err(SessionFileError::Read { path, why });
@@ -138,10 +142,16 @@ mod tests {
     fn a_damaged_file_is_an_error_and_stays_as_it_is() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("session");
-        for content in [&[0; 40][..], b"kv1:-:", &[0xff; 40], &[b'k'; 4096]] {
+        for (content, cause) in [
+            (&[0; 40][..], "line 1"),
+            (b"kv1:-:", "checksum"),
+            (&[0xff; 40], "line 1"),
+            (&[b'k'; 4096], "4096 bytes"),
+            (&[b'#'; FILE_BYTES_MAX + 1], "longer"),
+        ] {
             fs::write(&path, content).unwrap();
-            let error = load(&path).unwrap_err();
-            assert!(matches!(error, SessionFileError::Damaged { .. }), "{error}");
+            let error = load(&path).unwrap_err().to_string();
+            assert!(error.contains(cause) && error.contains("Restore it"), "{error}");
             assert_eq!(fs::read(&path).unwrap(), content);
         }
     }

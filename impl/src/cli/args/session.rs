@@ -37,6 +37,15 @@ impl SessionArgs {
             (None, token) => token.clone().unwrap_or_default(),
         };
         if let Some(path) = &self.session
+            && path.metadata().is_ok_and(|file| file.len() == 0)
+        {
+            // It may come from `mktemp`, or have been cut.
+            crate::cli::print::note(format_args!(
+                "{} is empty: this begins a new session, which has seen nothing",
+                path.display()
+            ));
+        }
+        if let Some(path) = &self.session
             && !path.exists()
         {
             // If it cannot be stored, nothing should happen.
