@@ -43,11 +43,13 @@ fn run(command: Option<Command>) -> anyhow::Result<(&'static str, Part, bool)> {
         Some(Command::Mutate {
             package,
             tests,
+            budget,
             seconds,
             json,
             select,
         }) => {
-            let mutation = mutation::run(&package, &tests, Duration::from_secs(seconds), &select)?;
+            let (each, all) = (Duration::from_secs(seconds), budget.map(Duration::from_secs));
+            let mutation = mutation::run(package.as_deref(), &tests, (each, all), &select)?;
             let part = Part {
                 text: mutation.to_string(),
                 summary: mutation.summary(),

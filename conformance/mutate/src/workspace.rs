@@ -24,8 +24,17 @@ pub fn root() -> PathBuf {
 #[derive(Debug, Default)]
 pub struct Build {
     pub programs: Vec<PathBuf>,
+    /// Those of them that have tests.
+    pub tests: Vec<TestProgram>,
     /// If there are any, the programs are not complete.
     pub errors: Vec<CompilerError>,
+}
+
+#[derive(Debug)]
+pub struct TestProgram {
+    pub path: PathBuf,
+    /// That of its package.
+    pub folder: PathBuf,
 }
 
 #[derive(Debug)]
@@ -57,20 +66,35 @@ impl Workspace {
         fs::create_dir_all(&copy)?;
         let lock = File::create(dir.join("lock"))?;
         lock.try_lock().context("another process does the same")?;
+        let is_seeded = !dir.join("target").exists() && target.join("debug").exists();
+        if is_seeded {
+            fs::remove_dir_all(&copy)?;
+            fs::create_dir(&copy)?;
+            for part in [".fingerprint", "build", "deps"] {
+                seed(
+                    &target.join("debug").join(part),
+                    &dir.join("target/debug").join(part),
+                )?;
+            }
+        }
         for path in files(&copy)?.keys().filter(|path| !sources.contains_key(*path)) {
             fs::remove_file(copy.join(path))?;
         }
         for (path, mut content) in sources {
+            let mut unchanged_since = Some(fs::metadata(root.join(&path))?.modified()?).filter(|_| is_seeded);
             if path.extension().is_some_and(|extension| extension == "rs")
                 && let Some(changed) = change(&path, str::from_utf8(&content)?)?
             {
-                content = changed.into_bytes();
+                (content, unchanged_since) = (changed.into_bytes(), None);
             }
             // Cargo rebuilds what has a new modification time.
             let path = copy.join(path);
             if fs::read(&path).ok().as_ref() != Some(&content) {
                 fs::create_dir_all(path.parent().context("a file is in a directory")?)?;
-                fs::write(path, content)?;
+                fs::write(&path, content)?;
+                if let Some(time) = unchanged_since {
+                    File::open(&path)?.set_modified(time)?;
+                }
             }
         }
         Ok(Workspace {
@@ -87,7 +111,7 @@ impl Workspace {
 
     /// Builds what `cargo` names, and returns the programs.
     pub fn build_programs(&self, cargo: &[&str]) -> anyhow::Result<Vec<PathBuf>> {
-        let Build { programs, errors } = self.build(cargo)?;
+        let Build { programs, errors, .. } = self.build(cargo)?;
         let errors: Vec<String> = errors.into_iter().map(|error| error.text).collect();
         ensure!(
             errors.is_empty(),
@@ -114,6 +138,13 @@ impl Workspace {
             build
                 .programs
                 .extend(message["executable"].as_str().map(PathBuf::from));
+            if let (Some(path), Some(manifest)) =
+                (message["executable"].as_str(), message["manifest_path"].as_str())
+                && message["profile"]["test"] == true
+            {
+                let (path, folder) = (path.into(), Path::new(manifest).with_file_name(""));
+                build.tests.push(TestProgram { path, folder });
+            }
             if message["message"]["level"] == "error" {
                 build.errors.push(CompilerError::new(&message["message"]));
             }
@@ -141,6 +172,24 @@ impl CompilerError {
             places: spans.into_iter().filter_map(place).collect(),
         }
     }
+}
+
+/// Begins a build with what another has compiled, so that only the crates with wrong code and those above them are compiled
+/// again. The compiler replaces its large files and never changes one, so these are linked.
+fn seed(from: &Path, to: &Path) -> std::io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (path, copy) = (entry.path(), to.join(entry.file_name()));
+        let is_large = from.ends_with("deps") && path.extension().is_none_or(|extension| extension != "d");
+        if path.is_dir() {
+            seed(&path, &copy)?;
+        } else if !is_large || fs::hard_link(&path, &copy).is_err() {
+            fs::copy(&path, &copy)?;
+            File::open(&copy)?.set_modified(entry.metadata()?.modified()?)?;
+        }
+    }
+    Ok(())
 }
 
 /// Every file below `root`, except for what Git and Cargo keep there.

@@ -305,17 +305,22 @@ Examples:
   katakv-conformance mutate katakv-storage -- --file '**/wal/**'           the write-ahead log
   katakv-conformance mutate katakv-node --seconds 20 -- --shard 0/6 --sharding round-robin
                                                                            every sixth mistake in a node
-  git diff main > my.diff; katakv-conformance mutate katakv-core -- --in-diff my.diff
+  git diff main > my.diff; katakv-conformance mutate --budget 300 -- --in-diff my.diff
+                                                                           the lines that you have changed
 
 JSON:
-  {holds, seconds, folders: {FOLDER: {tried, noticed}}, survivors: [NAME], not_tried}")]
+  {holds, seconds, folders: {FOLDER: {tried, noticed}}, survivors: [NAME], undecided: [NAME], not_tried}")]
     Mutate {
-        /// The package to make mistakes in.
-        package: String,
+        /// The package to make mistakes in, which its own tests must notice. Without it: every package, and a mistake that
+        /// its own tests miss goes on to those of the packages above it.
+        package: Option<String>,
         /// Only these tests: `lib` for the unit tests, or the name of a file or folder in `tests`. May be repeated.
-        #[arg(long, value_name = "NAME")]
+        #[arg(long, value_name = "NAME", requires = "package")]
         tests: Vec<String>,
-        /// How long the tests for one mistake may take. Quick ones run first, and those that call little else.
+        /// Stop after so many seconds, not counting the build, and name the mistakes that are undecided.
+        #[arg(long, value_name = "N")]
+        budget: Option<u64>,
+        /// How long the tests of one package may take for one mistake. Quick ones run first, and those that call little else.
         #[arg(long, value_name = "N", default_value = "60")]
         seconds: u64,
         /// Print JSON.

@@ -6,25 +6,13 @@ use katakv_model::proof::{self, refinement};
 use katakv_model::search::check::{self, SearchOptions, Verdict};
 use katakv_model::search::{mutant_search, shortest};
 use katakv_model::{State, System, mutants, scopes};
+use katakv_model_proof::is_there_for_tests;
 use std::collections::BTreeSet;
 use std::process::Command;
 
-#[expect(clippy::print_stderr, reason = "a test that does nothing has to say so")]
-fn has_z3() -> bool {
-    if !proof::is_installed() {
-        assert_ne!(
-            std::env::var("KATAKV_Z3").as_deref(),
-            Ok("required"),
-            "z3 is not installed"
-        );
-        eprintln!("SKIPPED: z3 is not installed");
-    }
-    proof::is_installed()
-}
-
 #[test]
 fn the_protocol_is_proved() {
-    if has_z3() {
+    if is_there_for_tests() {
         let proof = proof::prove(2, |_| {}).unwrap();
         assert!(proof.holds(), "{proof}");
         let (moves, others): (Vec<_>, Vec<_>) = proof.obligations.iter().partition(|each| each.has_moves);
@@ -38,7 +26,7 @@ fn the_protocol_is_proved() {
 fn each_wrong_protocol_has_a_counterexample_that_is_drawn() {
     let all = proof::wrong_protocols();
     assert!(all.len() >= 10);
-    for wrong in all.iter().filter(|_| has_z3()) {
+    for wrong in all.iter().filter(|_| is_there_for_tests()) {
         let found = wrong
             .refute()
             .unwrap()

@@ -10,6 +10,7 @@
 //! | `syntax.rs`, `parse.rs` | their language |
 //! | `smt.rs`, `z3.rs`, `prove.rs` | the questions, the program that answers them, and the result |
 //! | `counterexample.rs` | a small state in which a wrong protocol breaks an invariant |
+//! | [`threads`] | work side by side |
 //! | [`refinement`] | a step of a replica as actions of the protocol |
 
 mod counterexample;
@@ -18,11 +19,12 @@ mod prove;
 pub mod refinement;
 mod smt;
 mod syntax;
+pub mod threads;
 mod z3;
 
 pub use counterexample::Counterexample;
 pub use prove::{Obligations, Proof, WrongProtocol, cases, prove, script, wrong_protocols};
-pub use z3::{ProofError, is_installed};
+pub use z3::{ProofError, is_installed, is_there_for_tests};
 
 use std::sync::LazyLock;
 

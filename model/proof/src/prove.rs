@@ -5,9 +5,9 @@ use super::smt::{Case, Writer};
 use super::syntax::{Action, Formula, Protocol};
 use super::z3::{self, ProofError};
 use super::{MOVES, PROTOCOL};
+use crate::threads::side_by_side;
 use serde::Serialize;
 use std::fmt;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 /// With so many entries, and three nodes, each action has to be possible.
@@ -21,6 +21,8 @@ pub struct Obligations {
     pub has_moves: bool,
     /// The name of the action.
     pub action: &'static str,
+    /// The start and the promises are none.
+    is_action: bool,
     /// Whether any state allows it. If none does, all that is proved about it says nothing.
     pub is_possible: bool,
     /// How many of its goals are proved: its lemmas and the invariants that it touches, or the promises.
@@ -55,11 +57,7 @@ impl Proof {
     pub fn summary(&self) -> String {
         let proved: usize = self.obligations.iter().map(|each| each.proved).sum();
         let open: usize = self.obligations.iter().map(|each| each.open.len()).sum();
-        let actions = || {
-            self.obligations
-                .iter()
-                .filter(|each| !each.action.starts_with('('))
-        };
+        let actions = || self.obligations.iter().filter(|each| each.is_action);
         let possible = actions().filter(|each| each.is_possible).count();
         let (all, actions) = (proved + open, actions().count());
         format!("{proved} of {all} obligations proved by z3; {possible} of {actions} actions are possible")
@@ -74,6 +72,7 @@ impl fmt::Display for Proof {
             is_possible,
             proved,
             open,
+            ..
         } in &self.obligations
         {
             let possible = if *is_possible {
@@ -187,27 +186,12 @@ fn prove_protocols(
     threads: usize,
     progress: impl Fn(usize) + Sync,
 ) -> Result<Proof, ProofError> {
-    let (started, writers, next) = (Instant::now(), writers(protocols), AtomicUsize::new(0));
-    let work = || {
-        let places = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-        let places = places
-            .take_while(|place| *place < writers.len())
-            .inspect(|place| progress(*place));
-        Vec::from_iter(places.map(|place| (place, obligations(writers[place]))))
-    };
-    let mut results = std::thread::scope(|scope| {
-        let workers = Vec::from_iter((0..threads.max(1)).map(|_| scope.spawn(work)));
-        Vec::from_iter(
-            workers
-                .into_iter()
-                .flat_map(|worker| worker.join().expect("it does not panic")),
-        )
+    let (started, writers) = (Instant::now(), writers(protocols));
+    let results = side_by_side(&writers, threads, |place, writer| {
+        progress(place);
+        Some(obligations(*writer))
     });
-    results.sort_by_key(|(place, _)| *place);
-    let obligations: Vec<Obligations> = results
-        .into_iter()
-        .map(|(_, result)| result)
-        .collect::<Result<_, _>>()?;
+    let obligations: Vec<Obligations> = results.into_iter().collect::<Result<_, _>>()?;
     let open = writers.iter().zip(&obligations).find_map(|(writer, each)| {
         (!each.open.is_empty()).then(|| Counterexample::find(*writer, "The proof is open."))
     });
@@ -234,6 +218,7 @@ fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
     Ok(Obligations {
         has_moves: std::ptr::eq(writer.protocol, &*MOVES),
         action: writer.name(),
+        is_action: writer.action().is_some(),
         is_possible,
         proved: invariants.len() - open.len(),
         open,
@@ -242,7 +227,7 @@ fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{is_installed, parse::parse};
+    use super::super::{is_there_for_tests, parse::parse};
     use super::*;
 
     const SMALL: &str = "sort Node a n\ngiven nobody: Node\nown up: Bool\nfact seen(Node)\ninitially not n.up and not seen(n)\n\
@@ -262,7 +247,7 @@ mod tests {
             ("axiom a != n", "NEVER POSSIBLE"),
         ]
         .into_iter()
-        .filter(|_| is_installed())
+        .filter(|_| is_there_for_tests())
         {
             let proof =
                 prove_protocols(&[&parse(format!("{SMALL}{more}").leak()).unwrap()], 1, |_| {}).unwrap();
@@ -279,7 +264,7 @@ mod tests {
             (" or p.group = g.before)", ")", "commit"),
         ]
         .into_iter()
-        .filter(|_| is_installed())
+        .filter(|_| is_there_for_tests())
         {
             let protocol = parse(super::super::MOVES_TEXT.replace(condition, instead).leak()).unwrap();
             let writer = writers(&[&protocol])

@@ -70,3 +70,20 @@ pub(super) fn are_possible(assumptions: &str, questions: &[String]) -> Result<Ve
         ))),
     }
 }
+
+/// Whether a test can use z3.
+///
+/// # Panics
+/// If it cannot, and `KATAKV_Z3` is `required`.
+#[expect(clippy::print_stderr, reason = "a test that does nothing has to say so")]
+pub fn is_there_for_tests() -> bool {
+    if !is_installed() {
+        assert_ne!(
+            std::env::var("KATAKV_Z3").as_deref(),
+            Ok("required"),
+            "z3 is not installed"
+        );
+        eprintln!("SKIPPED: z3 is not installed");
+    }
+    is_installed()
+}

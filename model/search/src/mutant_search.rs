@@ -5,9 +5,9 @@ use katakv_model_lib::mutants::{Killer, Mutant};
 use katakv_model_lib::process::interrupt;
 use katakv_model_lib::properties::{self, Property};
 use katakv_model_lib::{State, System, Trace, scopes};
+use katakv_model_proof::threads::side_by_side;
 use std::cell::Cell;
 use std::ops::ControlFlow;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 /// How many states a search visits after the first violation, to see which other properties the mutant
@@ -163,24 +163,10 @@ pub fn run_all(
     threads: usize,
     progress: impl Fn(usize, &Mutant) + Sync,
 ) -> Vec<MutantResult> {
-    let next = AtomicUsize::new(0);
-    let worker = || {
-        let mut results = Vec::new();
-        while !interrupt::requested() {
-            let place = next.fetch_add(1, Ordering::Relaxed);
-            let Some(mutant) = mutants.get(place) else { break };
+    side_by_side(mutants, threads, |place, mutant| {
+        (!interrupt::requested()).then(|| {
             progress(place, mutant);
-            results.push((place, run(mutant)));
-        }
-        results
-    };
-    let mut results: Vec<(usize, MutantResult)> = std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(worker)).collect();
-        let results = workers.into_iter().map(|worker| worker.join());
-        results
-            .flat_map(|results| results.expect("a search does not panic"))
-            .collect()
-    });
-    results.sort_by_key(|(place, _)| *place);
-    results.into_iter().map(|(_, result)| result).collect()
+            run(mutant)
+        })
+    })
 }

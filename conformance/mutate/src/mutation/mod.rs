@@ -1,13 +1,15 @@
-//! Mutation testing: every small mistake that the tool cargo-mutants can make in a package, and whether the package's
-//! tests notice it. The tool itself builds the package once for each mistake. Here one build has all of them, and each
+//! Mutation testing: every small mistake that the tool cargo-mutants can make, and whether
+//! tests notice it. The tool itself builds a package once for each mistake. Here one build has all of them, and each
 //! is made active in its turn, which is some fifty times as fast.
 
+mod packages;
 mod suite;
 
 use super::changes::{Bodies, Change, change_at, insert};
-use super::workspace::{Build, Workspace, root};
+use super::workspace::{Build, TestProgram, Workspace, root};
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::note;
+use packages::Package;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -21,6 +23,7 @@ use suite::Suite;
 struct Mistake {
     /// Its place, and what it does.
     name: String,
+    package: String,
     file: PathBuf,
     function: Option<Function>,
     span: Span,
@@ -80,6 +83,8 @@ pub struct Mutation {
     pub folders: BTreeMap<String, Score>,
     /// Those that no test notices.
     pub survivors: Vec<String>,
+    /// Those that no test had noticed when the time was up.
+    pub undecided: Vec<String>,
     /// How many do not compile, or cannot be made active in a running program.
     pub not_tried: usize,
 }
@@ -90,10 +95,15 @@ pub struct Score {
     pub noticed: usize,
 }
 
-/// Tries the mistakes that `cargo mutants --list` makes in `package` with the arguments `select`. The tests
-/// of the package look for each for up to `time`. If `tests` has names, only these programs do, and `lib` is
-/// that of the unit tests.
-pub fn run(package: &str, tests: &[String], time: Duration, select: &[String]) -> anyhow::Result<Mutation> {
+/// Tries the mistakes that `cargo mutants --list` makes with the arguments `select`: in `package`, or in all of them. The
+/// tests of a package look for one mistake for up to `each`, and all tests together take `budget` at most. If `tests` has
+/// names, only these programs look, and `lib` is that of the unit tests.
+pub fn run(
+    package: Option<&str>,
+    tests: &[String],
+    (each, budget): (Duration, Option<Duration>),
+    select: &[String],
+) -> anyhow::Result<Mutation> {
     let started = Instant::now();
     let mut mistakes = list(package, select)?;
     if mistakes.is_empty() {
@@ -124,25 +134,64 @@ pub fn run(package: &str, tests: &[String], time: Duration, select: &[String]) -
         not_tried: all - mistakes.len(),
         ..Mutation::default()
     };
-    if let Some(Mistake { file, .. }) = mistakes.first() {
-        // Tests run in the directory of their package.
-        let mut ancestors = file.ancestors().skip_while(|path| !path.ends_with("src"));
-        let package = ancestors
-            .nth(1)
-            .context("the sources of a package are in `src`")?;
-        let suite = Suite::new(workspace.path().join(package), &programs)?;
-        let names: Vec<&str> = mistakes.iter().map(|mistake| mistake.name.as_str()).collect();
-        for (mistake, noticed) in mistakes.iter().zip(suite.run_all(&names, time)?) {
-            result.add(mistake, noticed);
+    let deadline = budget.map(|budget| Instant::now() + budget);
+    let mut undecided = BTreeSet::new();
+    // The nearer a test is to the code, the quicker it is. So each package gets only what those below it have missed.
+    for tester in packages::bottom_up(workspace.path())? {
+        let open: Vec<&str> = (mistakes.iter())
+            .filter(|mistake| tester.has(&mistake.package))
+            .map(|mistake| mistake.name.as_str())
+            .collect();
+        let verdicts = look_for(&open, &tester, &programs, each, deadline)?;
+        let with = |wanted| {
+            open.iter()
+                .zip(&verdicts)
+                .filter(move |(_, verdict)| **verdict == wanted)
+        };
+        undecided.extend(with(None).map(|(name, _)| name.to_string()));
+        let noticed: BTreeSet<String> = with(Some(true)).map(|(name, _)| name.to_string()).collect();
+        for mistake in mistakes.extract_if(.., |mistake| noticed.contains(&mistake.name)) {
+            result.add(&mistake, true);
+        }
+    }
+    for mistake in mistakes {
+        match undecided.contains(&mistake.name) {
+            true => result.undecided.push(mistake.name),
+            false => result.add(&mistake, false),
         }
     }
     result.seconds = started.elapsed().as_secs_f64();
     Ok(result)
 }
 
-fn list(package: &str, select: &[String]) -> anyhow::Result<Vec<Mistake>> {
+/// Whether the tests of `tester` notice each of `mistakes`. `None` where the time has run out.
+fn look_for(
+    mistakes: &[&str],
+    tester: &Package,
+    programs: &[TestProgram],
+    each: Duration,
+    deadline: Option<Instant>,
+) -> anyhow::Result<Vec<Option<bool>>> {
+    let own = programs.iter().filter(|program| program.folder == tester.folder);
+    let own: Vec<PathBuf> = own.map(|program| program.path.clone()).collect();
+    if mistakes.is_empty() || own.is_empty() {
+        return Ok(vec![Some(false); mistakes.len()]);
+    }
+    note(format_args!(
+        "{} looks for {} mistakes",
+        tester.name,
+        mistakes.len()
+    ));
+    match Suite::new(tester.folder.clone(), &own, deadline)? {
+        Some(suite) => suite.run_all(mistakes, each),
+        None => Ok(vec![None; mistakes.len()]),
+    }
+}
+
+fn list(package: Option<&str>, select: &[String]) -> anyhow::Result<Vec<Mistake>> {
     let output = Command::new("cargo")
-        .args(["mutants", "--list", "--json", "--package", package])
+        .args(["mutants", "--list", "--json"])
+        .args(selected(package))
         .args(select)
         .current_dir(root())
         .output()
@@ -159,13 +208,18 @@ fn list(package: &str, select: &[String]) -> anyhow::Result<Vec<Mistake>> {
     }
 }
 
+/// The options of Cargo for one package, or for all.
+fn selected(package: Option<&str>) -> Vec<&str> {
+    package.map_or(vec!["--workspace"], |package| vec!["--package", package])
+}
+
 /// Builds the tests with all mistakes, and leaves out those that do not compile.
 fn build(
-    package: &str,
+    package: Option<&str>,
     tests: &[String],
     mistakes: &mut Vec<Mistake>,
-) -> anyhow::Result<(Workspace, Vec<PathBuf>)> {
-    let mut cargo = vec!["test", "--no-run", "--package", package];
+) -> anyhow::Result<(Workspace, Vec<TestProgram>)> {
+    let mut cargo = [vec!["test", "--no-run"], selected(package)].concat();
     for name in tests {
         match name.as_str() {
             "lib" => cargo.push("--lib"),
@@ -180,9 +234,9 @@ fn build(
                 .then(|| insert(&changes, source))
                 .transpose()
         })?;
-        let Build { programs, errors } = workspace.build(&cargo)?;
+        let Build { tests, errors, .. } = workspace.build(&cargo)?;
         if errors.is_empty() {
-            return Ok((workspace, programs));
+            return Ok((workspace, tests));
         }
         let mut broken = BTreeSet::new();
         for error in &errors {
@@ -216,15 +270,17 @@ impl Mutation {
 
     /// Whether tests notice every mistake, and at least one was tried if there are any.
     pub fn holds(&self) -> bool {
-        self.survivors.is_empty() && (self.not_tried == 0 || !self.folders.is_empty())
+        self.survivors.is_empty() && (self.not_tried + self.undecided.len() == 0 || !self.folders.is_empty())
     }
 
     pub fn summary(&self) -> String {
         if self.folders.is_empty() {
-            return match self.not_tried {
+            return match self.not_tried + self.undecided.len() {
                 0 => "no mistakes to try: the diff has nothing that cargo-mutants can change".into(),
                 all => {
-                    format!("NOTHING CHECKED: none of the {all} mistakes can be tried. Select others, too")
+                    format!(
+                        "NOTHING CHECKED: none of the {all} mistakes could be tried. Select others, or give more time"
+                    )
                 }
             };
         }
@@ -242,6 +298,16 @@ impl fmt::Display for Mutation {
         for survivor in &self.survivors {
             writeln!(f, "not noticed: {survivor}")?;
         }
+        for mistake in &self.undecided {
+            writeln!(f, "undecided: {mistake}")?;
+        }
+        if !self.undecided.is_empty() {
+            writeln!(
+                f,
+                "NOT CHECKED: {} mistakes, within the budget of time",
+                self.undecided.len()
+            )?;
+        }
         for (folder, Score { tried, noticed }) in &self.folders {
             let percent = 100 * noticed / tried;
             writeln!(f, "{folder:<40} {noticed:>5} of {tried:<5} {percent:>3} %")?;
@@ -258,7 +324,9 @@ mod tests {
     fn it_does_not_hold_if_none_of_the_mistakes_can_be_tried() {
         let mut mutation = Mutation::default();
         assert!(mutation.holds(), "the diff has none");
-        mutation.not_tried = 3;
+        mutation.undecided.push("the time was up".to_owned());
+        assert!(!mutation.holds(), "{}", mutation.summary());
+        (mutation.undecided, mutation.not_tried) = (Vec::new(), 3);
         assert!(!mutation.holds(), "{}", mutation.summary());
         let (tried, noticed) = (1, 1);
         let score = Score { tried, noticed };

@@ -4,19 +4,25 @@
 
 use crate::changes::{ACTIVE, REACHED};
 use crate::run::passes;
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
+use katakv_model_proof::threads;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 /// A test that takes longer without a mistake hangs.
 const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// A program with more tests than this has generated them. They run in groups.
+const TESTS_MAX: usize = 500;
+
 pub struct Suite {
+    /// No test begins later.
+    deadline: Option<Instant>,
     /// Where they run.
     directory: PathBuf,
     tests: Vec<Test>,
@@ -26,7 +32,8 @@ pub struct Suite {
 
 struct Test {
     program: PathBuf,
-    name: String,
+    /// One, or those of a group.
+    names: Vec<String>,
     /// How long it takes without a mistake.
     takes: Duration,
     /// The mistakes in the functions that it calls.
@@ -45,7 +52,7 @@ fn words(name: &str) -> BTreeSet<String> {
 
 impl Test {
     fn module(&self) -> &str {
-        self.name.rsplit_once("::").map_or("", |(module, _)| module)
+        self.names[0].rsplit_once("::").map_or("", |(module, _)| module)
     }
 
     /// How long it takes for what it says about `file`: a test that calls most of it, and little else, says most.
@@ -58,8 +65,12 @@ impl Test {
 
 impl Suite {
     /// All tests of `programs`, without those that fail by themselves: some read the source, and it is not as it should
-    /// be.
-    pub fn new(directory: PathBuf, programs: &[PathBuf]) -> anyhow::Result<Suite> {
+    /// be. `None` if the time is up before each has run.
+    pub fn new(
+        directory: PathBuf,
+        programs: &[PathBuf],
+        deadline: Option<Instant>,
+    ) -> anyhow::Result<Option<Suite>> {
         let mut found = Vec::new();
         for program in programs {
             let output = Command::new(program)
@@ -68,24 +79,31 @@ impl Suite {
                 .output()?;
             let names = String::from_utf8(output.stdout)?;
             let names = names.lines().filter_map(|line| line.strip_suffix(": test"));
-            found.extend(names.map(|name| (program.clone(), name.to_owned())));
+            let names: Vec<String> = names.map(String::from).collect();
+            let group = if names.len() > TESTS_MAX { TESTS_MAX } else { 1 };
+            found.extend(names.chunks(group).map(|names| (program.clone(), names.to_vec())));
         }
         note(format_args!("running {} tests without a mistake", found.len()));
         let notes = tempfile::tempdir()?;
         let mut suite = Suite {
+            deadline,
             directory,
             tests: Vec::new(),
             words: BTreeMap::new(),
         };
-        let tests = side_by_side(&found, "tests", |place, (program, name)| {
+        let tests = side_by_side(&found, "tests", |place, (program, names)| {
+            if suite.is_late() {
+                return Ok(None);
+            }
+            let name = &names[0];
             let reached = notes.path().join(place.to_string());
-            let mut command = suite.command(program, [name.as_str()]);
+            let mut command = suite.command(program, names);
             command.env(REACHED, &reached);
             let began = Instant::now();
             let passes = passes(&mut command, Path::new("/dev/null"), TEST_TIMEOUT)?;
             let test = || Test {
                 program: program.clone(),
-                name: name.clone(),
+                names: names.clone(),
                 takes: began.elapsed(),
                 // Without the file, it has reached nothing.
                 reaches: fs::read_to_string(&reached)
@@ -100,23 +118,35 @@ impl Suite {
             }
             Ok(passes.then(test))
         })?;
+        if suite.is_late() {
+            return Ok(None);
+        }
         suite.tests = tests.into_iter().flatten().collect();
         for word in suite.tests.iter().flat_map(|test| &test.words) {
             *suite.words.entry(word.clone()).or_default() += 1;
         }
-        ensure!(!suite.tests.is_empty(), "every test fails by itself");
-        Ok(suite)
+        ensure!(
+            found.is_empty() || !suite.tests.is_empty(),
+            "every test fails by itself"
+        );
+        Ok(Some(suite))
+    }
+
+    fn is_late(&self) -> bool {
+        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
     /// Returns for each of `mistakes` whether a test notices it. Without the mistake, the tests that look for
-    /// it take up to `time`.
-    pub fn run_all(&self, mistakes: &[&str], time: Duration) -> anyhow::Result<Vec<bool>> {
+    /// it take up to `time`. `None` if its turn comes too late.
+    pub fn run_all(&self, mistakes: &[&str], time: Duration) -> anyhow::Result<Vec<Option<bool>>> {
         side_by_side(mistakes, "mistakes", |_, mistake| {
-            let is_noticed = self.notices(mistake, time)?;
-            if !is_noticed {
-                note(format_args!("not noticed: {mistake}"));
+            let verdict = (!self.is_late())
+                .then(|| self.notices(mistake, time))
+                .transpose()?;
+            if verdict == Some(false) {
+                note(format_args!("not noticed here: {mistake}"));
             }
-            Ok(is_noticed)
+            Ok(verdict)
         })
     }
 
@@ -161,7 +191,7 @@ impl Suite {
             batches.entry((number, &test.program)).or_default().push(test);
         }
         for ((_, program), tests) in batches {
-            let mut command = self.command(program, tests.iter().map(|test| test.name.as_str()));
+            let mut command = self.command(program, tests.iter().flat_map(|test| &test.names));
             command.env(ACTIVE, mistake);
             // Others run at the same time, and a mistake may make a test slow without letting it hang.
             let takes: Duration = tests.iter().map(|test| test.takes).sum();
@@ -173,7 +203,7 @@ impl Suite {
         Ok(false)
     }
 
-    fn command<'a>(&self, program: &Path, tests: impl IntoIterator<Item = &'a str>) -> Command {
+    fn command<'a>(&self, program: &Path, tests: impl IntoIterator<Item = &'a String>) -> Command {
         let mut command = Command::new(program);
         command.args(tests).arg("--exact").current_dir(&self.directory);
         command
@@ -187,32 +217,15 @@ fn side_by_side<I: Sync, T: Send>(
     work: impl Fn(usize, &I) -> anyhow::Result<T> + Sync,
 ) -> anyhow::Result<Vec<T>> {
     let progress = ParallelProgress::new(items.len(), what);
-    let (next, results) = (Mutex::new(items.iter().enumerate()), Mutex::new(BTreeMap::new()));
-    let worker = || -> anyhow::Result<()> {
-        loop {
-            let Some((place, item)) = next.lock().expect("nobody panics here").next() else {
-                return Ok(());
-            };
-            let result = work(place, item)?;
-            let mut results = results.lock().expect("nobody panics here");
-            results.insert(place, result);
-            progress.show(results.len());
-        }
-    };
-    thread::scope(|threads| {
-        let cores = thread::available_parallelism().map_or(1, usize::from);
-        let workers: Vec<_> = (0..2 * cores).map(|_| threads.spawn(worker)).collect();
-        let mut results = workers
-            .into_iter()
-            .map(|worker| worker.join().expect("a worker does not panic"));
-        results
-            .try_for_each(|result| result)
-            .context("a program does not start")
-    })?;
+    let (cores, done) = (
+        thread::available_parallelism().map_or(1, usize::from),
+        AtomicUsize::new(0),
+    );
+    let results = threads::side_by_side(items, 2 * cores, |place, item| {
+        let result = work(place, item);
+        progress.show(done.fetch_add(1, Ordering::Relaxed) + 1);
+        Some(result)
+    });
     progress.clear();
-    Ok(results
-        .into_inner()
-        .expect("nobody panics here")
-        .into_values()
-        .collect())
+    results.into_iter().collect()
 }
