@@ -28,7 +28,7 @@ pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Res
     Ok(Part {
         text: format!("{summary}\n\nThe recording is valid: {report}"),
         summary: format!("{summary}; {}", validated(&report)),
-        holds: true,
+        holds: report.has_checked() && report.refined() > 0,
         json,
     })
 }
@@ -36,6 +36,10 @@ pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Res
 /// Runs three real processes through everything that happens to a cluster.
 pub fn lifecycle(data_dir: &Path, scopes: &[Scope], on_step: fn(&str)) -> anyhow::Result<Part> {
     let report = lifecycle::run(data_dir, on_step).context("the cluster failed")?;
+    ensure!(
+        report.refined() > 0,
+        "NOTHING CHECKED: no recorded step was compared with the proof"
+    );
     Ok(with_coverage(&report, scopes))
 }
 
@@ -93,8 +97,13 @@ pub fn print_step(step: &str) {
 /// How many events were validated, and how many could not be.
 fn validated(report: &Report) -> String {
     let Report { events, skipped, .. } = report;
+    let nothing = if report.has_checked() {
+        ""
+    } else {
+        "NOTHING CHECKED: "
+    };
     format!(
-        "{} recorded events validated, {skipped} skipped, {} steps refined",
+        "{nothing}{} recorded events validated, {skipped} skipped, {} steps refined",
         events - skipped,
         report.refined()
     )
@@ -109,7 +118,7 @@ fn with_coverage(report: &Report, scopes: &[Scope]) -> Part {
     Part {
         text: format!("{report}\n{}", visited.text),
         summary: format!("{}; {}", validated(report), visited.summary),
-        holds: true,
+        holds: report.has_checked(),
         json,
     }
 }
@@ -127,7 +136,7 @@ mod tests {
         };
         assert_eq!(
             validated(&report),
-            "7 recorded events validated, 3 skipped, 0 steps refined"
+            "NOTHING CHECKED: 7 recorded events validated, 3 skipped, 0 steps refined"
         );
     }
 }

@@ -224,7 +224,7 @@ fn result(
         summary: format!(
             "{replayed} of {in_model} edges replayed on real nodes, {traces} traces, no divergence"
         ),
-        holds: replayed == in_model || !is_whole,
+        holds: *traces > 0 && (replayed == in_model || !is_whole),
         json: json!({
             "edges": report.edges.iter().map(|edges| json!({
                 "class": edges.class,
@@ -257,14 +257,21 @@ mod tests {
             edges: BTreeMap::from([(EdgeClass::Sync, 2)]),
         };
         let suites = [("tiny", suite)];
-        let result = |is_whole| {
-            let (coverage, report) = (Coverage::default(), &mut Report::default());
+        let result = |is_whole, traces| {
+            let (coverage, report) = (
+                Coverage {
+                    traces,
+                    ..Coverage::default()
+                },
+                &mut Report::default(),
+            );
             result(&suites, &coverage, Duration::ZERO, is_whole, report)
         };
-        let whole = result(true);
+        let whole = result(true, 1);
         assert!(!whole.holds, "{}", whole.text);
         assert!(whole.summary.starts_with("0 of 2 edges"), "{}", whole.summary);
         // Nobody has asked for the others.
-        assert!(result(false).holds);
+        assert!(result(false, 1).holds);
+        assert!(!result(false, 0).holds, "nothing was replayed");
     }
 }

@@ -64,6 +64,11 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         findings.failed.len()
     );
     summary += &format!("; {} steps refined", grouped(findings.refined as usize));
+    // Each run begins with an election among the founders, whose steps refine the proved protocol.
+    let has_checked = findings.refined > 0 && findings.operations > 0;
+    if !has_checked {
+        summary += "; NOTHING CHECKED: no step was compared with the proof, or no client has done anything";
+    }
     if findings.skipped > 0 {
         summary += &format!(
             "; {} recorded events could not be checked",
@@ -106,7 +111,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         summary += &visited.summary;
         json = visited.json;
     }
-    let holds = findings.failed.is_empty();
+    let holds = findings.failed.is_empty() && has_checked;
     let failed: Vec<_> = findings.failed.iter().map(as_json).collect();
     // One of each kind: most of the others have the same cause.
     let mut told = BTreeSet::new();
@@ -175,9 +180,28 @@ mod tests {
     }
 
     #[test]
+    fn a_search_that_has_checked_nothing_fails() {
+        for (refined, operations, holds) in [(0, 9, false), (9, 0, false), (1, 1, true)] {
+            let findings = Findings {
+                runs: 1,
+                refined,
+                operations,
+                ..Findings::default()
+            };
+            let part = report(findings, &LeftOut::new(), None).unwrap();
+            assert_eq!(
+                (part.holds, part.summary.contains("NOTHING CHECKED")),
+                (holds, !holds)
+            );
+        }
+    }
+
+    #[test]
     fn a_broken_promise_fails_the_check() {
         let findings = Findings {
             runs: 2,
+            refined: 1,
+            operations: 1,
             failed: vec![Run::with_violations(&["broken: linearizable"])],
             ..Findings::default()
         };

@@ -197,8 +197,10 @@ impl Harness {
             .map_err(at_start)?;
         for (taken, action) in prelude.iter().chain(&trace.steps).enumerate() {
             let diverged = |mismatch| diverged((taken + 1).saturating_sub(prelude.len()), action, mismatch);
-            // A trace may come from anywhere, so the step need not be possible. The prelude may exceed the scope's budgets.
-            let is_enabled = taken < prelude.len() || enabled.contains(action);
+            // A trace may come from anywhere, so the step need not be possible. The prelude may exceed the scope's budgets,
+            // but syncs and deliveries have none.
+            let has_budget = !matches!(action, Action::Sync { .. } | Action::Deliver { .. });
+            let is_enabled = (has_budget && taken < prelude.len()) || enabled.contains(action);
             let transition = is_enabled.then(|| system.perform(&state, action)).flatten();
             let transition = transition.ok_or_else(|| diverged(Mismatch::NotEnabled))?;
             let performed = guard_panic(|| cluster.perform(system, action, &transition));

@@ -36,6 +36,8 @@ pub struct NodeReplay {
     /// How many events there were before the last gap. 0 also if it had run before the recording began.
     events_at_last_gap: Option<usize>,
     has_started: bool,
+    /// Its life before this start is recorded to its end, so it comes back with no other replicas.
+    knows_all_replicas: bool,
     /// It has executed effects since, so all replicas that it had are recovered.
     is_running: bool,
     /// How the first replica of this start has restarted.
@@ -59,6 +61,7 @@ impl NodeReplay {
             gap_before_start: false,
             events_at_last_gap: None,
             has_started: false,
+            knows_all_replicas: false,
             is_running: false,
             restart: None,
             scratch: Vec::new(),
@@ -137,6 +140,14 @@ impl NodeReplay {
                     true => group.add(&replica).map(|()| None)?,
                     false => Some(group.restart(&replica, self.gap_before_start)?),
                 };
+                if restart == Some(Restart::FirstRecorded)
+                    && self.knows_all_replicas
+                    && replica.membership().is_voter()
+                {
+                    return Err(EventError::BadRestart(
+                        "a voter of a partition that its node has never had".into(),
+                    ));
+                }
                 group.replica(id)?.rules = rules_of(self.reader.version);
                 if cluster.watch.counts(partition) {
                     self.keep(partition, None, None, cluster);
@@ -185,10 +196,12 @@ impl NodeReplay {
         }
         cluster.report.starts += 1;
         self.gap_before_start = std::mem::take(&mut self.gap_since_start);
+        self.knows_all_replicas = self.has_started && !self.gap_before_start;
         (self.has_started, self.is_running) = (true, false);
         self.restart = None;
         self.asked.clear();
         let may_be_restored = cluster.known_faults.restored.contains(&node);
+        self.knows_all_replicas &= !may_be_restored;
         for group in &mut cluster.groups {
             group.process_ended(node, may_be_restored);
         }

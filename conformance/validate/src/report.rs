@@ -36,6 +36,12 @@ pub struct Report {
 }
 
 impl Report {
+    /// Whether any property was evaluated. A recording in which no replica takes a step shows nothing.
+    #[doc(hidden)]
+    pub fn has_checked(&self) -> bool {
+        self.checked.values().any(|times| *times > 0)
+    }
+
     /// How many steps refine the proved protocol.
     pub fn refined(&self) -> u64 {
         self.checked.get(refinement::NAME).copied().unwrap_or_default()

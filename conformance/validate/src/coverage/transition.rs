@@ -4,6 +4,7 @@
 //! a cluster that has run for months and one of a small scope are of the same kind if they are the same
 //! decision.
 
+use katakv_core::Regroup;
 use katakv_core::{
     Effect, EntryId, Epoch, Index, Input, Log, Message, Node, RequestBody, Role, Store, Timer,
 };
@@ -109,7 +110,9 @@ impl Cause {
             Input::Compact { .. } => EdgeClass::Compaction,
             Input::Transfer { .. } | Input::StepDown => EdgeClass::Transfer,
             Input::Clock { .. } => EdgeClass::Time,
-            Input::Regroup(_) => EdgeClass::Move,
+            Input::Regroup(Regroup::Move { .. } | Regroup::Undo) => EdgeClass::Move,
+            // The others come with a start, or change no member.
+            Input::Regroup(_) => EdgeClass::NoOp,
         };
         Cause { class, variants }
     }
