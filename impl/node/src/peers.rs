@@ -10,11 +10,11 @@ use katakv_client::client::Cluster;
 use katakv_common::Address;
 use katakv_common::placement::Layout;
 use katakv_core::NodeId;
+use katakv_platform::Tasks;
 use katakv_platform::blocking;
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::task::JoinSet;
 
 /// See the module. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -49,7 +49,7 @@ impl Peers {
     ) where
         F: Future<Output = ()> + Send + 'static,
     {
-        let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::new());
+        let mut tasks = Tasks::default();
         let mut saved = cluster.known.now().version();
         loop {
             let layout = cluster.layout();
@@ -63,14 +63,11 @@ impl Peers {
                 if layout.version() > 0 {
                     connection.tell(&layout);
                 }
-                running
-                    .entry(peer)
-                    .or_insert_with(|| tasks.spawn(connect(connection, address)));
+                tasks.ensure(peer, || connect(connection, address));
             }
-            for (peer, task) in running.extract_if(.., |peer, _| !wanted.contains(peer)) {
+            for peer in tasks.keep_only(&wanted) {
                 tracing::info!(%peer, "a node was removed");
                 self.0.write().remove(&peer);
-                task.abort();
             }
             let is_removed = layout.is_removed(config.id);
             if std::mem::replace(&mut saved, layout.version()) != layout.version() {
@@ -85,15 +82,8 @@ impl Peers {
                     "this node was removed from its cluster, and stops. Its data directory can be deleted"
                 );
             }
-            tokio::select! {
-                biased;
-                () = cluster.known.until(|layout| layout.version() != saved) => {}
-                Some(Err(error)) = tasks.join_next() => {
-                    if let Ok(panic) = error.try_into_panic() {
-                        std::panic::resume_unwind(panic);
-                    }
-                }
-            }
+            let change = cluster.known.until(|layout| layout.version() != saved);
+            tasks.run_until(change).await;
         }
     }
 }

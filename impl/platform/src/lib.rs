@@ -6,6 +6,7 @@
 //! - `os`: the operating system; `keepalive` is one of its settings
 //! - `tcp`: connections and listeners
 //! - `threads`: where work is done that blocks; `outlet`: output that must not block
+//! - `tasks`: one task for each of some things that come and go
 //! - `mechanism`: what a simulation counts
 //! - `wait`: cheaper ways to wait; `watched`: a value to wait for; `loopback`: addresses for servers on this machine
 
@@ -16,6 +17,7 @@ pub mod loopback;
 mod mechanism;
 mod os;
 mod outlet;
+mod tasks;
 pub mod tcp;
 mod threads;
 pub mod wait;
@@ -23,6 +25,7 @@ mod watched;
 
 pub use mechanism::Mechanism;
 pub use outlet::Outlet;
+pub use tasks::Tasks;
 pub use threads::{BackgroundTask, Begun, DiskWork, begin, blocking, disk_latency};
 pub use watched::Watched;
 

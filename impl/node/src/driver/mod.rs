@@ -165,8 +165,7 @@ impl Driver {
             self.effects.clear();
             return Err(HandleError::Store(failure));
         }
-        let effects = self.effects.drain(..);
-        outputs.extend(effects.map(|effect| Output::new(partition, effect, &self.stores)));
+        self.put_out(partition, outputs);
         Ok(())
     }
 
@@ -218,6 +217,12 @@ impl Driver {
         self.nodes.contains_key(&partition)
     }
 
+    /// Turns the effects of the partition's last step into outputs.
+    fn put_out(&mut self, partition: Partition, outputs: &mut Vec<Output>) {
+        let effects = self.effects.drain(..);
+        outputs.extend(effects.map(|effect| Output::new(partition, effect, &self.stores)));
+    }
+
     /// Adds a replica of a partition that has never been on this node, if `partition` is one. The replica has no record. Its first
     /// input must be `Regroup::Join`.
     pub fn add(&mut self, partition: Partition, outputs: &mut Vec<Output>) -> bool {
@@ -226,8 +231,7 @@ impl Driver {
         let Some(node) = self.unused.remove(&partition).and_then(new) else {
             return false;
         };
-        let effects = self.effects.drain(..);
-        outputs.extend(effects.map(|effect| Output::new(partition, effect, &self.stores)));
+        self.put_out(partition, outputs);
         self.replicas_changed += 1;
         self.nodes.insert(partition, node).is_none()
     }

@@ -127,10 +127,10 @@ impl Cluster {
         }
     }
 
-    /// How many connections it opens at most. One to each node is for news of elections, and one for those of the layout.
+    /// How many connections it opens at most, to the nodes that it knows by now. One to each node is for news of elections, and one for those of the layout.
     #[doc(hidden)]
     pub fn connections_max(&self) -> usize {
-        self.endpoints.len() * (CONNECTIONS_MAX + 1) + 1
+        self.nodes().len() * (CONNECTIONS_MAX + 1) + 1
     }
 
     /// Which nodes hold which partition, by the configuration. [`Cluster::layout`] has what is known of today.

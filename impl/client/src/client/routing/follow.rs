@@ -9,7 +9,7 @@ use katakv_common::connection::versions::Answer;
 use katakv_common::placement::Layout;
 use katakv_common::wire::{Error, LAYOUT_WAIT, UpgradeReply, UpgradeRequest};
 use katakv_core::{NodeId, Partition, Refusal};
-use std::collections::BTreeMap;
+use katakv_platform::Tasks;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -128,26 +128,17 @@ impl Cluster {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::new());
+        let mut tasks = Tasks::default();
         loop {
             let nodes = self.nodes();
             for node in &nodes {
-                running
-                    .entry(*node)
-                    .or_insert_with(|| tasks.spawn(task(self.clone(), *node)));
+                tasks.ensure(*node, || task(self.clone(), *node));
             }
-            running
-                .extract_if(.., |node, _| !nodes.contains(node))
-                .for_each(|(_, task)| task.abort());
-            tokio::select! {
-                biased;
-                () = self.known.until(|layout| layout.nodes().ne(nodes.iter().copied())) => {}
-                Some(Err(error)) = tasks.join_next() => {
-                    if let Ok(panic) = error.try_into_panic() {
-                        std::panic::resume_unwind(panic);
-                    }
-                }
-            }
+            tasks.keep_only(&nodes);
+            let change = self
+                .known
+                .until(|layout| layout.nodes().ne(nodes.iter().copied()));
+            tasks.run_until(change).await;
         }
     }
 }

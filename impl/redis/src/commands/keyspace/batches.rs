@@ -42,21 +42,39 @@ impl Connection {
         {
             return self.execute_in_order(&calls).await;
         }
+        let execute = |mut fork: Connection, (places, calls): (Vec<usize>, Vec<Call>)| async move {
+            (places.into_iter().zip(fork.execute_in_order(&calls).await), fork)
+        };
+        let batches = batches
+            .into_iter()
+            .map(|(partition, batch)| (Some(partition), batch));
+        let answers = self.in_forks(batches, execute).await.into_iter().flatten();
+        BTreeMap::from_iter(answers).into_values().collect()
+    }
+
+    /// Does the work of several partitions at the same time, each in a fork. Returns the results in the same order.
+    pub(super) async fn in_forks<W, T: Send + 'static, F>(
+        &mut self,
+        work: impl IntoIterator<Item = (Option<Partition>, W)>,
+        execute: impl Fn(Connection, W) -> F,
+    ) -> Vec<T>
+    where
+        F: Future<Output = (T, Connection)> + Send + 'static,
+    {
         let mut running = JoinSet::new();
-        for (partition, (places, calls)) in batches {
-            let mut fork = self.fork();
-            running.spawn(async move {
-                let found = fork.execute_in_order(&calls).await;
-                (partition, fork, places, found)
-            });
+        for (place, (partition, work)) in work.into_iter().enumerate() {
+            let executing = execute(self.fork(), work);
+            running.spawn(async move { (place, (partition, executing.await)) });
         }
-        let mut answers = BTreeMap::new();
-        for (partition, fork, places, found) in running.join_all().await {
-            self.take_over(partition, &fork);
+        let mut results = Vec::new();
+        for (partition, (result, fork)) in BTreeMap::from_iter(running.join_all().await).into_values() {
+            if let Some(partition) = partition {
+                self.take_over(partition, &fork);
+            }
             self.reply_memory.extend(fork.reply_memory);
-            answers.extend(places.into_iter().zip(found));
+            results.push(result);
         }
-        answers.into_values().collect()
+        results
     }
 
     /// Goes on with what a fork has read and written in a partition, and without the losses that it has reported.

@@ -6,7 +6,6 @@ use crate::answer::Answer;
 use crate::commands::Run;
 use crate::commands::state::Connection;
 use crate::failure::Failure;
-use futures_util::future::join_all;
 use katakv_client::client::Partition;
 use katakv_core::Bytes;
 use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, transaction_bytes};
@@ -94,24 +93,11 @@ impl Connection {
                 _ => add(one_partition(call.keys())?, call.clone(), Vec::new()),
             }
         }
-        let mut running = Vec::new();
-        for (partition, (calls, places)) in partitions {
-            let mut fork = self.fork();
-            running.push(async move {
-                (
-                    fork.execute_atomically(&calls, &[]).await,
-                    partition,
-                    places,
-                    fork,
-                )
-            });
-        }
         let mut pieces = vec![Vec::new(); calls.len()];
-        for (answers, partition, places, fork) in join_all(running).await {
-            if let Some(partition) = partition {
-                self.take_over(partition, &fork);
-            }
-            self.reply_memory.extend(fork.reply_memory);
+        let execute = |mut fork: Connection, (calls, places): Pieces| async move {
+            ((fork.execute_atomically(&calls, &[]).await, places), fork)
+        };
+        for (answers, places) in self.in_forks(partitions, execute).await {
             let answers = answers.map_or_else(
                 |failure| vec![Answer::Failed(failure); places.len()],
                 Option::unwrap_or_default,
