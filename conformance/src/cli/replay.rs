@@ -258,13 +258,8 @@ mod tests {
         };
         let suites = [("tiny", suite)];
         let result = |is_whole, traces| {
-            let (coverage, report) = (
-                Coverage {
-                    traces,
-                    ..Coverage::default()
-                },
-                &mut Report::default(),
-            );
+            let (mut coverage, report) = (Coverage::default(), &mut Report::default());
+            coverage.traces = traces;
             result(&suites, &coverage, Duration::ZERO, is_whole, report)
         };
         let whole = result(true, 1);

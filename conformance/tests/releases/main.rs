@@ -5,9 +5,9 @@
 
 mod former_names;
 mod newer_data;
-mod samples;
 mod stored_data;
 
+use katakv_test_support::samples;
 use std::path::Path;
 use std::process::Command;
 

@@ -2,14 +2,10 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../../../conformance/tests/releases/samples.rs"]
-mod samples;
-
 use katakv::node::driver::{Driver, inspect};
 use katakv::wal::Wal;
 use katakv::wire::ClusterId;
-use samples::{CLUSTER, Nodes, Samples, files};
+use katakv_test_support::samples::{CLUSTER, Nodes, Samples, files};
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};

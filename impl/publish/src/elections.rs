@@ -1,8 +1,8 @@
 //! Learns the results of elections from the nodes, as a router does.
 
 use crate::Said;
-use katakv::client::Cluster;
-use katakv::wire::{ClientReply, ClientRequest, ClusterId};
+use katakv_client::client::Cluster;
+use katakv_common::wire::{ClientReply, ClientRequest, ClusterId};
 use katakv_core::{Directory, Elected, NodeId, PARTITIONS};
 use std::time::Duration;
 use tokio::sync::watch;

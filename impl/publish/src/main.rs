@@ -7,10 +7,10 @@ mod registry;
 
 use anyhow::Context;
 use clap::Parser;
-use katakv::client::{ClientOptions, Cluster};
-use katakv::config::ConfigFile;
-use katakv::placement::Nodes;
-use katakv::security::Credentials;
+use katakv_client::client::{ClientOptions, Cluster};
+use katakv_common::placement::Nodes;
+use katakv_common::security::Credentials;
+use katakv_server::config::ConfigFile;
 use registry::Registry;
 use std::fmt::Display;
 use std::io::Write;

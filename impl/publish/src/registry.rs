@@ -3,8 +3,8 @@
 use crate::Said;
 use crate::elections::Leaders;
 use anyhow::Context;
-use katakv::client::Cluster;
-use katakv::wire::ClusterId;
+use katakv_client::client::Cluster;
+use katakv_common::wire::ClusterId;
 use katakv_core::{Elected, Partition};
 use serde_json::{Value, json};
 use std::convert::Infallible;

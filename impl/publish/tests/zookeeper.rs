@@ -2,12 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../../../conformance/tests/releases/samples.rs"]
-mod samples;
-
 use katakv_core::{NodeId, Partition};
-use samples::{CLUSTER, Nodes, Samples};
+use katakv_test_support::samples::{CLUSTER, Nodes, Samples};
 use serde_json::{Value, json};
 use std::fs;
 use std::net::{SocketAddr, TcpListener};

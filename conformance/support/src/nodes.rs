@@ -1,0 +1,301 @@
+//! Real node processes, each with its own data directory.
+
+use crate::cli::{Cli, katakv, words};
+use katakv::Address;
+use katakv::client::{Client, ClientOptions, WriteResponse};
+use katakv::loopback::unused_addresses;
+use katakv::placement::{self, Placement};
+use katakv::session::Session;
+use katakv::wire::PartitionStatus;
+use katakv_core::{AckLevel, NodeId, Partition};
+use katakv_server::child::Child;
+use std::fs::File;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+/// Long enough on any machine.
+fn long_timeout() -> ClientOptions {
+    ClientOptions {
+        timeout: Duration::from_secs(60),
+        catch_up_timeout: Duration::from_millis(20),
+        ..ClientOptions::default()
+    }
+}
+
+/// A `katakv` process. It is killed when this is dropped.
+pub struct Process(Child);
+
+impl Process {
+    pub fn start(command: &str) -> Process {
+        Process::start_logging(command, Stdio::null())
+    }
+
+    pub fn start_logging(command: &str, log: impl Into<Stdio>) -> Process {
+        Process::spawn(katakv(&words(command)), log.into())
+    }
+
+    /// A process that may open only so many files.
+    pub fn start_with_files(command: &str, files_max: u32) -> Process {
+        let command = katakv(&words(command));
+        let script = format!("ulimit -n {files_max} && exec \"$0\" \"$@\"");
+        let mut limited = Command::new("sh");
+        limited.args(["-c", &script]).arg(command.get_program());
+        limited.args(command.get_args()).env_remove("RUST_LOG");
+        Process::spawn(limited, Stdio::null())
+    }
+
+    fn spawn(mut command: Command, log: Stdio) -> Process {
+        command
+            .arg("--exit-with-parent")
+            .stdout(Stdio::null())
+            .stderr(log);
+        Process(Child::spawn(command).unwrap())
+    }
+}
+
+pub fn signal(signal: &str, pid: u32) {
+    let sent = Command::new("kill").args([signal, &pid.to_string()]).status();
+    assert!(sent.unwrap().success());
+}
+
+/// A paused process. It goes on when this is dropped.
+pub struct Paused(u32);
+
+impl Drop for Paused {
+    fn drop(&mut self) {
+        signal("-CONT", self.0);
+    }
+}
+
+/// Nodes of one cluster, some of them running, and their configuration file.
+pub struct Nodes<const N: usize = 3> {
+    dir: tempfile::TempDir,
+    pub addresses: [SocketAddr; N],
+    running: [Option<Process>; N],
+    /// Whether they use TLS.
+    is_secure: bool,
+}
+
+impl Nodes<3> {
+    pub async fn start() -> Nodes {
+        Nodes::start_all().await
+    }
+
+    /// Nodes that use TLS.
+    pub async fn start_secure() -> Nodes {
+        Nodes::start_with(true).await
+    }
+
+    /// The nodes other than `node`.
+    pub fn others(node: NodeId) -> [NodeId; 2] {
+        [1, 2].map(|offset| NodeId((node.0 + offset) % 3))
+    }
+}
+
+impl<const N: usize> Nodes<N> {
+    pub async fn start_all() -> Nodes<N> {
+        Nodes::start_with(false).await
+    }
+
+    async fn start_with(is_secure: bool) -> Nodes<N> {
+        let mut nodes = Nodes {
+            dir: tempfile::tempdir().unwrap(),
+            addresses: unused_addresses().unwrap(),
+            running: [const { None }; N],
+            is_secure,
+        };
+        if is_secure {
+            nodes.certs("").await;
+        }
+        let placement = Nodes::<N>::placement();
+        let replicas = |partition| placement.replicas(partition).map(|node| node.0);
+        let replicas: Vec<[u8; 3]> = Partition::all().map(replicas).collect();
+        let addresses = nodes.addresses.map(|address| address.to_string());
+        let text = format!("cluster = \"1\"\nnodes = {addresses:?}\nplacement = {replicas:?}\n");
+        std::fs::write(nodes.file(), text).unwrap();
+        for node in placement.nodes() {
+            Cli::new("").run(&nodes.command("init", node), 0).await;
+            nodes.restart(node);
+        }
+        nodes
+    }
+
+    pub fn placement() -> Placement {
+        Placement::spread(N).unwrap()
+    }
+
+    /// The configuration file.
+    pub fn file(&self) -> PathBuf {
+        self.dir.path().join("cluster.toml")
+    }
+
+    /// The data directory of a node.
+    pub fn data(&self, node: NodeId) -> PathBuf {
+        self.dir.path().join(node.to_string())
+    }
+
+    /// `command` with the options that name the node.
+    pub fn command(&self, command: &str, node: NodeId) -> String {
+        let (file, data) = (self.file(), self.data(node));
+        format!(
+            "{command} --config {} --id {} --data {}",
+            file.display(),
+            node.0,
+            data.display()
+        )
+    }
+
+    /// Starts a node that is not running, with the data that it has.
+    pub fn restart(&mut self, node: NodeId) {
+        self.start_node(node, "");
+    }
+
+    /// A process of the cluster: with credentials and a log, if it uses TLS.
+    fn server(&self, command: &str, name: &str) -> Process {
+        if !self.is_secure {
+            return Process::start(command);
+        }
+        let log = File::options().create(true).append(true).open(self.log(name));
+        let credentials = self.credentials(name);
+        Process::start_logging(
+            &format!("{command} --credentials {}", credentials.display()),
+            log.unwrap(),
+        )
+    }
+
+    /// What a process of a secure cluster has logged: `node0` or `router`.
+    pub fn log(&self, name: &str) -> PathBuf {
+        self.dir.path().join(format!("{name}.log"))
+    }
+
+    /// The credentials of a node, the router or a client.
+    pub fn credentials(&self, name: &str) -> PathBuf {
+        self.dir.path().join("credentials").join(name)
+    }
+
+    /// Makes credentials that are missing, or renews some.
+    pub async fn certs(&self, options: &str) {
+        let dir = self.dir.path().join("credentials");
+        let command = format!("certs {} {options}", dir.display());
+        Cli::new("").run(&command, 0).await;
+    }
+
+    /// Starts a node again, with more options.
+    pub fn restart_with(&mut self, node: NodeId, options: &str) {
+        self.kill(node);
+        self.start_node(node, options);
+    }
+
+    fn start_node(&mut self, node: NodeId, options: &str) {
+        let command = format!("{} {options}", self.command("serve", node));
+        self.running[usize::from(node.0)] = Some(self.server(command.trim(), &format!("node{}", node.0)));
+    }
+
+    pub fn address(&self, node: NodeId) -> SocketAddr {
+        self.addresses[usize::from(node.0)]
+    }
+
+    /// The most memory that a node has used since it started, in MiB.
+    pub fn memory_peak_mib(&self, node: NodeId) -> u64 {
+        let process = self.running[usize::from(node.0)].as_ref().unwrap();
+        process.0.memory_peak_mib().unwrap()
+    }
+
+    #[track_caller]
+    pub fn assert_memory_peak(&self, node: NodeId, mib_max: u64) {
+        let mib = self.memory_peak_mib(node);
+        assert!(mib < mib_max, "{node} has used {mib} MiB");
+    }
+
+    /// Kills a node, as `kill -9` does.
+    pub fn kill(&mut self, node: NodeId) {
+        self.running[usize::from(node.0)] = None;
+    }
+
+    pub fn pause(&self, node: NodeId) -> Paused {
+        let process = self.running[usize::from(node.0)].as_ref().unwrap();
+        signal("-STOP", process.0.pid());
+        Paused(process.0.pid())
+    }
+
+    pub fn start_router(&self, listen: SocketAddr) -> Process {
+        // An election may take long on a busy machine.
+        let command = format!(
+            "router --config {} --listen {listen} --timeout-ms 60000",
+            self.file().display()
+        );
+        self.server(&command, "router")
+    }
+
+    /// Commands that ask the nodes without a router.
+    pub fn cli_with(&self, options: &str) -> Cli {
+        Cli::new(&format!("{options} --config {}", self.file().display()))
+    }
+
+    /// The same, with a timeout that is long enough on any machine.
+    pub fn cli(&self) -> Cli {
+        self.cli_with("--timeout-ms 60000")
+    }
+
+    /// A client that asks the nodes without a router.
+    pub fn client(&self, options: ClientOptions) -> Client {
+        Client::with_nodes(self.placed(), options)
+    }
+
+    /// Their addresses and placement.
+    pub fn placed(&self) -> placement::Nodes {
+        placement::Nodes {
+            addresses: self.addresses.map(Address::Ip).into(),
+            placement: Nodes::<N>::placement(),
+        }
+    }
+
+    /// Waits until a node votes and acknowledges in every partition.
+    pub async fn wait_for_voter(&self, node: NodeId) {
+        let counts = |of: &PartitionStatus| of.leader.is_some() && of.counts();
+        self.wait_for(node, |partitions| partitions.iter().all(counts))
+            .await;
+    }
+
+    /// Waits until the status of a node's partitions is as given.
+    pub async fn wait_for(&self, node: NodeId, is_as_given: impl Fn(&[PartitionStatus]) -> bool) {
+        let client = self.client(long_timeout());
+        loop {
+            let status = client.status().await.unwrap();
+            let own = status.nodes[usize::from(node.0)].as_ref();
+            if own.is_some_and(|own| is_as_given(&own.partitions)) {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    /// Writes until the write is acknowledged at level `quorum`.
+    pub async fn put(&self, key: &str, value: &str) -> WriteResponse {
+        put(&self.client(long_timeout()), key, value).await
+    }
+}
+
+/// Writes until the write is acknowledged at level `quorum`: while nodes come and go, an outcome may be
+/// unknown.
+pub async fn put(client: &Client, key: &str, value: &str) -> WriteResponse {
+    loop {
+        let written = client
+            .put(&mut Session::default(), key, value, AckLevel::Quorum)
+            .await;
+        if let Ok(written) = written {
+            return written;
+        }
+    }
+}
+
+/// A linearizable read: the value, and the leader that answered.
+pub async fn read(client: &Client, key: &str) -> (Option<String>, NodeId) {
+    loop {
+        if let Ok(got) = client.get_linearizable(&mut Session::default(), key).await {
+            return (got.value.map(|value| value.to_string()), got.node);
+        }
+    }
+}
