@@ -1,7 +1,7 @@
 //! Where servers listen, and where others reach them.
 //!
 //! ```
-//! # use katakv_client as katakv;
+//! # use katakv_common as katakv;
 //! use katakv::Address;
 //!
 //! let named: Address = "db1.example.com:7101".parse()?;

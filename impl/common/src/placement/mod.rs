@@ -5,7 +5,7 @@
 //! it must:
 //!
 //! ```
-//! # use katakv_client as katakv;
+//! # use katakv_common as katakv;
 //! use katakv::placement::{Placement, PlacementError};
 //! use katakv_core::{NodeId, Partition};
 //!

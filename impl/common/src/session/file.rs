@@ -143,7 +143,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("session");
         for (content, cause) in [
-            (&[0; 40][..], "line 1"),
+            (&[0; 40][..], "does not begin"),
             (b"kv1:-:", "checksum"),
             (&[0xff; 40], "line 1"),
             (&[b'k'; 4096], "4096 bytes"),

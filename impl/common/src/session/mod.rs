@@ -5,7 +5,7 @@
 //! routers remember nothing about sessions. As text it has at most [`TOKEN_BYTES_MAX`] bytes.
 //!
 //! ```
-//! # use katakv_client as katakv;
+//! # use katakv_common as katakv;
 //! use katakv::session::Session;
 //! use katakv_core::{EntryId, Epoch, Index, Partition};
 //!
