@@ -2,7 +2,9 @@
 //! [`katakv_net::bounds`].
 
 use katakv_common::wire::limits;
+use katakv_core::PARTITIONS;
 use katakv_storage::{store, wal};
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 // What the wire lets through fits the disk.
@@ -91,3 +93,7 @@ pub(crate) const FILES_MEASURED_EVERY: Duration = Duration::from_secs(2);
 pub const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long it then waits for its requests in flight, and for the clients to read the replies and close.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The largest `ServerConfig::workers`. With more than one for each partition, some would have nothing to
+/// do.
+pub const WORKERS_MAX: NonZeroUsize = NonZeroUsize::new(PARTITIONS as usize).expect("there are partitions");

@@ -1,14 +1,16 @@
 //! The configuration of one node.
 
+pub use super::bounds::WORKERS_MAX;
 use super::driver::DriverConfig;
 use super::driver::layout_file::{self, Saved};
 use super::error::ServeError;
 use super::event_log::EventLogConfig;
+pub use super::timing::Timing;
 use katakv_common::Address;
 use katakv_common::placement::{Layout, Nodes};
 use katakv_common::security::{Credentials, Holder, SecuritySettings};
 use katakv_common::wire::ClusterId;
-use katakv_core::{Limits, NodeId, PARTITIONS, Partition, REPLICAS};
+use katakv_core::{Limits, NodeId, Partition, REPLICAS};
 use katakv_net::capacity::ConnectionBounds;
 use katakv_platform as platform;
 use katakv_storage::store::MEMTABLE_BYTES_MAX;
@@ -28,10 +30,6 @@ pub const BALANCE_AFTER: Duration = Duration::from_secs(60);
 /// The default of [`ServerConfig::ttl_keys_max`].
 /// So a cluster has room for ten million, although its keys do not spread evenly.
 pub const TTL_KEYS_MAX: u32 = 1_100_000;
-/// The largest [`ServerConfig::workers`]. With more than one for each partition, some would have nothing to
-/// do.
-pub const WORKERS_MAX: NonZeroUsize = NonZeroUsize::new(PARTITIONS as usize).expect("there are partitions");
-
 /// The default of [`ServerConfig::workers`]: one for every two cores, and at most [`WORKERS_MAX`]. The other
 /// cores are for the WAL, the sockets and the storage engine.
 pub fn workers_by_cores() -> NonZeroUsize {
@@ -85,28 +83,6 @@ pub struct ServerConfig {
     pub security: SecuritySettings,
     /// The bounds on its clients' connections.
     pub connections: ConnectionBounds,
-}
-
-/// How long the timers of a replica run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timing {
-    /// How often a leader sends at least a heartbeat.
-    pub heartbeat: Duration,
-    /// A follower that hears no leader campaigns after a random time between `election_min` and
-    /// `election_max`. It should be several heartbeats long, or a single lost one could start an election.
-    pub election_min: Duration,
-    /// See `election_min`. The wider the range, the fewer elections have two candidates.
-    pub election_max: Duration,
-}
-
-impl Default for Timing {
-    fn default() -> Timing {
-        Timing {
-            heartbeat: Duration::from_millis(50),
-            election_min: Duration::from_millis(200),
-            election_max: Duration::from_millis(400),
-        }
-    }
 }
 
 impl ServerConfig {

@@ -1,8 +1,9 @@
 //! Why a node ends.
 
-use super::config::{Timing, WORKERS_MAX};
+use super::bounds::WORKERS_MAX;
 use super::driver::OpenError;
 use super::event_log::EventLogError;
+use super::timing::Timing;
 use katakv_common::placement::SameAddress;
 use katakv_common::security::SecurityError;
 use katakv_core::NodeId;

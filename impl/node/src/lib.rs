@@ -11,7 +11,7 @@
 //! - `peers` follows the layout of the cluster, and `rates` limits how fast a partition moves.
 //! - `standing` knows how its cluster was founded, and stops partitions that meet another history.
 //! - `upgrade` has the version that the node uses.
-//! - `config`, `bounds` and `disk_space` are its limits, `error` says why it ends.
+//! - `config`, `timing`, `bounds` and `disk_space` are its limits, `error` says why it ends.
 
 #![allow(missing_docs, reason = "for the other crates of the store alone")]
 
@@ -37,6 +37,7 @@ pub(crate) mod reply_slot;
 pub mod service;
 pub mod snapshots;
 pub mod standing;
+mod timing;
 pub mod upgrade;
 pub mod worker;
 pub(crate) mod worker_progress;
