@@ -87,4 +87,8 @@ async fn the_recording_of_five_nodes_is_valid() {
     let report = validate(&data_dir.path().join("record")).unwrap();
     let found = (report.starts, report.skipped, report.unrecorded);
     assert_eq!(found, (COUNT + 1, 0, 0), "{report}");
+    assert!(
+        report.refined() >= report.inputs as u64,
+        "nothing has moved: {report}"
+    );
 }

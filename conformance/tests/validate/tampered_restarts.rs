@@ -103,3 +103,29 @@ fn rejects_restart(event_logs: EventLogs, lose: [fn(&mut HardState, &mut MemLog)
         });
     }
 }
+
+/// A replica that votes cannot have come to a node while it was stopped.
+#[test]
+fn a_node_restarts_with_a_partition_that_it_never_had() {
+    let mut event_logs = event_logs();
+    let position @ (node, start, _) = find(&event_logs, is_restarted_voter).unwrap();
+    let other = katakv_core::Partition((PARTITION.0 + 1) % 10);
+    let is_of_other =
+        |event: &Event| matches!(event, Event::Recovered { partition, .. } if *partition == other);
+    let Event::Recovered { replica, .. } = events(&mut event_logs, position)[position.2].clone() else {
+        unreachable!("it was looked for");
+    };
+    for earlier in &mut event_logs.0[usize::from(node.0)][..start] {
+        earlier.retain(|event| {
+            !is_of_other(event) && !matches!(event, Event::Armed { partition, .. } if *partition == other)
+        });
+    }
+    let position = next(&mut event_logs, (node, start, 0), is_of_other);
+    events(&mut event_logs, position)[position.2] = Event::Recovered {
+        partition: other,
+        replica,
+    };
+    rejected(&event_logs, position, |error| {
+        error.to_string().contains("has never had")
+    });
+}

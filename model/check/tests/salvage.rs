@@ -60,6 +60,8 @@ fn the_longest_log_may_lack_a_committed_write() {
         for survivor in &mut survivors {
             survivor.last.epoch = survivor.last.epoch.min(Epoch(1));
         }
+        // Of two that are as long, it takes that of the first leader.
+        survivors.reverse();
         salvage(&survivors)
     };
     assert!(loses_a_write(LONG_TAIL, longest));

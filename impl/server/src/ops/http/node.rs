@@ -126,6 +126,7 @@ fn why_not_ready(partitions: &[PartitionStatus]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use katakv_common::wire::{ClusterId, DiskUsage, Status};
     use katakv_core::{Epoch, Membership, Partition};
 
     #[test]
@@ -143,6 +144,39 @@ mod tests {
         partitions[7].membership = Membership::Learner { rebuild_id: 1 };
         let why = why_not_ready(&partitions).unwrap();
         assert!(why.ends_with("explains: p3, p7"), "{why}");
+    }
+
+    #[test]
+    fn a_node_is_needed_while_a_peer_of_one_of_its_own_partitions_does_not_count() {
+        let placement = Placement::spread(5).unwrap();
+        let status = |learner: Option<(u8, u8)>, silent: Option<u8>| {
+            let node = |id: u8| {
+                let replica = |partition: Partition| PartitionStatus {
+                    recalling: learner == Some((id, partition.0)),
+                    ..PartitionStatus::example(partition, Epoch(1))
+                };
+                (silent != Some(id)).then(|| Status {
+                    cluster: ClusterId(1),
+                    node: NodeId(id),
+                    disk_usage: DiskUsage::default(),
+                    partitions: placement.partitions_of(NodeId(id)).map(replica).collect(),
+                })
+            };
+            let (nodes, failures) = ((0..5).map(node).collect(), Vec::new());
+            why_needed(NodeId(0), &placement, &ClusterStatus { nodes, failures })
+        };
+        assert_eq!(placement.replicas(Partition(2)), [1, 2, 3].map(NodeId));
+        for not_its_own in [None, Some((1, 2)), Some((0, 1))] {
+            assert_eq!(status(not_its_own, None), None);
+        }
+        for (learner, silent, why) in [
+            (Some((2, 1)), None, "n2 p1"),
+            (Some((4, 9)), None, "n4 p9"),
+            (None, Some(1), "n1 p0"),
+        ] {
+            let found = status(learner, silent).unwrap();
+            assert!(why.split(' ').all(|word| found.contains(word)), "{found}");
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -31,6 +31,24 @@ fn a_write_that_ruins_its_blocks_takes_no_synced_record() {
     }
 }
 
+#[test]
+fn after_a_restart_no_write_covers_a_synced_block() {
+    let test_dir = TestDirectory::new(SEGMENT_BYTES);
+    let mut end = 0;
+    for number in 0..3 {
+        let written = test_dir.write_synced([number])[0];
+        assert!(
+            written.start.is_multiple_of(BLOCK_BYTES) && written.start >= end,
+            "{written:?}"
+        );
+        end = written.end;
+    }
+    let in_flight = test_dir.write_flushed([9])[0];
+    let block = in_flight.start / BLOCK_BYTES * BLOCK_BYTES;
+    overwrite(&test_dir.segment(1), block, &[0xa5; BLOCK_BYTES as usize]);
+    assert_eq!(test_dir.records(), records(0..3));
+}
+
 /// The old file stays as it was, so a power failure during the repair cannot harm it.
 #[test]
 fn a_repair_writes_a_copy_of_all_that_may_not_be_synced() {

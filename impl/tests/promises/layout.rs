@@ -1,0 +1,260 @@
+//! Nodes come and go, and partitions move.
+
+use crate::{FOUNDERS, key_in, settled, status, until, unused_address};
+use katakv_core::NodeId;
+use katakv_test_support::cli::Cli;
+use katakv_test_support::nodes::{Nodes, Process};
+use serde_json::json;
+
+/// Initializes and starts a node that has been added.
+async fn start(nodes: &Nodes, id: u8) -> Process {
+    Cli::new("").run(&nodes.command("init", NodeId(id)), 0).await;
+    Process::start(&nodes.command("serve", NodeId(id)))
+}
+
+/// How many partitions each of the first five nodes has a replica of.
+async fn held(nodes: &Nodes) -> [usize; 5] {
+    let status = status(nodes).await;
+    let partitions = status["partitions"].as_array().into_iter().flatten();
+    let replicas = Vec::from_iter(partitions.flat_map(|of| of["replicas"].as_array().unwrap()));
+    std::array::from_fn(|node| {
+        replicas
+            .iter()
+            .filter(|of| of["node"] == format!("n{node}"))
+            .count()
+    })
+}
+
+async fn fill(nodes: &Nodes) {
+    for partition in 0..10 {
+        nodes.put(&key_in(partition), "kept").await;
+    }
+}
+
+async fn assert_kept(nodes: &Nodes) {
+    for partition in 0..10 {
+        let command = format!("get {} --linearizable", key_in(partition));
+        nodes.cli().run(&command, 0).await.prints("kept");
+    }
+}
+
+#[tokio::test]
+async fn what_is_not_possible_is_refused_and_a_dry_run_changes_nothing() {
+    let mut nodes = settled().await;
+    let (cli, new, own) = (nodes.cli(), unused_address(), nodes.address(NodeId(1)));
+    let planned = cli.run(&format!("node replace 1 --by {new} --dry-run"), 0).await;
+    assert_eq!(
+        planned.stdout.matches("would move").count(),
+        10,
+        "{}",
+        planned.stdout
+    );
+    planned.prints(&format!("would add n3 at {new}"));
+    planned.prints("would remove n1");
+    cli.run("balance", 0).await.prints("evenly");
+    cli.run("move p3 --undo", 0).await.prints("p3 does not move");
+    for (command, why) in [
+        ("node remove 1", "only two would be left"),
+        ("node remove 7", "there is no node n7"),
+        ("move p3 --from 1 --to 3", "there is no node n3"),
+        ("move p3 --from 1 --to 2", "n2 holds p3 already"),
+        (&format!("node replace 1 --by {own}"), "katakv rebuild"),
+    ] {
+        cli.run(command, 1).await.notes(why);
+    }
+    let not_added = Cli::new("").run(&nodes.command("init", NodeId(3)), 1).await;
+    not_added.notes("katakv node add");
+    let found = status(&nodes).await;
+    let versions = found["nodes"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|node| &node["version"]["active"]);
+    assert_eq!(
+        Vec::from_iter(versions),
+        [12; 3].map(|version| json!(version)).each_ref()
+    );
+
+    nodes.kill(NodeId(1));
+    let add = format!("node add {new}");
+    nodes.cli_with("").run(&add, 5).await.notes("katakv node replace");
+    nodes.kill(NodeId(2));
+    let replace = format!("node replace 1 --by {new}");
+    nodes.cli_with("").run(&replace, 1).await.notes("no majority");
+}
+
+#[tokio::test]
+async fn a_node_is_added_gets_its_share_and_another_one_leaves() {
+    let (nodes, new) = (settled().await, unused_address());
+    let cli = nodes.cli();
+    fill(&nodes).await;
+    let added = cli.run(&format!("node add {new}"), 0).await;
+    added.prints(&format!("n3 is at {new}"));
+    added.notes("--id 3");
+    added.notes("cannot go back");
+    let a_move = "move p3 --from 1 --to 3";
+    cli.run(a_move, 1).await.notes("n3 does not answer");
+
+    let _new = start(&nodes, 3).await;
+    until("n3 answers", async || {
+        cli.output(&format!("{a_move} --dry-run")).await.code == Some(0)
+    })
+    .await;
+    assert_eq!(held(&nodes).await[3], 0, "it was a dry run");
+    for _ in 0..2 {
+        cli.run(a_move, 0).await.prints("p3 is on n0 n2 n3");
+    }
+    cli.run(&format!("node add {new} --balance"), 0)
+        .await
+        .prints("6 of 6: moved");
+    let is_even = async || {
+        held(&nodes).await[..4]
+            .iter()
+            .all(|count| (7..=8).contains(count))
+    };
+    until("they are spread", is_even).await;
+
+    cli.run("node remove 0", 0).await.prints("n0 is removed");
+    until("n0 has left", async || held(&nodes).await == [0, 10, 10, 10, 0]).await;
+    assert_kept(&nodes).await;
+    let joined = Cli::new(&format!("--join {new} --timeout-ms 60000"));
+    joined.run(&format!("get {}", key_in(3)), 0).await.prints("kept");
+    let again = async || Cli::new("").output(&nodes.command("serve", NodeId(0))).await;
+    until("n0 has stopped for good", async || {
+        again().await.stderr.contains("was removed")
+    })
+    .await;
+    let (data, dir) = (nodes.data(NodeId(0)), tempfile::tempdir().unwrap());
+    let recover = format!("recover {} --to {}", data.display(), dir.path().display());
+    let left = Cli::new("").run(&recover, 0).await.stdout;
+    assert_eq!(
+        left.matches("EMPTY").count(),
+        10,
+        "it has removed its data: {left}"
+    );
+    let other = format!("node replace 0 --by {}", unused_address());
+    cli.run(&other, 1).await.notes("removed already");
+}
+
+#[tokio::test]
+async fn a_dead_node_is_replaced_and_its_disk_is_no_part_of_a_majority() {
+    let (mut nodes, new) = (settled().await, unused_address());
+    fill(&nodes).await;
+    nodes.kill(NodeId(2));
+    let (cli, replace) = (nodes.cli(), format!("node replace 2 --by {new}"));
+    let starting = async {
+        until("n3 is listed", async || {
+            status(&nodes).await["nodes"].get(3).is_some()
+        })
+        .await;
+        start(&nodes, 3).await
+    };
+    let (replaced, heir) = tokio::join!(cli.run(&replace, 0), starting);
+    replaced.prints("10 of 10: moved p9 from n2 to n3");
+    cli.run(&replace, 0).await.prints("n2 is removed");
+
+    // What is known of the layout survives a restart, and the newcomer counts.
+    nodes.restart_with(NodeId(0), "");
+    nodes.wait_for_voter(NodeId(0)).await;
+    nodes.kill(NodeId(1));
+    assert_kept(&nodes).await;
+
+    drop(heir);
+    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    for (other, missing) in [(2, "levels leader and quorum"), (3, "level leader")] {
+        let ([one, other], dir) = (
+            [0, other].map(|id| nodes.data(NodeId(id))),
+            tempfile::tempdir().unwrap(),
+        );
+        let recover = format!(
+            "recover {} {} --to {}",
+            one.display(),
+            other.display(),
+            dir.path().display()
+        );
+        let printed = Cli::new("").run(&recover, 0).await.stdout;
+        assert_eq!(
+            printed.matches(&format!("at {missing} after")).count(),
+            10,
+            "{printed}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
+    let (nodes, new) = (settled().await, unused_address());
+    let (cli, tag) = (nodes.cli(), key_in(6));
+    let value = "v".repeat(1 << 20);
+    for number in 0..40 {
+        nodes.put(&format!("{{{tag}}}{number}"), &value).await;
+    }
+    cli.run(&format!("node add {new}"), 0).await;
+    let _new = start(&nodes, 3).await;
+    let slowly = "move p6 --from 2 --to 3 --rate-mib 1";
+    until("n3 answers", async || {
+        cli.output(&format!("{slowly} --dry-run")).await.code == Some(0)
+    })
+    .await;
+    let words = katakv_test_support::cli::words(&format!("{slowly} --config {}", nodes.file().display()));
+    let mut command = katakv_test_support::cli::katakv(&words);
+    let mut command = command.stderr(std::process::Stdio::null()).spawn().unwrap();
+    let is_shown = async || {
+        cli.output("status")
+            .await
+            .stdout
+            .contains("moving: p6 from n2 to n3")
+    };
+    until("it is on its way", async || {
+        is_shown().await && held(&nodes).await[3] == 1
+    })
+    .await;
+    command.kill().unwrap();
+    command.wait().unwrap();
+    cli.run("move p6 --from 1 --to 3", 1)
+        .await
+        .notes("on its way from n2 to n3");
+    cli.run("move p6 --undo --dry-run", 0).await.prints("would undo");
+    assert!(is_shown().await);
+    cli.run("move p6 --undo", 0).await.prints("p6 is on n0 n1 n2");
+    until("n3 has nothing", async || {
+        held(&nodes).await == [10, 10, 10, 0, 0]
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn status_says_what_an_upgrade_waits_for_until_it_is_finished() {
+    let mut nodes = settled().await;
+    let cli = nodes.cli_with("");
+    let newest = json!(katakv::wire::greeting::SPOKEN.newest);
+    let upgrade = async |nodes: &Nodes| status(nodes).await["upgrade"].clone();
+    assert_eq!(
+        upgrade(&nodes).await,
+        json!({"version": newest, "waits_for": ["operator"]})
+    );
+    let shown = cli.ask_all("status").await;
+    shown.prints("waits for `katakv upgrade finish`. Every node can still go back");
+    shown.prints("until then: a node with an older program can join");
+
+    nodes.kill(NodeId(1));
+    cli.run("upgrade finish", 5).await.notes("n1");
+    assert_eq!(upgrade(&nodes).await["waits_for"], json!(["n1"]));
+    assert!(
+        !nodes.data(NodeId(0)).join("version").exists(),
+        "nothing was changed"
+    );
+
+    nodes.restart(NodeId(1));
+    for _ in 0..2 {
+        let finished = nodes.cli().ask_all("upgrade finish").await.stdout;
+        assert!(
+            finished.contains("versions") && !finished.contains("waits"),
+            "{finished}"
+        );
+    }
+    nodes.restart_with(NodeId(2), "");
+    nodes.wait_for_voter(NodeId(2)).await;
+    assert_eq!(upgrade(&nodes).await, json!({"version": newest, "waits_for": []}));
+    assert_eq!(status(&nodes).await["nodes"][2]["version"]["promised"], newest);
+}

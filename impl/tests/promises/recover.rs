@@ -1,0 +1,123 @@
+//! `recover`: from the disks that are left to a new cluster.
+
+use crate::{FOUNDERS, key_in, settled};
+use katakv::client::{ClusterId, Session};
+use katakv_core::NodeId;
+use katakv_test_support::cli::{Cli, Output};
+use katakv_test_support::nodes::Nodes;
+use katakv_test_support::samples::{self, files};
+use std::path::{Path, PathBuf};
+
+async fn recover(dirs: &[PathBuf], to: &Path, code: i32) -> Output {
+    let dirs = String::from_iter(dirs.iter().map(|dir| format!("{} ", dir.display())));
+    let command = format!("recover {dirs} --to {}", to.display());
+    Cli::new("").run(&command, code).await
+}
+
+/// The value of each key in a cluster that is restored from `backup`, and whether it has a deadline.
+async fn restored(backup: &Path, keys: &[&str]) -> Vec<(Option<String>, bool)> {
+    let new = tempfile::tempdir().unwrap();
+    for id in 0..3 {
+        let (from, to) = (backup.display(), new.path().display());
+        let command = format!("restore {from} --cluster 2 --id {id} --data {to}/node{id}");
+        Cli::new("").run(&command, 0).await;
+    }
+    let nodes = samples::Nodes::serve(new.path(), ClusterId(2), |_| {});
+    let (client, mut found) = (nodes.client(), Vec::new());
+    for key in keys {
+        let got = client
+            .get_linearizable(&mut Session::default(), *key)
+            .await
+            .unwrap();
+        found.push((got.value.map(|value| value.to_string()), got.expires_ms.is_some()));
+    }
+    found
+}
+
+#[tokio::test]
+async fn the_backup_has_the_writes_that_its_disks_promise_and_says_which_may_be_missing() {
+    let (mut nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
+    for write in ["put lock mine --ttl 1h", "put gone soon", "delete gone"] {
+        nodes.cli().write(&format!("{write} --level all")).await;
+    }
+    nodes.kill(NodeId(0));
+    nodes.put("late", "yes").await;
+    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    let [behind, one, other] = FOUNDERS.map(|node| nodes.data(node));
+    let before = files(&behind);
+    for (name, dirs, missing, late) in [
+        ("alone", vec![behind.clone()], "levels leader and quorum", None),
+        ("first", vec![behind.clone(), one], "level leader", Some("yes")),
+        ("last", vec![other, behind.clone()], "level leader", Some("yes")),
+    ] {
+        let backup = dir.path().join(name);
+        let printed = recover(&dirs, &backup, 0).await.stdout;
+        assert_eq!(
+            printed.matches(&format!("writes at {missing} after")).count(),
+            10,
+            "{printed}"
+        );
+        assert!(!backup.join("stores.unfinished").exists());
+        let expected = [(Some("mine"), true), (None, false), (late, false)];
+        let expected = expected.map(|(value, expires)| (value.map(String::from), expires));
+        assert_eq!(
+            restored(&backup, &["lock", "gone", "late"]).await,
+            expected,
+            "{name}"
+        );
+    }
+    assert!(files(&behind) == before, "the directory has changed");
+}
+
+#[tokio::test]
+async fn what_cannot_be_recovered_is_refused_and_leaves_nothing() {
+    let (mut nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
+    for partition in 0..10 {
+        nodes
+            .cli()
+            .write(&format!("put {} v --level all", key_in(partition)))
+            .await;
+    }
+    let (data, backup) = (nodes.data(NodeId(0)), dir.path().join("backup"));
+    let only = std::slice::from_ref(&data);
+    recover(only, &backup, 1).await.notes("in use");
+    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    recover(only, &data.join("a/b"), 2).await.notes("somewhere else");
+    recover(only, &nodes.data(NodeId(1)), 1).await.notes("not empty");
+
+    let five = Nodes::<5>::placement();
+    let five = Vec::from_iter(katakv_core::Partition::all().map(|of| five.replicas(of).map(|node| node.0)));
+    let addresses = Vec::from_iter((1..=5).map(|port| format!("127.0.0.1:{port}")));
+    let config = dir.path().join("five.toml");
+    std::fs::write(
+        &config,
+        format!("cluster = \"1\"\nnodes = {addresses:?}\nplacement = {five:?}\n"),
+    )
+    .unwrap();
+    for (name, options, why) in [
+        ("twin", "--cluster 1 --id 0".to_owned(), "different nodes"),
+        ("stranger", "--cluster 9 --id 1".to_owned(), "one cluster"),
+        (
+            "misplaced",
+            format!("--config {} --id 1", config.display()),
+            "another placement",
+        ),
+    ] {
+        let other = dir.path().join(name);
+        Cli::new(&options)
+            .run(&format!("init --data {}", other.display()), 0)
+            .await;
+        recover(&[data.clone(), other], &backup, 2).await.notes(why);
+    }
+
+    let (segment, mut bytes) = files(&data.join("wal"))
+        .into_iter()
+        .find(|(_, bytes)| bytes.len() > 1 << 16)
+        .unwrap();
+    bytes[4096..4160].fill(0xff);
+    std::fs::write(segment, bytes).unwrap();
+    recover(only, &backup, 7).await;
+    assert!(!backup.exists());
+    let printed = recover(&[dir.path().join("twin")], &backup, 0).await.stdout;
+    assert_eq!(printed.matches("EMPTY").count(), 10, "{printed}");
+}

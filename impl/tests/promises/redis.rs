@@ -1,0 +1,238 @@
+//! Pipelines, scripts and settings of the Redis port.
+
+use crate::{key_in, settled, until, unused_address};
+use katakv::client::ClientOptions;
+use katakv::router::{ConnectionBounds, Router, RouterConfig};
+use katakv::security::SecuritySettings;
+use katakv_core::{EntryId, Epoch, Index, NodeId, Reply, RequestBody};
+use katakv_test_support::TEST_TIMEOUT;
+use katakv_test_support::fake_node::{FakeNode, Reaction};
+use katakv_test_support::nodes::{Nodes, Process};
+use katakv_test_support::redis_client::RedisClient;
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::net::SocketAddr;
+use std::sync::Mutex;
+
+/// Real nodes and a router, with more lines in their configuration.
+async fn start(settings: &str) -> (Nodes, Process, SocketAddr) {
+    let mut nodes = settled().await;
+    let mut file = std::fs::File::options().append(true).open(nodes.file()).unwrap();
+    writeln!(file, "{settings}").unwrap();
+    if settings.contains("limits") {
+        (0..3).for_each(|id| nodes.restart_with(NodeId(id), ""));
+    }
+    let (file, listen, redis) = (nodes.file(), unused_address(), unused_address());
+    let options = format!("--listen {listen} --redis {redis} --timeout-ms 60000");
+    let router = Process::start(&format!("router --config {} {options}", file.display()));
+    (nodes, router, redis)
+}
+
+/// Sends each command, and compares the beginning of its answer.
+async fn converse(client: &mut RedisClient, conversation: &[(&str, &str)]) {
+    for (command, expected) in conversation {
+        let answer = client.ask(command).await;
+        assert!(answer.starts_with(expected), "{command}: {answer}");
+    }
+}
+
+/// What a pipeline reads of three keys in three partitions. Each value says which read of its key it is from, counted from 0.
+/// Each log stands at 5 for the first read, and then at `later`. The keys have the version 1, except that `changed` has the
+/// version 7 after its first read, and `missing` has none in it.
+async fn read_three(later: u64, changed: Option<usize>, missing: Option<usize>) -> Vec<String> {
+    let (keys, reads) = (
+        [1, 2, 3].map(|partition| format!("{{{}}}key", key_in(partition))),
+        Mutex::new(BTreeMap::new()),
+    );
+    let commands = keys.clone().map(|key| format!("GET {key}"));
+    let node = FakeNode::start(0, move |request, _| {
+        let RequestBody::LinearizableRead { key } = request else {
+            return Reaction::Close;
+        };
+        let place = keys.iter().position(|known| known.as_bytes() == &key[..]);
+        let before: u64 = *reads
+            .lock()
+            .unwrap()
+            .entry(place)
+            .and_modify(|count| *count += 1)
+            .or_default();
+        let (is_first, id) = (place.is_some() && before == 0, |index| {
+            EntryId::new(Epoch(1), Index(index))
+        });
+        let version = Some(id(if !is_first && place == changed { 7 } else { 1 }));
+        let version = version.filter(|_| !is_first || place != missing);
+        Reaction::Reply(Reply::Value {
+            value: version.map(|_| before.to_string().as_str().into()),
+            version,
+            expires_ms: None,
+            at: id(if is_first { 5 } else { later }),
+        })
+    });
+    let (node, redis) = (node.await, unused_address());
+    let config = RouterConfig {
+        listen: vec![unused_address().into()],
+        redis: Some(redis.into()),
+        http: None,
+        nodes: node.as_all_nodes().into(),
+        options: ClientOptions {
+            timeout: TEST_TIMEOUT,
+            ..ClientOptions::default()
+        },
+        security: SecuritySettings::default(),
+        connections: ConnectionBounds::default(),
+    };
+    let router = tokio::spawn(Router::bind(config).await.unwrap().run(std::future::pending()));
+    let mut client = RedisClient::connect(redis).await;
+    // A new connection takes few commands at a time.
+    converse(&mut client, &[("PING", "PONG"); 2]).await;
+    let answers = client.ask_together(&commands).await;
+    router.abort();
+    answers
+}
+
+#[tokio::test]
+async fn a_pipeline_keeps_its_answers_only_up_to_the_first_that_has_changed() {
+    for (later, changed, missing, kept) in [
+        (5, None, None, 3),
+        (9, None, None, 3),
+        (9, Some(0), None, 3),
+        (9, Some(1), None, 1),
+        (9, Some(2), None, 2),
+        (9, None, Some(1), 1),
+        (9, None, Some(2), 2),
+        (5, None, Some(1), 3),
+    ] {
+        let answers = read_three(later, changed, missing).await;
+        let are_first = Vec::from_iter(answers.iter().map(|answer| answer == "0" || answer == "nil"));
+        assert_eq!(
+            are_first,
+            [0, 1, 2].map(|place| place < kept),
+            "{later} {changed:?} {missing:?}: {answers:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn locks_and_scripts_take_effect_once_and_in_one_partition() {
+    let (_nodes, _router, address) = start("").await;
+    let mut client = RedisClient::connect(address).await;
+    let name = client
+        .ask("SCRIPT LOAD \"return redis.call('mset', KEYS[1], 1, ARGV[1], 1)\"")
+        .await;
+    let conversation = [
+        ("SET owner me IFEQ me", "nil"),
+        ("SET owner me IFNE you", "OK"),
+        ("SET owner you IFEQ you GET", "me"),
+        ("SET owner you IFNE me", "nil"),
+        ("SET owner you IFEQ me PX 60000", "OK"),
+        ("SET owner 1 NX IFEQ you", "ERR syntax error"),
+        ("DELEX owner IFEQ me", "0"),
+        ("DELEX owner IFNE you", "0"),
+        ("DELEX owner IFEQ you", "1"),
+        ("DELEX owner", "0"),
+        (&format!("EVALSHA {name} 1 {{s}}a {{s}}b"), "OK"),
+        ("MGET {s}a {s}b", "[1 1]"),
+        (&format!("EVALSHA {name} 1 foo bar"), "CROSSSLOT"),
+        (&format!("EVALSHA {name} 2 foo bar"), "CROSSSLOT"),
+        (&format!("EVALSHA {name} 2 foo"), "ERR"),
+        ("EXISTS foo", "0"),
+        (&format!("SCRIPT EXISTS {name} 0"), "[1 0]"),
+        ("SCRIPT FLUSH", "OK"),
+        (&format!("EVALSHA {name} 0"), "NOSCRIPT"),
+        ("SCRIPT LOAD (", "ERR"),
+        ("MULTI", "OK"),
+        ("SET foo 1", "QUEUED"),
+        ("SET bar 1", ""),
+        ("EXEC", ""),
+        ("EXISTS foo bar", "0"),
+    ];
+    converse(&mut client, &conversation).await;
+
+    let count = async || {
+        let mut client = RedisClient::connect(address).await;
+        let script = "\"return redis.call('set', KEYS[1], (redis.call('get', KEYS[1]) or 0) + 1)\"";
+        converse(&mut client, &[(&*format!("EVAL {script} 1 counter"), "OK"); 20]).await;
+    };
+    tokio::join!(count(), count(), count());
+    assert_eq!(client.ask("GET counter").await, "60");
+}
+
+#[tokio::test]
+async fn each_setting_does_what_it_says() {
+    let settings = "redis = { reads = 'session', level = 'all', split_pipelines = true, split_transactions = true }\n\
+                    limits.ttl_keys_max = 2";
+    let (_nodes, _router, address) = start(settings).await;
+    let mut client = RedisClient::connect(address).await;
+    let conversation = [
+        ("KATAKV READS", "session"),
+        ("KATAKV LEVEL", "all"),
+        ("KATAKV LEVEL quorum", "OK"),
+        ("KATAKV READS leader", "OK"),
+        ("KATAKV READS", "leader"),
+        ("SET {t}1 1 EX 600", "OK"),
+        ("SET {t}2 1 EX 600", "OK"),
+        ("SET {t}3 1 EX 600", "OOM"),
+        ("MULTI", "OK"),
+        ("MSET foo 1 bar x", "QUEUED"),
+        ("INCR foo", "QUEUED"),
+        ("INCR bar", "QUEUED"),
+        ("MGET bar foo", "QUEUED"),
+        ("EXEC", "[OK 2 ERR value is not an integer or out of range [x 2]]"),
+        ("WATCH foo", "OK"),
+        ("MULTI", "OK"),
+        ("SET foo 9", "QUEUED"),
+        ("SET bar 9", ""),
+        ("EXEC", ""),
+        ("MGET foo bar", "[2 x]"),
+    ];
+    converse(&mut client, &conversation).await;
+    let pipeline = ["SET foo 3", "SET bar 4", "INCR foo", "GET bar", "GET foo"].map(String::from);
+    assert_eq!(client.ask_together(&pipeline).await, ["OK", "OK", "4", "4", "4"]);
+    until("the keys are counted", async || {
+        client.ask("INFO").await.contains("db0:keys=4,expires=2")
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn info_shows_this_process_and_whether_the_leaders_serve() {
+    let (mut nodes, _router, address) = start("").await;
+    let mut client = RedisClient::connect(address).await;
+    let mut figure = async |section: &str, name: &str| {
+        let info = client.ask(&format!("INFO {section}")).await;
+        let found = info
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+        found.map(|figure| figure.parse::<u64>().unwrap())
+    };
+    let before = figure("stats", "total_commands_processed").await;
+    assert_eq!(
+        figure("", "total_commands_processed").await,
+        before.map(|count| count + 1)
+    );
+    assert!(figure("all", "used_memory").await > Some(1 << 20));
+    assert_eq!(figure("stats", "used_memory").await, None);
+    let mut other = RedisClient::connect(address).await;
+    other.ask("PING").await;
+    assert_eq!(figure("Clients", "connected_clients").await, Some(2));
+    drop(other);
+    until("it has left", async || {
+        figure("clients", "connected_clients").await == Some(1)
+    })
+    .await;
+
+    for (state, slots) in [("ok", [16384, 0]), ("fail", [0, 16384])] {
+        let lines = [
+            format!("state:{state}"),
+            format!("slots_ok:{}", slots[0]),
+            format!("slots_fail:{}", slots[1]),
+        ];
+        until(state, async || {
+            let info = client.ask("CLUSTER INFO").await;
+            lines.iter().all(|line| info.contains(line))
+        })
+        .await;
+        nodes.kill(NodeId(1));
+        nodes.kill(NodeId(2));
+    }
+}

@@ -1,0 +1,207 @@
+//! `export` and `import`.
+
+use crate::settled;
+use katakv_core::{AckLevel, EntryId, Epoch, Index, Reply, RequestBody, ScanPage};
+use katakv_test_support::cli::Cli;
+use katakv_test_support::fake_node::{FakeNode, Reaction, value, written};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::time::{SystemTime, UNIX_EPOCH};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpListener;
+
+const HOUR_MS: u64 = 3_600_000;
+
+fn now_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64
+}
+
+fn save(file: &Path, lines: impl IntoIterator<Item = Value>) -> String {
+    fs::write(
+        file,
+        String::from_iter(lines.into_iter().map(|line| format!("{line}\n"))),
+    )
+    .unwrap();
+    format!("import {}", file.display())
+}
+
+/// The lines by their keys. In place of a deadline they have the hours that are left, to the nearest one.
+fn parsed(text: &str) -> BTreeMap<String, Value> {
+    let line = |line: &str| {
+        let mut line: Value = serde_json::from_str(line).unwrap();
+        if let Some(deadline) = line["expires_ms"].as_u64() {
+            line["expires_ms"] = json!((deadline + HOUR_MS / 2 - now_ms()) / HOUR_MS);
+        }
+        (format!("{} {}", line["key"], line["key_base64"]), line)
+    };
+    let lines = BTreeMap::from_iter(text.lines().map(line));
+    assert_eq!(lines.len(), text.lines().count(), "a key is there twice");
+    lines
+}
+
+#[tokio::test]
+async fn what_is_imported_is_exported_with_its_bytes_and_deadlines() {
+    let (nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
+    let (cli, [source, copy]) = (nodes.cli(), ["source", "copy"].map(|name| dir.path().join(name)));
+    nodes.put("t.7", "replaced").await;
+    nodes.put("other", "left out").await;
+    // More than a page of one partition, and more than is written at a time.
+    let plain = (0..10_100).map(|number| json!({"key": format!("t.{number}"), "value": number.to_string()}));
+    let large =
+        (0..3).map(|number| json!({"key": format!("t.{{large}}{number}"), "value": "v".repeat(1 << 20)}));
+    let others = [
+        json!({"key_base64": "dC7/", "value_base64": "/wA=", "expires_ms": now_ms() + 2 * HOUR_MS}),
+        json!({"key": "t.Zoë\n", "value": "", "expires_ms": now_ms() + 5 * HOUR_MS}),
+    ];
+    let import = save(&source, large.chain(plain).chain(others));
+    cli.write(&import).await.notes("imported 10105 keys");
+    let export = format!("export {} --prefix t.", copy.display());
+    cli.run(&export, 0).await.notes("exported 10105 keys");
+    let [source, copy] = [source, copy].map(|file| parsed(&fs::read_to_string(file).unwrap()));
+    assert!(source == copy);
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
+}
+
+#[tokio::test]
+async fn an_import_ends_at_a_bad_line_with_all_lines_before_it() {
+    let (nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
+    let line = |key: &str, value: &str| json!({"key": key, "value": value});
+    for bad in [json!({"key": "c"}), line(&"k".repeat(1025), "")] {
+        let expired = json!({"key": "b", "value": "", "expires_ms": now_ms() - 1});
+        let lines = [line("a", "old"), line("a", "new"), expired, bad, line("d", "")];
+        let output = nodes.cli().run(&save(&dir.path().join("keys"), lines), 2).await;
+        for part in ["line 4", "imported 2 keys", "left out 1 that had expired"] {
+            output.notes(part);
+        }
+        let exported = nodes.cli().run("export", 0).await.stdout;
+        assert_eq!(parsed(&exported), parsed(&line("a", "new").to_string()));
+    }
+}
+
+#[tokio::test]
+async fn an_import_is_at_level_quorum_in_transactions_that_every_release_takes() {
+    let (node, dir) = (
+        FakeNode::replying(0, [written(1, 5)]).await,
+        tempfile::tempdir().unwrap(),
+    );
+    let small = (0..129).map(|number| json!({"key": format!("{{a}}{number}"), "value": ""}));
+    let large = (0..4).map(|number| json!({"key": format!("{{b}}{number}"), "value": "v".repeat(200 << 10)}));
+    let import = save(&dir.path().join("keys"), small.chain(large));
+    Cli::with_nodes(node.as_all_nodes()).write(&import).await;
+    let levels = Vec::from_iter(node.requests().iter().map(RequestBody::write_level));
+    assert_eq!(levels, [Some(AckLevel::Quorum); 3 + 2]);
+}
+
+#[tokio::test]
+async fn an_export_begins_where_the_leaders_are_and_replaces_its_file_only_when_it_is_complete() {
+    let at = EntryId::new(Epoch(1), Index(9));
+    let node = FakeNode::start(0, move |request, _| match request {
+        RequestBody::Scan { .. } => Reaction::Reply(Reply::Page {
+            page: ScanPage::default(),
+            at,
+        }),
+        _ => Reaction::Reply(value(1, 9)),
+    });
+    let (node, dir) = (node.await, tempfile::tempdir().unwrap());
+    let cli = Cli::with_nodes(node.as_all_nodes());
+    cli.with("--timeout-ms 60000").run("export", 0).await;
+    let scans = node.requests().into_iter().filter_map(|request| match request {
+        RequestBody::Scan { seen, .. } => Some(seen),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(scans), [at; 10]);
+
+    let [old, link] = ["old", "link"].map(|name| dir.path().join(name));
+    std::os::unix::fs::symlink(&old, &link).unwrap();
+    cli.with("--timeout-ms 60000")
+        .run(&format!("export {}", link.display()), 0)
+        .await;
+    assert!(link.is_symlink() && old.is_file());
+    drop(node);
+    fs::write(&old, "old").unwrap();
+    cli.run(&format!("export {} --timeout-ms 100", old.display()), 5)
+        .await;
+    assert_eq!(fs::read_to_string(&old).unwrap(), "old");
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
+}
+
+/// What a Redis answers that has two pages of keys, and another database.
+fn as_redis(words: &[&str]) -> String {
+    let text = |text: &str| format!("${}\r\n{text}\r\n", text.len());
+    let page = |next, keys: &[&str]| {
+        let listed = String::from_iter(keys.iter().map(|key| text(key)));
+        format!("*2\r\n{}*{}\r\n{listed}", text(next), keys.len())
+    };
+    match words {
+        ["AUTH", "secret"] | ["CLIENT", ..] => "+OK\r\n".to_owned(),
+        ["INFO"] => text("cluster_enabled:1\r\ndb0:keys=8,expires=1\r\ndb2:keys=4,expires=0\r\n"),
+        ["SCAN", "0", ..] => page("7", &["plain", "list", "large", "deleted"]),
+        ["SCAN", "7", ..] => page("0", &["timed", "expired", "list2", "full"]),
+        ["TYPE", "list" | "list2"] => "+list\r\n".to_owned(),
+        ["TYPE", "deleted"] => "+none\r\n".to_owned(),
+        ["TYPE", _] => "+string\r\n".to_owned(),
+        ["STRLEN", key] => format!(":{}\r\n", (1 << 20) + usize::from(*key == "large")),
+        ["GET", key] => text(&key.to_uppercase()),
+        ["PTTL", "timed"] => format!(":{}\r\n", 3 * HOUR_MS),
+        ["PTTL", "expired"] => ":-2\r\n".to_owned(),
+        ["PTTL", _] => ":-1\r\n".to_owned(),
+        _ => "-ERR an import asks nothing else\r\n".to_owned(),
+    }
+}
+
+#[tokio::test]
+async fn the_strings_of_redis_are_copied_and_the_rest_is_counted() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let redis = tokio::spawn(async move {
+        loop {
+            let (reader, mut writer) = listener.accept().await.unwrap().0.into_split();
+            let mut lines = BufReader::new(reader).lines();
+            while let Ok(Some(count)) = lines.next_line().await {
+                let mut words = Vec::new();
+                for _ in 0..count[1..].parse().unwrap() {
+                    lines.next_line().await.unwrap();
+                    words.extend(lines.next_line().await.unwrap());
+                }
+                let answer = as_redis(&Vec::from_iter(words.iter().map(String::as_str)));
+                let _ = writer.write_all(answer.as_bytes()).await;
+            }
+        }
+    });
+    let nodes = settled().await;
+    let import = |password| format!("import --from-redis redis://:{password}@{address}");
+    let refused = nodes.cli().run(&import("mistyped"), 1).await.stderr;
+    assert!(
+        refused.contains(&address.to_string()) && !refused.contains("mistyped"),
+        "{refused}"
+    );
+    let output = nodes.cli().write(&import("secret")).await;
+    for part in [
+        "imported 3 keys",
+        "2 of type list",
+        "left out large",
+        "1 of type string beyond the limits",
+        "4 in database 2",
+        "each of its primaries",
+    ] {
+        output.notes(part);
+    }
+    assert!(
+        !output.stderr.contains("database 0") && !output.stderr.contains("none"),
+        "{}",
+        output.stderr
+    );
+    let expected = [
+        json!({"key": "plain", "value": "PLAIN"}),
+        json!({"key": "full", "value": "FULL"}),
+        json!({"key": "timed", "value": "TIMED", "expires_ms": now_ms() + 3 * HOUR_MS}),
+    ];
+    let exported = nodes.cli().run("export", 0).await.stdout;
+    assert_eq!(
+        parsed(&exported),
+        parsed(&expected.map(|line| line.to_string()).join("\n"))
+    );
+    redis.abort();
+}
