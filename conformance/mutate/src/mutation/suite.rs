@@ -137,12 +137,10 @@ impl Suite {
     }
 
     /// Returns for each of `mistakes` whether a test notices it. Without the mistake, the tests that look for
-    /// it take up to `time`. `None` if its turn comes too late.
+    /// it take up to `time`. `None` if the time is up before.
     pub fn run_all(&self, mistakes: &[&str], time: Duration) -> anyhow::Result<Vec<Option<bool>>> {
         side_by_side(mistakes, "mistakes", |_, mistake| {
-            let verdict = (!self.is_late())
-                .then(|| self.notices(mistake, time))
-                .transpose()?;
+            let verdict = self.notices(mistake, time)?;
             if verdict == Some(false) {
                 note(format_args!("not noticed here: {mistake}"));
             }
@@ -175,7 +173,7 @@ impl Suite {
         tests.into_iter().map(|(_, test)| test).collect()
     }
 
-    fn notices(&self, mistake: &str, time: Duration) -> anyhow::Result<bool> {
+    fn notices(&self, mistake: &str, time: Duration) -> anyhow::Result<Option<bool>> {
         // The first batch takes half a second, and each of the others as long as all before it.
         let mut batches: BTreeMap<(u32, &Path), Vec<&Test>> = BTreeMap::new();
         let mut takes = Duration::ZERO;
@@ -191,16 +189,19 @@ impl Suite {
             batches.entry((number, &test.program)).or_default().push(test);
         }
         for ((_, program), tests) in batches {
+            if self.is_late() {
+                return Ok(None);
+            }
             let mut command = self.command(program, tests.iter().flat_map(|test| &test.names));
             command.env(ACTIVE, mistake);
             // Others run at the same time, and a mistake may make a test slow without letting it hang.
             let takes: Duration = tests.iter().map(|test| test.takes).sum();
             let timeout = takes * 3 + Duration::from_secs(10);
             if !passes(&mut command, Path::new("/dev/null"), timeout)? {
-                return Ok(true);
+                return Ok(Some(true));
             }
         }
-        Ok(false)
+        Ok(Some(false))
     }
 
     fn command<'a>(&self, program: &Path, tests: impl IntoIterator<Item = &'a String>) -> Command {
