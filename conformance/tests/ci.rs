@@ -1,37 +1,33 @@
-//! The scripts of CI fail if anything that they call fails. They run in a project in which every program is replaced.
+//! The scripts of CI fail if anything that they call fails. They run in a project in which every program is replaced. `.ci/run`
+//! itself has its tests in `conformance/python/tests/ci`.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
 use tempfile::TempDir;
 
-/// Stands for every program: notes how it was called, prints something unless it is to be silent, and fails if it is to
-/// fail.
+/// Stands for every program: notes how it was called, prints something, and fails if it is to fail.
 const PROGRAM: &str = r#"#!/usr/bin/env bash
 call="${0##*/} $*"
-echo "$call" >> "$CALLS"
-case "$call" in
-    # Otherwise the tests that need a browser may be skipped.
-    "cargo test "*) [ "$KATAKV_BROWSER" = required ] || exit 1 ;;
-esac
-[ "$call" = "$SILENT" ] || printf 'katakv-core v1\nserde v1\n'
-[ "$call" != "$FAILS" ]
+echo "${call//$'\n'/ }" >> "$CALLS"
+printf 'katakv-core v1\nserde v1\n'
+[ "${call//$'\n'/ }" != "$FAILS" ]
 "#;
 
 /// Makes the project. Only the script `$2` is the real one, which is in `$1`.
 const PROJECT: &str = r#"
-mkdir -p programs project/.ci project/conformance/{faults,operators,redis} project/model/core/src project/target/release
+mkdir -p programs project/.ci project/conformance/{python,redis,releases} project/model/core/src project/target/release
 printf %s "$PROGRAM" > program
 chmod +x program
-for name in programs/{apt-get,cargo,chromedriver,chromium,curl,git,go,mkfs.ext4,npm,openssl,python3,redis-cli,redis-server,shellcheck,tclsh,xz,z3} \
-    project/.ci/{audit,follow,links,promises,purity,run,scripts} project/conformance/{faults/run,operators/run,redis/run,redis/programs} project/target/release/katakv; do
+for name in programs/{actionlint,apt-get,cargo,git,tclsh} project/target/release/katakv \
+    project/conformance/{python/run,releases/build,releases/client-tests}; do
     ln -s "$PWD/program" "$name"
 done
 cp --remove-destination "$1/$2" "project/$2"
 "#;
 
 /// What a machine may lack: programs, which are then installed; a history; the database of advisories.
-const MAY_FAIL: [&str; 4] = ["--version", "apt-get", " log ", "advisories"];
+const MAY_FAIL: [&str; 3] = ["--version", " cat-file ", "advisories"];
 
 struct Project {
     dir: TempDir,
@@ -68,7 +64,6 @@ impl Project {
             .env("CALLS", self.path("calls"))
             .env("CARGO_HOME", self.path("cargo-home"))
             .env("TMPDIR", self.dir.path())
-            .env_remove("KATAKV_BROWSER")
             .env(name, value)
             .output()
             .expect("there is a bash");
@@ -85,7 +80,7 @@ impl Project {
 
 #[test]
 fn a_script_fails_if_one_of_its_steps_fails() {
-    for script in [".ci/run", ".ci/audit", ".ci/purity"] {
+    for script in [".ci/audit", ".ci/purity", ".ci/promises", ".ci/workflow"] {
         let project = Project::new(script);
         let (succeeds, text) = project.run(&[], ("FAILS", ""));
         assert!(succeeds, "{script}: {text}");
@@ -96,30 +91,6 @@ fn a_script_fails_if_one_of_its_steps_fails() {
             let (succeeds, text) = project.run(&[], ("FAILS", call.as_str()));
             assert!(!succeeds, "{script} succeeds, although `{call}` fails:\n{text}");
         }
-    }
-}
-
-#[test]
-fn ci_leaves_out_no_check() {
-    let project = Project::new(".ci/run");
-    project.run(&[], ("FAILS", ""));
-    let calls = project.calls();
-    for call in [
-        "links ",
-        "purity ",
-        "audit ",
-        "promises ",
-        "scripts ",
-        "cargo fmt --all --check",
-        "cargo test --workspace --locked",
-        "cargo run --release --locked --bin katakv-model -- golden --check",
-        "cargo run --release --locked -- report target/report --long",
-        "cargo run --release --locked --bin katakv-model -- check full --except standard --shard 3/18 --seconds 1200",
-        "follow specs/operations.md",
-        "follow specs/redis.md",
-        "run ",
-    ] {
-        assert!(calls.contains(call), "`{call}` is not among {calls:#?}");
     }
 }
 
@@ -165,17 +136,6 @@ fn a_known_advisory_fails_the_audit() {
     }
     let (succeeds, text) = project.run(&[], fails);
     assert!(!succeeds && !text.contains("NOT CHECKED"), "{text}");
-}
-
-#[test]
-fn a_history_without_changes_is_not_taken_for_a_check() {
-    let project = Project::new(".ci/run");
-    let (_, text) = project.run(&[], ("FAILS", ""));
-    assert!(!text.contains("NOT CHECKED"), "{text}");
-    let diff = project.calls().into_iter().find(|call| call.contains(" diff "));
-    let diff = diff.expect("the changes are asked for");
-    let (_, text) = project.run(&[], ("SILENT", diff.as_str()));
-    assert!(text.contains("NOT CHECKED"), "{text}");
 }
 
 /// Its port may be in use.

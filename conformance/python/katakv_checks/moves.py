@@ -1,6 +1,6 @@
 """Measures what the move of a partition costs its clients. It checks nothing: see specs/performance.md.
 
-Usage: PYTHONPATH=conformance/releases moves.py KATAKV. It needs the package `redis`, and 10 GiB of disk.
+Usage: run -m katakv_checks.moves KATAKV. It needs 10 GiB of disk.
 """
 
 import json
@@ -15,7 +15,8 @@ from pathlib import Path
 from typing import Any
 
 import redis
-from cluster import NODES, ROUTER, Cluster, run
+
+from katakv_checks.cluster import NODES, ROUTER, Cluster, run
 
 ROUNDS = 3
 REDIS_PORT = 7300

@@ -1,6 +1,6 @@
 """Makes one of three real nodes sick, in many ways. The others must serve, and nothing may get lost.
 
-Usage: sick.py KATAKV [CASE ...]. It needs the package `redis`, and a C compiler. It prints times, and judges none.
+Usage: run -m katakv_checks.sick KATAKV [CASE ...]. It needs a C compiler. It prints times, and judges none.
 """
 
 import fcntl
@@ -14,8 +14,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from cluster import NODES, ROUTER, check, run, until
-from ward import PARTITIONS, REDIS_PORT, Link, Ward, key
+from katakv_checks.cluster import NODES, ROUTER, check, run, until
+from katakv_checks.ward import PARTITIONS, REDIS_PORT, Link, Ward, key
 
 DAY = 86_400
 

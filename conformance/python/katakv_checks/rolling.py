@@ -1,6 +1,6 @@
 """Upgrades a cluster of real processes while it serves, takes a node back, and moves partitions. No write may fail or get lost.
 
-Usage: rolling.py OLD NEW, where each is a folder with the program `katakv`. It needs the package `redis`.
+Usage: run -m katakv_checks.rolling OLD NEW, where each is a folder with the program `katakv`.
 """
 
 import json
@@ -15,9 +15,10 @@ from pathlib import Path
 from typing import Any
 
 import redis
-from cluster import ADDED, NODES, ROUTER, Cluster, check, run, until
 from redis.backoff import ConstantBackoff
 from redis.retry import Retry
+
+from katakv_checks.cluster import ADDED, NODES, ROUTER, Cluster, check, run, until
 
 #: How many more writes each client makes after each step.
 WRITES_IN_A_STEP = 10

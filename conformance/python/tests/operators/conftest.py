@@ -5,10 +5,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from cluster import NODES, ROUTER, Cluster
+from katakv_checks.cluster import NODES, ROUTER, Cluster
 
 KATAKV = Path(os.environ["KATAKV"])
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 
 
 def started(folder):

@@ -6,8 +6,8 @@ import signal
 import urllib.error
 import urllib.request
 
-from cluster import ADDED, NODES, until
 from conftest import katakv
+from katakv_checks.cluster import ADDED, NODES, until
 
 #: The keys are in p6, the partition of this tag.
 KEYS = [f"{{first}}{number}" for number in range(10)]

@@ -1,6 +1,6 @@
 """Has the programs of a release write the samples that every later release must open.
 
-Usage: samples.py PROGRAMS FOLDER, where PROGRAMS is what `build` has printed, and FOLDER does not exist yet.
+Usage: run -m katakv_checks.samples PROGRAMS FOLDER, where PROGRAMS is what `build` has printed, and FOLDER does not exist yet.
 conformance/tests/releases opens the samples. `expected.json` says what the release itself has read from them.
 """
 
@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from cluster import ADDED, NODES, Cluster, run, until
+from katakv_checks.cluster import ADDED, NODES, Cluster, run, until
 
 #: Early checkpoints, and time to write at a leader whose followers are gone.
 SETTINGS = """

@@ -3,8 +3,8 @@
 import shutil
 
 import pytest
-from cluster import ROUTER, until
 from conftest import katakv
+from katakv_checks.cluster import ROUTER, until
 
 FORMS = {
     "clean": lambda text: text.encode(),

@@ -7,8 +7,8 @@ import socket
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
-from cluster import NODES, ROUTER, run, until
 from conftest import ROOT, katakv
+from katakv_checks.cluster import NODES, ROUTER, run, until
 
 
 def assert_strict(folder):

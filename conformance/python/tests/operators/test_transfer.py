@@ -6,8 +6,8 @@ import random
 import time
 
 import redis
-from cluster import until
 from conftest import KATAKV, katakv
+from katakv_checks.cluster import until
 
 HOUR_MS = 3_600_000
 

@@ -5,9 +5,9 @@ import shutil
 import signal
 
 import redis
-from cluster import ADDED, NODES, ROUTER, Cluster, run, until
 from conftest import KATAKV, katakv
-from rolling import Load
+from katakv_checks.cluster import ADDED, NODES, ROUTER, Cluster, run, until
+from katakv_checks.rolling import Load
 
 SMALL_LOG = "disk.reserve_bytes = 0\nwal.segment_bytes = 10485760\nwal.checkpoint_bytes = 16777216\n"
 

@@ -9,8 +9,8 @@ import subprocess
 import time
 
 import pytest
-from cluster import run, until
 from conftest import KATAKV, ROOT
+from katakv_checks.cluster import run, until
 from kubelet import Api, Kubelet
 
 pytestmark = pytest.mark.skipif(not shutil.which("kube-apiserver"), reason="there is no kube-apiserver")

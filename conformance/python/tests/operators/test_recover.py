@@ -4,8 +4,8 @@ import json
 import shutil
 import signal
 
-from cluster import NODES, Cluster
 from conftest import KATAKV, katakv
+from katakv_checks.cluster import NODES, Cluster
 
 KEYS = 50
 

@@ -4,7 +4,7 @@ engine, writes past the page cache, and the file system.
 
 Each time the disks come back under other device numbers, and the first one has no birth times.
 
-Usage: power.py KATAKV [FAILURES]. It needs root, and a mount namespace of its own: see `run`.
+Usage: run -m katakv_checks.power KATAKV [FAILURES]. It needs root, and a mount namespace of its own: see conformance/faults/run.
 """
 
 import fcntl
@@ -21,8 +21,9 @@ import time
 from pathlib import Path
 
 import redis
-from cluster import NODES, check, run, until
-from ward import Ward
+
+from katakv_checks.cluster import NODES, check, run, until
+from katakv_checks.ward import Ward
 
 EXT4_IOC_SHUTDOWN = 0x8004587D
 #: Neither data nor the journal is written.

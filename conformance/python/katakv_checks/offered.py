@@ -1,8 +1,8 @@
-"""What programs offer their users, a line for each thing. The lists in this folder may only grow.
+"""What programs offer their users, a line for each thing. The lists in conformance/releases may only grow.
 
-Usage: offered.py check PROGRAMS PAGES   fails if something in the lists is gone, or is new and in no list
-       offered.py add PROGRAMS PAGES     adds what is new to next/offered.txt
-       offered.py list PROGRAMS [PAGES]  prints the list of a release
+Usage: run -m katakv_checks.offered check PROGRAMS PAGES   fails if something in the lists is gone, or is new and in no list
+       run -m katakv_checks.offered add PROGRAMS PAGES     adds what is new to next/offered.txt
+       run -m katakv_checks.offered list PROGRAMS [PAGES]  prints the list of a release
 PROGRAMS is a folder with the three programs, such as target/debug. PAGES is what `cargo doc` writes: target/doc.
 """
 
@@ -17,10 +17,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import public_paths
-from cluster import NODES, ROUTER, Cluster, run
+from katakv_checks import public_paths
+from katakv_checks.cluster import NODES, ROUTER, Cluster, run
 
-HERE = Path(__file__).parent
+LISTS = Path(__file__).parents[2] / "releases"
 PROGRAMS = ("katakv", "katakv-model", "katakv-conformance")
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -157,7 +157,7 @@ def is_hidden(programs: Path, line: str) -> bool:
 
 
 def lines(pattern: str) -> set[str]:
-    found = {line for file in HERE.glob(pattern) for line in file.read_text().splitlines()}
+    found = {line for file in LISTS.glob(pattern) for line in file.read_text().splitlines()}
     return {line for line in found if line and not line.startswith("#")}
 
 
@@ -169,7 +169,7 @@ def main(action: str, programs: Path, pages: Path | None) -> int:
     promised = lines("*/offered.txt") - lines("03a69246/gone.txt")
     new = today - promised
     if action == "add":
-        (HERE / "next" / "offered.txt").write_text("".join(f"{line}\n" for line in sorted(lines("next/*") | new)))
+        (LISTS / "next" / "offered.txt").write_text("".join(f"{line}\n" for line in sorted(lines("next/*") | new)))
         new = set()
     gone = sorted(line for line in promised - today if not is_hidden(programs, line))
     for line in gone:

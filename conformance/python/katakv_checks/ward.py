@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Any
 
 import redis
-from cluster import NODES, ROUTER, Cluster, run, until
 from redis.backoff import NoBackoff
 from redis.retry import Retry
+
+from katakv_checks.cluster import NODES, ROUTER, Cluster, run, until
 
 REDIS_PORT = 7300
 PARTITIONS = range(10)

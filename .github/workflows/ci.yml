@@ -1,0 +1,36 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    runs-on: ubuntu-latest
+    # The checks install Debian's packages, and read the sources of its Redis 7.0.
+    container: rust:1-bookworm
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The releases are built from the history.
+          fetch-depth: 0
+      - name: The parts that the change calls for, or all of them
+        env:
+          SINCE: ${{ github.event.pull_request.base.sha || github.event.before }}
+        run: |
+          if [ -n "$SINCE" ]; then .ci/run --since "$SINCE"; else .ci/run --all; fi
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: logs-and-report
+          path: |
+            target/ci
+            target/report

@@ -1,0 +1,7 @@
+"""The checks that drive real processes and foreign clients. `conformance/python/run -m katakv_checks.NAME` starts one.
+
+- `cluster`: three nodes and a router; `ward`: the same, with faults
+- `sick`, `power`, `moves`: sick nodes, power failures, and what a move costs
+- `offered`, `public_paths`, `rolling`, `samples`: what the releases have offered and stored, and an upgrade from them
+- `ci`: which parts CI runs, and how
+"""

@@ -1,0 +1,56 @@
+"""Runs the checks. By default: lints, tests, the main job, the promises to the releases, the parts that the changed paths
+call for, and one of the others in turn. If it cannot tell what has changed, it runs all of them."""
+
+import argparse
+import signal
+import sys
+from pathlib import Path
+
+from katakv_checks.ci import plan
+from katakv_checks.ci.lanes import Run
+from katakv_checks.ci.parts import PARTS
+
+
+def main() -> int:
+    listed = "".join(f"\n  {part.name:<10} {part.about}" for part in PARTS)
+    parser = argparse.ArgumentParser(
+        ".ci/run", description=__doc__, epilog=f"parts:{listed}", formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("parts", nargs="*", metavar="PART", help="run only these, and what they need")
+    parser.add_argument("--all", action="store_true", help="run every part")
+    since = "what has been checked; by default the upstream branch, or else the last commit that is four hours older"
+    parser.add_argument("--since", metavar="COMMIT", help=since)
+    parser.add_argument("--dry-run", action="store_true", help="say what would run, and why")
+    options = parser.parse_args()
+    if unknown := [name for name in options.parts if name not in [part.name for part in PARTS]]:
+        parser.error(f"there is no part {unknown[0]!r}. These are:{listed}")
+
+    change = plan.find_change(options.since)
+    chosen = plan.everything() if options.all else dict.fromkeys(options.parts, "named") or plan.called_for(change)
+    reasons = plan.completed(chosen)
+    print(f"Compared with {change.since or 'nothing'}:")
+    print("\n".join(f"  {name:<10} {why}" for name, why in reasons.items()), flush=True)
+    if options.dry_run:
+        return 0
+
+    variables = {
+        "programs": "target/release" if "release" in reasons else "target/debug",
+        "since": change.since or "",
+        "commits": str(change.commits),
+        # Each crate is compiled once here, so nothing is gained by preparing for the next time.
+        "CARGO_INCREMENTAL": "0",
+        # Nobody debugs here. A panic names its line all the same.
+        "CARGO_PROFILE_DEV_DEBUG": "false",
+    }
+    run = Run([part for part in PARTS if part.name in reasons], variables, Path("target/ci"))
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        return 0 if run.all() else 1
+    except KeyboardInterrupt:
+        return 130
+    finally:
+        print(f"\n{run.table(PARTS, reasons)}")
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,87 @@
+"""Which parts `.ci/run` chooses, and that it fails if one of them does."""
+
+import os
+import subprocess
+
+import pytest
+from katakv_checks.ci import plan
+from katakv_checks.ci.lanes import Run
+from katakv_checks.ci.parts import PARTS, Part
+
+ALWAYS = {"tests", "pages", "lints", "promises", "main"}
+OTHERS = {"faults", "operators", "documents", "redis", "golden", "scope", "long"}
+
+
+def chosen(*paths, commits=0):
+    return plan.called_for(plan.Change("base", list(paths), commits))
+
+
+@pytest.mark.parametrize(
+    ("path", "parts"),
+    [
+        ("specs/model.md", set()),
+        ("specs/redis.md", {"documents"}),
+        ("impl/redis/src/request.rs", {"redis", "documents", "mutate"}),
+        ("impl/storage/src/wal/log.rs", {"faults", "operators", "long", "mutate"}),
+        ("model/core/src/step.rs", {"faults", "operators", "golden", "scope", "long", "mutate"}),
+        ("Cargo.lock", OTHERS | {"mutate"}),
+        (".ci/promises", OTHERS | {"mutate"}),
+    ],
+)
+def test_a_path_calls_for_its_parts_and_one_other_has_its_turn(path, parts):
+    reasons = chosen(path)
+    assert {name for name, why in reasons.items() if why != "its turn"} == ALWAYS | parts
+    assert len(reasons) == len(ALWAYS | parts) + (not OTHERS <= parts)
+
+
+def test_every_part_gets_its_turn():
+    assert {name for commits in range(len(OTHERS)) for name in chosen(commits=commits)} == ALWAYS | OTHERS
+
+
+def test_a_part_comes_after_all_that_it_needs():
+    for part in PARTS:
+        names = list(plan.completed({part.name: "named"}))
+        assert names[-1] == part.name
+        assert {need for other in PARTS if other.name in names for need in other.needs} <= set(names)
+    assert "main" not in plan.completed(plan.everything())
+
+
+def test_the_change_is_what_is_recent_or_not_committed_and_else_unknown(tmp_path, monkeypatch):
+    def commit(name, hour):
+        (tmp_path / name).write_text(name)
+        date = {"GIT_COMMITTER_DATE": f"2020-01-01T{hour:02}:00:00Z"}
+        for words in ["add", name], ["-c", "user.name=a", "-c", "user.email=a@localhost", "commit", "-m", name]:
+            subprocess.run(["git", *words], env=os.environ | date, check=True, capture_output=True)
+
+    monkeypatch.chdir(tmp_path)
+    subprocess.run(["git", "init", "-q"], check=True)
+    commit("old", 1)
+    assert plan.called_for(plan.find_change(None)).keys() == plan.everything().keys()
+    commit("recent", 9)
+    commit("last", 12)
+    (tmp_path / "new").touch()
+    assert plan.find_change(None).paths == ["last", "recent", "new"]
+    assert plan.find_change("HEAD~1").paths == ["last", "new"]
+    assert plan.find_change("0" * 40).paths is None
+
+
+@pytest.mark.parametrize("command", ["true", "false", "false | true", "false; true", "no-such-program"])
+def test_a_failure_fails_the_run_and_stops_only_what_needs_it(tmp_path, command):
+    parts = [
+        Part("first", "", "computing", (command, "echo 'NOT CHECKED: something'")),
+        Part("needs-it", "", "waiting", ("true",), needs=("first",)),
+        Part("other", "", "alone", ('[ "$given" = 1 ]',)),
+        Part("unused", "", "alone", ("false",)),
+    ]
+    run = Run(parts[:3], {"given": "1"}, tmp_path)
+    assert run.all() == (command == "true")
+    rows = run.table(parts, {part.name: "named" for part in parts}).splitlines()
+    verdicts = ["passed", "passed"] if command == "true" else ["FAILED", "not run"]
+    assert [row[20:28].strip() for row in rows[1:5]] == [*verdicts, "passed", "not run"]
+    assert rows[-1] == "first: NOT CHECKED: something"
+
+
+def test_lanes_run_side_by_side(tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    ends = {"waiting": f"timeout 60 cat {tmp_path}/pipe", "computing": f"timeout 60 tee {tmp_path}/pipe"}
+    assert Run([Part(lane, "", lane, (command,)) for lane, command in ends.items()], {}, tmp_path).all()
