@@ -111,12 +111,24 @@ impl RealCluster {
             Action::Lose { loss, .. } => {
                 let node = &mut self.nodes[place(id)];
                 match loss {
-                    Loss::Latest(records) => node.go_back((*records).into())?,
+                    Loss::Latest(records) => {
+                        if *expected.state.replica(id).flushed() == Default::default() {
+                            node.forget_flushed(partition);
+                        }
+                        node.go_back((*records).into())?;
+                    }
                     Loss::Disk | Loss::Record => {
                         node.lose_disk(expected.state.ledger.losses.into())?;
                         self.has_lost_disk = true;
                     }
                 }
+                self.network.drop_stale(|envelope| {
+                    let is_answer = matches!(
+                        envelope.message,
+                        Message::Promised { .. } | Message::PromisedAmong { .. }
+                    );
+                    envelope.to == id && is_answer
+                });
                 self.restarted(id, &expected.state)?
             }
             Action::Deliver {

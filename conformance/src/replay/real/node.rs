@@ -243,7 +243,12 @@ impl RealNode {
         Ok(())
     }
 
-    /// Crashes the node and starts it again without the last `records` synced records, and with an empty store.
+    /// The disk of its store goes back to before the first compaction.
+    pub(super) fn forget_flushed(&mut self, partition: Partition) {
+        self.flushed.remove(&partition);
+    }
+
+    /// Crashes the node and starts it again without the last `records` synced records, and with what its store had flushed.
     pub fn go_back(&mut self, records: usize) -> Result<(), NodeError> {
         self.open = None;
         if self.records.loses_rebuild(records) {

@@ -23,7 +23,8 @@
 //!
 //! An answer must include every promise that has arrived. So the caller must not deliver a message that the
 //! replica has sent before its restart after the question that it has sent since. A node does this by closing
-//! a peer's older connection when the peer opens a new one.
+//! a peer's older connection when the peer opens a new one. Nor may an answer reach a later start than the one that runs when it
+//! is given: a node drops what it has queued for a connection that ends.
 
 use crate::election::campaign::insert;
 use crate::step::Step;

@@ -13,7 +13,7 @@ pub enum Mishap {
     /// It has lost records, and knows that or finds it out from any log. This lasts until it is a voter again, or no member.
     LostDisk,
     /// It has lost records, and only the memory of its peers shows that. This lasts from the first of these records until
-    /// the replica has found out. From then on it is a [`Mishap::LostDisk`].
+    /// the replica has found out, and has synced the record of that. From then on it is a [`Mishap::LostDisk`].
     OldDisk,
 }
 

@@ -78,12 +78,7 @@ impl Actor for Process {
             }
             (ProcessState::Client(client), Msg::Reply(request, reply)) => {
                 let mut client = client.clone();
-                client.receive(
-                    self.0.rules,
-                    (request, &reply),
-                    self.0.value(0),
-                    self.0.scope.router.is_some(),
-                );
+                self.0.give_reply(&mut client, request, &reply);
                 *state = Cow::Owned(ProcessState::Client(client));
             }
             (ProcessState::Router(router), Msg::Request(request)) => {

@@ -1,7 +1,7 @@
 use super::queries::{MemNode, nodes};
 use super::steps::StepProperty;
 use crate::system::step::Step;
-use katakv_core::{Log, Message, Role};
+use katakv_core::{EntryId, Log, Message, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a dismissed replica neither wins nor disturbs",
@@ -40,15 +40,19 @@ fn wins(step: &Step<'_>) -> bool {
 }
 
 fn disturbs(step: &Step<'_>) -> bool {
-    let Some((from, to, Message::PreVote { .. } | Message::RequestVote { .. } | Message::Restarted { .. })) =
-        step.delivered()
-    else {
-        return false;
+    let (from, to, last) = match step.delivered() {
+        Some((from, to, Message::PreVote { last, .. } | Message::RequestVote { last, .. })) => {
+            (from, to, *last)
+        }
+        Some((from, to, Message::Restarted { .. })) => (from, to, EntryId::ZERO),
+        _ => return false,
     };
     let [voter, other] = [to, from].map(|node| step.before.replica(node).node());
     // While it has a later group that is not committed, it does not know who is a member.
     let knows = has_dismissed(voter, other) && voter.group() == voter.committed_group();
-    knows && step.transition.state.replica(to).node().epoch() > voter.epoch()
+    // Only a leader that has made it a member since can have given it more than the voter has committed.
+    let is_back = (Some(last.epoch), last.index) > (voter.log().epoch_at(voter.commit()), voter.commit());
+    knows && !is_back && step.transition.state.replica(to).node().epoch() > voter.epoch()
 }
 
 /// A voter is dismissed, although the last committed group has it, and its own log shows that.

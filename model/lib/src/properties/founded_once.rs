@@ -1,5 +1,6 @@
 use super::queries::{MemNode, nodes};
 use super::{Property, State, System};
+use crate::world::scope::Start;
 use katakv_core::{EntryId, Log, Membership};
 
 pub(super) const PROPERTY: Property = Property {
@@ -10,12 +11,17 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
-    let founds = |node: &&MemNode| {
-        state.ledger.has_lost_disk(node.id())
-            && node.membership() == Membership::Original
+fn why(system: &System, state: &State) -> Option<String> {
+    let is_empty = |node: &&MemNode| {
+        node.membership() == Membership::Original
             && node.log().last() == EntryId::ZERO
             && !node.is_recalling()
+    };
+    // Unless the scope begins with a leader, one founder may never have had an entry.
+    let founds = |node: &&MemNode| {
+        state.ledger.has_lost_disk(node.id())
+            && is_empty(node)
+            && (system.scope.start != Start::Fresh || nodes(state).filter(is_empty).count() > 1)
     };
     let witness = nodes(state).find(|node| node.committed_group().is_some())?;
     let (founder, witness) = (nodes(state).find(founds)?.id(), witness.id());

@@ -1,4 +1,4 @@
-use super::queries::{leader_acks, synced_copies};
+use super::queries::{holds_write, leader_acks};
 use super::{Property, State, System};
 use crate::world::ledger::Ack;
 use katakv_core::REPLICAS;
@@ -6,14 +6,21 @@ use katakv_core::REPLICAS;
 pub(super) const PROPERTY: Property = Property {
     name: "leader acknowledgements bounded",
     description: "Of the writes that one leader has acknowledged at level leader, at most `leader_acks_max` \
-        are not yet on a majority of synced disks. A failover loses no more than those.",
+        are not yet on a majority of synced disks. A failover loses no more than those. A disk that has lost \
+        records may have had any of them.",
     source: "the meaning of the levels",
     why,
 };
 
 fn why(system: &System, state: &State) -> Option<String> {
     let bound = system.scope.limits.leader_acks_max;
-    let is_at_risk = |ack: &&Ack| synced_copies(system, state, ack) <= REPLICAS / 2;
+    let is_at_risk = |ack: &&Ack| {
+        let had_it = state.all().filter(|replica| {
+            state.ledger.has_lost_disk(replica.node().id())
+                || holds_write(system, state, replica.disk().log(), ack)
+        });
+        had_it.count() <= REPLICAS / 2
+    };
     let at_risk = |epoch| {
         leader_acks(state)
             .filter(move |ack| ack.at.epoch == epoch)

@@ -23,7 +23,9 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
             before.due(time_ms).all(|(value, version)| {
                 let is_own = version.epoch == expiry.id.epoch;
                 let write = system.write_of(value).filter(|_| is_own);
-                let accepted = write.map(|write| state.ledger.accepted_at_ms[usize::from(write)]);
+                // The client actor's writes all count from 0.
+                let accepted =
+                    write.map(|write| state.ledger.accepted_at_ms.get(usize::from(write)).unwrap_or(&0));
                 accepted.is_none_or(|accepted| accepted + u64::from(ttl) <= clock_ms)
             })
         };

@@ -1,4 +1,4 @@
-use super::queries::nodes;
+use super::queries::leaders;
 use super::{Property, State, System};
 use katakv_core::{Entry, Payload};
 
@@ -12,7 +12,7 @@ pub(super) const PROPERTY: Property = Property {
 
 fn why(system: &System, state: &State) -> Option<String> {
     system.scope.ttl?;
-    nodes(state).find_map(|node| {
+    leaders(state).find_map(|(node, _)| {
         let is_pending = |entry: &&Entry| {
             let is_own = entry.id.epoch == node.epoch() && entry.id.index > node.applied().index;
             is_own && matches!(entry.payload, Payload::Expire { .. })

@@ -24,6 +24,14 @@ pub(super) fn is_learner(state: &State, node: NodeId) -> bool {
     state.ledger.is_rebuilding(node) || !state.replica(node).node().membership().is_voter()
 }
 
+/// Whether a replica has lost synced records, and is not yet a voter again in a way that survives a crash.
+pub(crate) fn is_recovering(state: &State, node: NodeId) -> bool {
+    let replica = state.replica(node);
+    let is_in_doubt = state.ledger.has_gone_back(node) && replica.node().is_recalling();
+    state.ledger.has_lost_disk(node)
+        && (is_learner(state, node) || !replica.disk().hard().membership.is_voter() || is_in_doubt)
+}
+
 /// Each two of them, once.
 pub(super) fn pairs(state: &State) -> impl Iterator<Item = (&MemNode, &MemNode)> {
     let with_later = move |(place, one)| nodes(state).skip(place + 1).map(move |other| (one, other));
@@ -72,7 +80,7 @@ pub(super) fn quorum_acks(state: &State) -> impl Iterator<Item = &Ack> {
 
 /// The entry that `log` has at `index`. Where the log is compacted, that is the dropped entry of the epoch
 /// that the log's epoch history names.
-pub(super) fn entry_at<'a>(state: &'a State, log: &'a MemLog, index: Index) -> Option<&'a Entry> {
+pub(crate) fn entry_at<'a>(state: &'a State, log: &'a MemLog, index: Index) -> Option<&'a Entry> {
     if index > log.compacted().index {
         return log.entry(index);
     }

@@ -1,4 +1,6 @@
-use super::queries::{entries, holds_write, is_member, leaders, quorum_acks, synced_copies, write_text};
+use super::queries::{
+    entries, holds_write, is_member, is_recovering, leaders, quorum_acks, synced_copies, write_text,
+};
 use super::{Property, State, System};
 use crate::world::ledger::Ack;
 use crate::world::replica::Replica;
@@ -58,11 +60,12 @@ fn copies_promised(system: &System, state: &State, ack: &Ack) -> usize {
     };
     let is_excused = |replica: &&Arc<Replica>| {
         let node = replica.node();
-        let has_recovered = node.membership().is_voter() && !node.is_recalling();
-        let lacks_it = || !holds_write(system, state, replica.disk().log(), ack);
-        let has_lost_it = (state.ledger.is_rebuilding(node.id())
-            && !follows_promotion(system, state, replica, ack))
-            || (state.ledger.has_gone_back(node.id()) && !has_recovered && lacks_it());
+        let has_lost_it = match state.ledger.is_rebuilding(node.id()) {
+            true => !follows_promotion(system, state, replica, ack),
+            false => {
+                is_recovering(state, node.id()) && !holds_write(system, state, replica.disk().log(), ack)
+            }
+        };
         has_lost_it && is_member(state, node.id())
     };
     // Disks that are lost together get one excuse. So such a scope shows what the promise does not cover.

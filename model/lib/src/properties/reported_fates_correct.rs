@@ -1,6 +1,6 @@
 //! Evaluated at every replica for every entry that is or was in some log, and for every acknowledged one.
 
-use super::forgotten_promises_never_count::has_forgotten;
+use super::forgotten_promises_never_count::{has_forgotten, lacks_promise};
 use super::queries::{MemNode, nodes, quorum_acks};
 use super::{Property, State, System};
 use crate::world::replica::Replica;
@@ -80,7 +80,13 @@ fn electable_holder(system: &System, state: &State, id: EntryId) -> Option<NodeI
 /// neither lost nor more up to date. A disk that has forgotten a promise is as good as lost.
 pub(super) fn can_win(system: &System, state: &State, candidate: &MemNode, last: EntryId) -> bool {
     let is_voter = |id: NodeId| {
-        let node = state.replica(id).node();
+        let (node, disk) = (state.replica(id).node(), state.replica(id).disk());
+        // Its disk stands for it here, and may still lack what its memory has got again.
+        if state.ledger.has_lost_disk(id)
+            && (!disk.hard().membership.is_voter() || lacks_promise(state, id, disk.hard(), disk.log()))
+        {
+            return false;
+        }
         let may_start_over = state.ledger.has_gone_back(id) || state.newcomer.is_some();
         let starts_over = may_start_over
             && ((node.is_new() && state.ledger.has_gone_back(id)) || !node.membership().is_voter());

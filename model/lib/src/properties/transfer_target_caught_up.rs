@@ -1,10 +1,11 @@
+use super::queries::is_recovering;
 use super::steps::StepProperty;
 use katakv_core::{Effect, Log, Message, PendingWrite, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a transfer target is caught up",
     description: "When a leader sends TimeoutNow, its whole log is on the target's synced disk, unless that \
-        disk has entered a later epoch or was lost, and every write that waits at the leader is applied.",
+        disk has entered a later epoch or has lost records, and every write that waits at the leader is applied.",
     source: "Ongaro's thesis, §3.10, step 2",
     violation: "a leader has sent TimeoutNow to a replica that lacks some of its log, or while a write \
         waited that was not applied",
@@ -22,8 +23,8 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
                 state.replica(step.action.node()).node(),
                 state.replica(*to).disk(),
             );
-            // The leader may not know yet that the target is being rebuilt. A learner does not campaign.
-            let is_caught_up = state.ledger.is_rebuilding(*to)
+            // The leader may not know yet that the target has lost records. Such a replica does not campaign.
+            let is_caught_up = is_recovering(state, *to)
                 || disk.hard().epoch > leader.epoch()
                 || disk.log().last() == leader.log().last();
             let is_applied = |write: &PendingWrite| write.index <= leader.applied().index;

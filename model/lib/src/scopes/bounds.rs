@@ -94,7 +94,7 @@ fn as_in_the_model(value: Value) -> Value {
 }
 
 /// A value as [`parse`] reads it.
-fn text(value: &Value) -> String {
+pub(super) fn text(value: &Value) -> String {
     let text = value.to_string().replace('"', "");
     text.replace(':', "=").replace("null", "none")
 }

@@ -111,6 +111,11 @@ pub fn with(scope: Scope, bounds: &str) -> Result<Scope, ScopeError> {
     ))
 }
 
+/// The same with one bound, whose value is as in [`Scope::fields`].
+pub fn with_value(scope: Scope, key: &str, value: &serde_json::Value) -> Result<Scope, ScopeError> {
+    with(scope, &format!("{key}={}", bounds::text(value)))
+}
+
 /// The built-in scope that this one comes from.
 fn root(scope: &Scope) -> Scope {
     let name = scope.name.split(bounds::WITH).next().unwrap_or_default();

@@ -18,7 +18,7 @@ use crate::world::client::{Client, FIRST_READ};
 use crate::world::network::NetworkKind;
 use crate::world::replica::DynRules;
 use crate::world::scope::Scope;
-use katakv_core::{Bytes, Op, Request, RequestId};
+use katakv_core::{Bytes, Op, Reply, Request, RequestId};
 use observed::{Observed, Watcher};
 use property_cache::PropertyCache;
 use step_cache::StepCache;
@@ -120,6 +120,16 @@ impl System {
         client.next_request(script, &self.key, |write| self.op(write, 0))
     }
 
+    /// The client actor takes a reply.
+    pub(crate) fn give_reply(&self, client: &mut Client, request: RequestId, reply: &Reply) {
+        client.receive(
+            self.rules,
+            (request, reply),
+            &self.op(0, 0),
+            self.scope.router.is_some(),
+        );
+    }
+
     /// Whether a delivery without effect is left out. On an ordered network it makes room for the next
     /// message.
     pub(crate) fn skips_no_op_deliveries(&self) -> bool {
@@ -130,6 +140,9 @@ impl System {
     #[doc(hidden)]
     pub fn is_client_request(&self, request: RequestId) -> bool {
         let script = self.scope.client.as_ref();
-        script.is_some_and(|script| !script.writes.is_empty() || request.0 >= FIRST_READ)
+        script.is_some_and(|script| {
+            let reads = FIRST_READ..=FIRST_READ + u64::from(script.reads);
+            request.0 < script.writes.len() as u64 || reads.contains(&request.0)
+        })
     }
 }

@@ -23,6 +23,7 @@ mod text;
 
 use crate::system::System;
 use crate::system::action::Action;
+use crate::world::losses::Loss;
 use crate::world::state::State;
 use crate::{mutants, properties, scopes};
 use katakv_core::{Sound, Timer};
@@ -95,15 +96,35 @@ impl Trace {
         Ok(states)
     }
 
-    /// Why properties are violated after the last step, a sentence for each.
+    /// Why properties are violated after the last step, a sentence for each. The last one also names an assumption about faults
+    /// that a step is beyond.
     pub fn violations(&self, system: &System) -> Result<Vec<String>, ReplayError> {
         let states = self.replay(system)?;
         let last = states.last().expect("there is the initial state");
-        Ok(properties::reasons(
-            system,
-            last,
-            properties::violated(system, last),
-        ))
+        let mut reasons = properties::reasons(system, last, properties::violated(system, last));
+        if let (Some(reason), Some(beyond)) = (reasons.last_mut(), self.beyond(system, &states)) {
+            *reason += &format!(" {beyond}");
+        }
+        Ok(reasons)
+    }
+
+    /// A sentence on the first step that is beyond the assumptions about faults, if there is one.
+    fn beyond(&self, system: &System, states: &[State]) -> Option<String> {
+        let mut steps = (1..).zip(self.steps.iter().zip(states));
+        steps.find_map(|(number, (action, before))| {
+            let assumption = match action {
+                Action::Lose {
+                    loss: Loss::Latest(_),
+                    ..
+                } if system.scope.trusts_old_disks() => {
+                    "with recall_attempts=0, no disk goes back, and every lost one is rebuilt"
+                }
+                _ => system.beyond(before, action)?,
+            };
+            Some(format!(
+                "Step {number} is beyond the assumption that {assumption}."
+            ))
+        })
     }
 
     /// The steps as numbered sentences, one a line.

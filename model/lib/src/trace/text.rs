@@ -29,7 +29,14 @@ impl Trace {
     pub fn with_violations(&self) -> Result<String, ReplayError> {
         let system = self.system()?;
         let mut text = self.names() + &self.describe(&system)?;
-        for violation in self.violations(&system)? {
+        let violations = self.violations(&system)?;
+        // The path to a stuck state violates no property.
+        if violations.is_empty()
+            && let Some(beyond) = self.beyond(&system, &self.replay(&system)?)
+        {
+            text += &format!("      # {beyond}\n");
+        }
+        for violation in violations {
             text += &format!("      After this, {violation}\n");
         }
         Ok(text)

@@ -10,7 +10,7 @@ use crate::system::step_cache::StepCache;
 use crate::world::history::History;
 use crate::world::ledger::Ledger;
 use crate::world::losses::Loss;
-use crate::world::network::Network;
+use crate::world::network::{Network, NetworkKind};
 use crate::world::nodes::MEMBERS;
 use crate::world::replica::{DynRules, Replica, first_start_id};
 use crate::world::router::Router;
@@ -18,6 +18,9 @@ use crate::world::scope::{Scope, Start};
 use crate::world::state::State;
 use katakv_core::{Bytes, Config, NodeId, Regroup, Timer};
 use std::sync::Arc;
+
+/// A wrong protocol may never get to where its scope begins.
+const PRELUDE_STEPS_MAX: usize = 400;
 
 impl System {
     /// `scope` under `rules`.
@@ -64,6 +67,23 @@ impl System {
     }
 
     fn begin(&self) -> (Vec<Action>, State) {
+        if self.scope.network == NetworkKind::Duplicating
+            && (self.scope.stage.is_some() || self.scope.moved > 0)
+        {
+            // Repeated messages would keep a move from ending. So each arrives once, and stays in flight.
+            let network = NetworkKind::Unordered;
+            let steps = System::new(
+                Scope {
+                    network,
+                    ..self.scope
+                },
+                self.rules,
+            )
+            .prelude();
+            let take = |state, action| self.perform(&state, action).expect("it is possible").state;
+            let state = steps.iter().fold(self.empty(), take);
+            return (steps, state);
+        }
         let (mut steps, mut state) = (Vec::new(), self.empty());
         let election = Action::Timeout {
             node: NodeId(0),
@@ -81,7 +101,7 @@ impl System {
                 .or_else(|| registers.then_some(Action::Register { node: NodeId(0) }))
                 .or_else(|| self.towards_stage(&state))
                 .or_else(|| self.towards_moved(&state))
-                .filter(|_| !self.is_at_stage(&state));
+                .filter(|_| !self.is_at_stage(&state) && steps.len() < PRELUDE_STEPS_MAX);
         }
         (steps, state)
     }

@@ -154,7 +154,7 @@ impl System {
         let is_possible = |loss: &Loss| match loss {
             Loss::Disk | &Loss::ALL_RECORDS => true,
             Loss::Record => replica.disk().before(DAMAGE_DEPTH).is_some(),
-            Loss::Latest(records) => may_go_back(ledger, replica, *records),
+            Loss::Latest(records) => replica.disk().before(*records).is_some(),
         };
         let losses = losses.iter().copied().filter(is_possible);
         actions.extend(losses.map(|loss| Action::Lose { node, loss }));
@@ -173,15 +173,4 @@ impl System {
                 None => !is_write || replica.node().serving(),
             }
     }
-}
-
-/// Whether a disk may go back by so many records. Not if the replica had led in the epoch to which it goes back:
-/// nobody else may know yet what it had on its own disk (`specs/rebuild.md`).
-/// A rebuild's first record stays: without it the disk is an empty one.
-fn may_go_back(ledger: &Ledger, replica: &Replica, records: u8) -> bool {
-    let own = replica.node().id();
-    replica.disk().before(records).is_some_and(|earlier| {
-        let (hard, _) = earlier.state();
-        hard.vote != Some(own) && !(ledger.is_rebuilding(own) && hard.membership.is_voter())
-    })
 }

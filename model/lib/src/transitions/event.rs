@@ -3,7 +3,7 @@
 use crate::system::action::Action;
 use crate::system::{OTHER_KEY, System};
 use crate::transitions::idempotent::FIRST_REGISTRATION;
-use crate::world::client::FIRST_READ;
+use crate::world::history::READERS;
 use crate::world::replica::Event;
 use crate::world::state::State;
 use katakv_core::{Condition, Input, Log, Op, Request, RequestBody, RequestId, Transaction};
@@ -80,7 +80,7 @@ impl System {
                 let reads = ledger.history.as_ref().map_or(0, |history| history.reads);
                 let key = self.key().clone();
                 vec![request(
-                    FIRST_READ + u64::from(reads),
+                    READERS + u64::from(reads),
                     RequestBody::LinearizableRead { key },
                 )]
             }

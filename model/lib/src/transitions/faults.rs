@@ -1,12 +1,19 @@
 //! Which faults may come next. [`survives`] of the core says what may overlap; this says how long each lasts in the model.
 
-use crate::properties::{is_member, lacks_promise};
+use crate::properties::{is_member, is_recovering, lacks_promise};
 use crate::system::System;
 use crate::system::action::Action;
 use crate::world::losses::Loss;
+use crate::world::nodes::NEWCOMER;
 use crate::world::replica::Replica;
 use crate::world::state::State;
-use katakv_core::{Epoch, Mishap, NodeId, Timer, survives};
+use katakv_core::{EntryId, Epoch, HardState, Index, Mishap, NodeId, Store, Timer, survives};
+
+const ONE_DISK: &str =
+    "no disk is lost or goes back until the replica that lost the last one is a voter again";
+const PEERS_RUN: &str = "while a disk has gone back unnoticed, no other replica restarts";
+const PEERS_ANSWER: &str = "while a disk has gone back unnoticed, every other replica answers";
+const NO_FOUNDER: &str = "a node that has lost its disk does not found its cluster again";
 
 impl System {
     /// Whether `action` is within the assumptions about faults in `state`, and befalls a replica that the scope lets it befall.
@@ -22,22 +29,33 @@ impl System {
         if is_fault && !unsteady.is_empty() && !unsteady.contains(&node.0) {
             return false;
         }
-        if self.scope.losses.0 == 0 || self.scope.losses_at_once {
-            return true;
+        if let Action::Lose {
+            loss: Loss::Latest(records),
+            ..
+        } = *action
+            && !may_go_back(state, node, records)
+        {
+            return false;
         }
-        let goes_with = |node: NodeId, next: Mishap| {
+        self.scope.losses.0 == 0 || self.scope.losses_at_once || self.beyond(state, action).is_none()
+    }
+
+    /// The assumption about faults that `action` is beyond in `state`, if there is one.
+    pub(crate) fn beyond(&self, state: &State, action: &Action) -> Option<&'static str> {
+        let overlaps = |node: NodeId, next: Mishap| {
             let mut lasting = state
                 .all()
                 .filter_map(|replica| Some((replica.node().id(), mishap(state, replica)?)));
-            lasting.all(|lasting| survives(lasting, (node, next)))
+            lasting.any(|lasting| !survives(lasting, (node, next)))
         };
         match *action {
-            Action::Crash { node, .. } => goes_with(node, Mishap::Restart),
+            Action::Crash { node, .. } => overlaps(node, Mishap::Restart).then_some(PEERS_RUN),
             Action::Lose { node, loss } => match loss {
-                Loss::Disk | Loss::Record | Loss::ALL_RECORDS => goes_with(node, Mishap::LostDisk),
-                Loss::Latest(records) => {
-                    goes_with(node, Mishap::OldDisk) && had_its_peers(state, node, records)
+                Loss::Disk | Loss::Record | Loss::ALL_RECORDS => {
+                    overlaps(node, Mishap::LostDisk).then_some(ONE_DISK)
                 }
+                Loss::Latest(_) if overlaps(node, Mishap::OldDisk) => Some(ONE_DISK),
+                Loss::Latest(records) => (!had_its_peers(state, node, records)).then_some(PEERS_RUN),
             },
             Action::Timeout {
                 node,
@@ -45,25 +63,55 @@ impl System {
             } => {
                 let replica = state.replica(node).node();
                 // Only a founder's new replica gets timeouts. `model/check/tests/founding.rs` checks who is one.
-                let is_held_back = replica.is_new() && state.ledger.has_lost_disk(node);
+                if replica.is_new() && state.ledger.has_lost_disk(node) {
+                    return Some(NO_FOUNDER);
+                }
                 let mut silent = replica.unanswered().filter(|_| replica.is_recalling());
-                !is_held_back && silent.all(|peer| goes_with(peer, Mishap::Silence))
+                silent
+                    .any(|peer| overlaps(peer, Mishap::Silence))
+                    .then_some(PEERS_ANSWER)
             }
-            _ => true,
+            _ => None,
         }
     }
+}
+
+/// Whether a disk may go back by so many records.
+/// - Not if the replica had led in the epoch to which it goes back: nobody else may know yet what it had on its own disk
+///   (`specs/rebuild.md`).
+/// - A rebuild's first record stays: without it the disk is an empty one.
+/// - A node is added only to a cluster that has begun.
+/// - A node whose store does not fit its log refuses to start. That is a damaged record.
+fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
+    if node >= NEWCOMER && state.all().all(|replica| replica.node().commit() == Index::ZERO) {
+        return false;
+    }
+    let replica = state.replica(node);
+    Loss::Latest(records) == Loss::ALL_RECORDS
+        || replica.disk().before(records).is_some_and(|earlier| {
+            let (hard, _) = earlier.state();
+            let stores = [EntryId::ZERO, replica.flushed().applied()];
+            hard.vote != Some(node)
+                && !(state.ledger.is_rebuilding(node) && hard.membership.is_voter())
+                && stores
+                    .into_iter()
+                    .any(|applied| earlier.agrees_with(applied).is_ok())
+        })
 }
 
 /// What a replica still suffers from.
 fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
     let (node, id) = (replica.node(), replica.node().id());
-    let is_voter = node.membership().is_voter();
-    if state.ledger.has_gone_back(id) && is_voter {
-        let is_old = !node.is_new() && lacks_promise(state, id, node.hard(), node.log());
-        return (is_old.then_some(Mishap::OldDisk)).or(node.is_recalling().then_some(Mishap::LostDisk));
+    // What only its memory has, a crash takes again.
+    let (hard, log) = (replica.disk().hard(), replica.disk().log());
+    if state.ledger.has_gone_back(id) && hard.membership.is_voter() {
+        if hard != HardState::default() && lacks_promise(state, id, hard, log) {
+            return Some(Mishap::OldDisk);
+        } else if node.is_recalling() {
+            return Some(Mishap::LostDisk);
+        }
     }
-    let has_lost = state.ledger.is_rebuilding(id) || state.ledger.has_gone_back(id);
-    (has_lost && is_member(state, id)).then_some(Mishap::LostDisk)
+    (is_recovering(state, id) && is_member(state, id)).then_some(Mishap::LostDisk)
 }
 
 /// Whether the peers of `node` have kept running since it wrote its last `records`, as far as that matters: none has ever

@@ -11,12 +11,13 @@
 //! | `moves`, `faults` | the same for moves; which faults may overlap |
 //! | `event` | what an action gives to a replica |
 //! | `perform` | one transition |
-//! | `record` | what a transition adds to the ledger |
+//! | `record`, `history` | what a transition adds to the ledger; to its history of reads and writes |
 
 mod begin;
 mod enabled;
 pub(crate) mod event;
 pub(crate) mod faults;
+mod history;
 pub(crate) mod idempotent;
 pub(crate) mod moves;
 pub(crate) mod no_op;

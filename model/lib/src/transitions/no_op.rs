@@ -76,7 +76,8 @@ impl System {
             ];
             no_ops.extend(questions.map(request));
         }
-        if node.applied().index <= node.log().compacted().index {
+        // The caller syncs the store first, which would be a change.
+        if node.applied().index <= node.log().compacted().index && node.store() == replica.flushed() {
             let to = node.applied().index;
             no_ops.push(Input::Compact { to });
         }

@@ -66,7 +66,6 @@ impl System {
 
     /// The client and its router take their step together, as if they ran on one machine.
     fn perform_at_client(&self, next: &mut State, action: &Action) {
-        let has_router = next.router.is_some();
         match (action, &mut next.client, &mut next.router) {
             (Action::ClientRequest { node }, Some(client), _) => {
                 let request = Msg::Request(self.next_request(client));
@@ -74,7 +73,7 @@ impl System {
             }
             (Action::Deliver { from, msg, .. }, Some(client), router) => {
                 if let Msg::Reply(request, reply) = msg {
-                    client.receive(self.rules, (*request, reply), self.value(0), has_router);
+                    self.give_reply(client, *request, reply);
                     router
                         .iter_mut()
                         .for_each(|router| router.learn(self.rules, *from, reply));
@@ -111,6 +110,17 @@ impl System {
                 next.network
                     .drop_where(|envelope| envelope.from == *node && !is_question(&envelope.msg));
             }
+        }
+        if let Action::Lose { node, .. } = action {
+            // An answer to an earlier start ends with its connection. It could hide only what a disk has lost.
+            let is_answer = |msg: &Msg| {
+                matches!(
+                    msg,
+                    Msg::Peer(Message::Promised { .. } | Message::PromisedAmong { .. })
+                )
+            };
+            next.network
+                .drop_where(|envelope| envelope.to == *node && is_answer(&envelope.msg));
         }
         if self.scope.drop_dead_messages && next.ledger.losses == self.scope.losses.0 {
             drop_dead_messages(&mut next);

@@ -4,7 +4,7 @@ use crate::system::System;
 use crate::system::action::Action;
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::transitions::no_op::NO_REQUESTER;
-use crate::world::client::{CLIENT, Client, FIRST_READ};
+use crate::world::client::{CLIENT, Client};
 use crate::world::ledger::{Expects, Ledger};
 use crate::world::network::Msg;
 use crate::world::replica::Replica;
@@ -19,6 +19,7 @@ impl System {
     pub(crate) fn record(&self, before: &State, next: &mut State, action: &Action, effects: &[Effect]) {
         let node = action.node();
         self.record_action(before, next, action);
+        self.record_history(before, next, action, effects);
         for effect in effects {
             if let Effect::Reply { request, reply } = effect
                 && *request != NO_REQUESTER
@@ -71,13 +72,7 @@ impl System {
         }
         match action {
             Action::Write { level, count, .. } => {
-                let next = ledger.levels.len() as u8;
-                for write in next..next + count {
-                    if let Some(history) = &mut ledger.history {
-                        history.write_begins(write);
-                    }
-                    ledger.levels.push(*level);
-                }
+                ledger.levels.extend((0..*count).map(|_| *level));
             }
             Action::Transact { level, .. } => {
                 ledger.transactions.push(ledger.levels.len() as u8);
@@ -94,10 +89,6 @@ impl System {
                 ledger.idempotent_writes.expects.push(*expects);
             }
             Action::Register { .. } => ledger.idempotent_writes.registrations += 1,
-            Action::Read { .. } => {
-                let history = ledger.history.as_mut();
-                history.expect("a scope with reads has a history").read_begins();
-            }
             // A router may make the client send a write again.
             Action::ClientRequest { .. } if sent_writes > ledger.levels.len() => {
                 let script = self.scope.client.expect("a client has a script");
@@ -143,13 +134,6 @@ impl System {
                 if outcome.is_done() {
                     ledger.acknowledge(request, *at, node);
                 }
-            }
-            Reply::Value { value, .. } => {
-                if let Some(history) = &mut ledger.history {
-                    let write = value.as_ref().and_then(|value| self.write_of(value));
-                    history.read_ends((request.0 - FIRST_READ) as u8, write);
-                }
-                return;
             }
             _ => return,
         }

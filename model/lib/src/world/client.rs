@@ -5,9 +5,7 @@
 //! that an earlier one has survived. So the earlier position stays *in doubt* until a read under it is answered.
 
 use crate::world::replica::DynRules;
-use katakv_core::{
-    AckLevel, Bytes, EntryId, NodeId, Op, REPLICAS, Refusal, Reply, Request, RequestBody, RequestId,
-};
+use katakv_core::{AckLevel, Bytes, EntryId, NodeId, Op, REPLICAS, Reply, Request, RequestBody, RequestId};
 use serde::{Deserialize, Serialize};
 
 /// The client's name on the network. The replicas come before it.
@@ -94,9 +92,9 @@ impl Client {
         request
     }
 
-    /// Takes a reply. The key is written only once, with the value `written`. If the client's own write is
+    /// Takes a reply. The key is written only once, by `write`. If the client's own write is
     /// acknowledged, every value that it reads must be that one. Once it has read that value, every later
-    /// read must return it too.
+    /// read must return it too. Only a key with a TTL may be gone again.
     ///
     /// A router (`has_router`) sends a write again that a replica has refused. Like a real client, it drops a reply to a
     /// request that is answered already.
@@ -104,7 +102,7 @@ impl Client {
         &mut self,
         rules: &DynRules,
         (to, reply): (RequestId, &Reply),
-        written: &Bytes,
+        write: &Op,
         has_router: bool,
     ) {
         if self.awaited.take_if(|awaited| *awaited == to).is_none() {
@@ -122,17 +120,23 @@ impl Client {
             // The position in doubt is committed. This was only the question about it.
             Reply::Value { .. } if self.in_doubt.is_some() => self.in_doubt = None,
             Reply::Value { value, at, .. } => {
-                let is_written = value.as_ref() == Some(written);
-                self.stale |= self.wrote && !is_written;
-                self.non_monotonic |= *at < self.seen || (self.has_read && !is_written);
+                let is_written = match write {
+                    Op::Put { value: written, .. } | Op::PutWithTtl { value: written, .. } => {
+                        value.as_ref() == Some(written)
+                    }
+                    // A network that repeats an increment makes another sum.
+                    _ => value.is_some(),
+                };
+                let has_expired = write.since_ms().is_some() && value.is_none() && *at >= self.seen;
+                let lacks_it = !is_written && !has_expired;
+                self.stale |= self.wrote && lacks_it;
+                self.non_monotonic |= *at < self.seen || (self.has_read && lacks_it);
                 self.has_read |= is_written;
                 self.answered += 1;
                 self.seen = self.seen.max(*at);
             }
             Reply::Lost(_) => self.saw_lost = true,
-            Reply::Refused(refusal) if has_router && !matches!(refusal, Refusal::NotCaughtUp { .. }) => {
-                self.sent_writes -= 1;
-            }
+            Reply::Refused(_) if has_router && to.0 < FIRST_READ => self.sent_writes -= 1,
             // The others say nothing about data.
             _ => {}
         }
@@ -160,12 +164,12 @@ mod tests {
             at,
             expires_ms: None,
         };
-        let first = read(&mut client);
-        (0..2).for_each(|_| client.receive(&Sound, (first, &reply), &key, false));
+        let (first, write) = (read(&mut client), Op::Delete { key: key.clone() });
+        (0..2).for_each(|_| client.receive(&Sound, (first, &reply), &write, false));
         assert_eq!(client.answered, 1);
         read(&mut client);
         let waiting = client.clone();
-        client.receive(&Sound, (first, &reply), &key, false);
+        client.receive(&Sound, (first, &reply), &write, false);
         assert_eq!(client, waiting);
     }
 }

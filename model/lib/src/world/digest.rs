@@ -20,7 +20,7 @@ impl Default for Digest {
 }
 
 /// The digest of one value.
-pub(crate) fn digest(value: &impl Hash) -> u64 {
+pub fn digest(value: &impl Hash) -> u64 {
     let mut digest = Digest::default();
     value.hash(&mut digest);
     digest.finish()

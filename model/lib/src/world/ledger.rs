@@ -155,6 +155,10 @@ impl Ledger {
         for ack in self.acks.iter_mut().filter(|ack| ack.node == node) {
             ack.is_disk_lost = true;
         }
+        if loss == Loss::ALL_RECORDS {
+            // The record of a rebuild is gone, too.
+            self.rebuilding &= !(1 << node.0);
+        }
         match loss {
             Loss::Latest(_) => self.went_back |= 1 << node.0,
             Loss::Disk | Loss::Record => self.rebuilding |= 1 << node.0,
@@ -173,9 +177,6 @@ impl Ledger {
     pub(crate) fn acknowledge(&mut self, request: RequestId, at: EntryId, node: NodeId) {
         let write = request.0 as u8;
         let level = self.levels[usize::from(write)];
-        if let (Some(history), true) = (&mut self.history, level != AckLevel::Leader) {
-            history.write_ends(write);
-        }
         let ack = Ack {
             write,
             at,

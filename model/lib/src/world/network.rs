@@ -108,7 +108,9 @@ impl Clone for Network {
 }
 
 impl Network {
-    pub(crate) fn new(kind: NetworkKind) -> Network {
+    /// One without messages.
+    #[doc(hidden)]
+    pub fn new(kind: NetworkKind) -> Network {
         Network {
             kind,
             envelopes: Vec::new(),

@@ -7,7 +7,7 @@ use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::protocol::Protocol;
 use katakv_core::{
     Base, Config, Effect, EntryId, Epoch, Input, MemLog, MemStore, Membership, Message, Node, NodeId,
-    Promise, Record, Regroup, Sound, Timer, rebuild, recover, step,
+    Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
@@ -256,17 +256,23 @@ impl Replica {
         self.past.has_crashed = self.disk.is_corruptible();
         let mut found = self.disk.crash(usize::from(keep));
         rules.edit_recovery(&mut found);
-        let start_id = self.node.start_id();
+        self.restart(rules, found, store, self.node.start_id(), effects);
+    }
+
+    /// It starts with what it finds, and connects to its peers.
+    fn restart(
+        &mut self,
+        rules: &DynRules,
+        found: Recovery<MemLog>,
+        store: MemStore,
+        start_id: Option<u64>,
+        effects: &mut Vec<Effect>,
+    ) {
         match found.finish(*self.node.config(), store, effects) {
             Ok(node) => self.node = node,
             // It would stay down. The finding is reported, so its old state is as good as any.
             Err(_) => self.refused = true,
         }
-        self.connect(rules, start_id, effects);
-    }
-
-    /// It has restarted, and connects to its peers.
-    fn connect(&mut self, rules: &DynRules, start_id: Option<u64>, effects: &mut Vec<Effect>) {
         if let Some(start_id) = start_id {
             self.node.allow_moves(start_id);
         }
@@ -298,13 +304,13 @@ impl Replica {
             self.disk.crash(1)
         });
         rules.edit_recovery(&mut found);
-        self.flushed = MemStore::default();
+        // The store goes back as far as the log lets it.
+        if found.agrees_with(EntryId::ZERO).is_ok() {
+            self.flushed = MemStore::default();
+        }
         self.past.loss = rebuild_id;
         let start_id = self.node.start_id().map(|start_id| start_id + 100 * rebuild_id);
-        self.node = found
-            .finish(config, MemStore::default(), effects)
-            .expect("an empty store is never ahead");
-        self.connect(rules, start_id, effects);
+        self.restart(rules, found, self.flushed.clone(), start_id, effects);
     }
 
     /// Computes two digests that do not contain any replica's id: one with the peers in their order, one with

@@ -4,6 +4,13 @@ use super::scope::{Scope, Stage, Start};
 use crate::world::losses::Loss;
 
 impl Scope {
+    /// Whether disks go back or are replaced unnoticed, and replicas do not ask what they had promised. No server runs like that.
+    #[doc(hidden)]
+    pub fn trusts_old_disks(&self) -> bool {
+        let goes_back = self.losses.1.iter().any(|loss| matches!(loss, Loss::Latest(_)));
+        self.losses.0 > 0 && goes_back && self.limits.recall_attempts == 0
+    }
+
     /// Why the model cannot have these bounds, if it cannot.
     pub(crate) fn contradiction(&self) -> Option<&'static str> {
         let (limits, is_registered) = (self.limits, self.start == Start::Registered);
@@ -11,7 +18,6 @@ impl Scope {
             .client
             .map_or((0, 0), |script| (script.writes.len(), script.reads));
         let writes = script.0.max(self.writes.into()) + usize::from(self.transactions);
-        let only_puts = !(is_registered || self.deletes || self.increments || self.ttl.is_some());
         let sizes = [
             limits.window,
             limits.append_entries_max,
@@ -26,9 +32,8 @@ impl Scope {
                 "a `client` needs a write to read",
             ),
             (
-                self.reads == 0 || (self.client.is_none() && self.transactions == 0 && only_puts),
-                "`reads` go only with puts that stay: not with a client, transactions, deletes, increments, a TTL, or \
-                 start=Registered",
+                self.reads == 0 || script.0 == 0,
+                "a `client` that writes is the only reader: for linearizable `reads`, say writes=1,client={writes=[],reads=1}",
             ),
             (
                 is_registered || (self.retries == 0 && self.registrations == 0 && !self.counts),

@@ -2,7 +2,7 @@
 
 use super::TIMERS_MAX;
 use katakv_core::{AckLevel, Log};
-use katakv_model_lib::{Action, Ledger, State, System, properties};
+use katakv_model_lib::{Action, Ledger, Network, NetworkKind, State, System, properties};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -25,10 +25,16 @@ impl Repair<'_> {
     /// How many timers it takes until the replicas have recovered. `None` if a message or a sync has to come
     /// first, or if no number of timers is enough.
     pub(super) fn timers_needed(&mut self, state: &State) -> Option<usize> {
-        if self.system.next_drain_step(state).is_some() {
+        let state = if state.network.kind() == NetworkKind::Duplicating {
+            // Such a network is never drained. So it loses all that it has, and repeats nothing from then on.
+            let mut state = self.without_budgets(state);
+            state.network = Network::new(NetworkKind::Unordered);
+            self.drain(state)?
+        } else if self.system.next_drain_step(state).is_some() {
             return None;
-        }
-        let state = self.without_budgets(state);
+        } else {
+            self.without_budgets(state)
+        };
         let digest = state.digest();
         if let Some(known) = self.known.get(&digest) {
             return *known;

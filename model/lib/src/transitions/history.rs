@@ -1,0 +1,75 @@
+//! What a transition adds to the history of the key, in scopes with linearizable reads.
+
+use crate::properties::entry_at;
+use crate::system::System;
+use crate::system::action::Action;
+use crate::world::client::FIRST_READ;
+use crate::world::history::{History, READERS};
+use crate::world::state::State;
+use katakv_core::{AckLevel, Effect, EntryId, Op, Reply};
+use std::collections::BTreeSet;
+
+impl System {
+    /// The ledger of `next` has the new writes already.
+    pub(super) fn record_history(
+        &self,
+        before: &State,
+        next: &mut State,
+        action: &Action,
+        effects: &[Effect],
+    ) {
+        if next.ledger.history.is_none() {
+            return;
+        }
+        let writes = next.ledger.levels.len() as u8;
+        let changes_key = |write: &u8| self.op(*write, 0).key() == self.key();
+        for write in (before.ledger.levels.len() as u8..writes).filter(changes_key) {
+            history(next).write_begins(write, matches!(self.op(write, 0), Op::Delete { .. }));
+        }
+        match action {
+            Action::Read { .. } => history(next).read_begins(),
+            Action::Expire { .. } => history(next).expiry_begins(before.ledger.expiries),
+            _ => {}
+        }
+        let mut answered = BTreeSet::new();
+        for effect in effects {
+            let Effect::Reply { request, reply } = effect else {
+                continue;
+            };
+            match reply {
+                Reply::Written { outcome, .. } if request.0 < writes.into() && outcome.is_done() => {
+                    let write = request.0 as u8;
+                    // A retry is acknowledged again.
+                    let is_first =
+                        answered.insert(write) && before.ledger.acks.iter().all(|ack| ack.write != write);
+                    if is_first
+                        && changes_key(&write)
+                        && next.ledger.levels[usize::from(write)] != AckLevel::Leader
+                    {
+                        history(next).write_ends(write);
+                    }
+                }
+                Reply::Value { value, version, .. } if (READERS..FIRST_READ).contains(&request.0) => {
+                    let write = match self.scope.increments {
+                        true => version.and_then(|version| self.write_at(next, action, version)),
+                        false => value.as_ref().and_then(|value| self.write_of(value)),
+                    };
+                    history(next).read_ends(request.0, write);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The write that the replica of `action` has in this entry.
+    fn write_at(&self, state: &State, action: &Action, at: EntryId) -> Option<u8> {
+        let entry = entry_at(state, state.replica(action.node()).node().log(), at.index)?;
+        let mut writes = 0..state.ledger.levels.len() as u8;
+        writes.find(|write| entry.payload.ops().iter().any(|op| self.is_op_of(op, *write)))
+    }
+}
+
+fn history(state: &mut State) -> &mut History {
+    let history = state.ledger_mut().history.as_mut();
+    history.expect("a scope with reads has a history")
+}
