@@ -6,6 +6,7 @@ use katakv::server::{CHECKPOINT_BYTES, DISK_RESERVE_BYTES, TTL_KEYS_MAX, Timing}
 use katakv_core::{Limits, WRITES_IN_FLIGHT_MAX, limits};
 use katakv_model::show::table::grouped;
 use katakv_model::{ScopeSet, mutants, properties, scopes};
+use katakv_model_search::mix::{FEATURES, Features};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -237,8 +238,11 @@ fn figures_are_those_of_the_code() {
         [timing.heartbeat, timing.election_min, timing.election_max].map(|time| time.as_millis());
     let (scopes, mutants) = (scopes::of(ScopeSet::Standard).len(), mutants::ALL.len());
     let parts = number(limits::TRANSACTION_PARTS_MAX);
+    let [pairs, triples] = [2, 3].map(|count| Features::combinations(count).len());
     let figures = [
         format!("{scopes} bounded worlds"),
+        format!("{} features and faults", FEATURES.len()),
+        format!("{pairs} pairs exhausted, {triples} triples walked"),
         format!("{mutants} of {mutants} caught"),
         format!("| heartbeat | every {heartbeat} ms |"),
         format!("| election timeout of a follower | {election_min} to {election_max} ms"),

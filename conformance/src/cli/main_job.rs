@@ -4,7 +4,7 @@
 
 use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
 use super::part::Part;
-use super::{model, recorded, replay, simulate};
+use super::{mix, model, recorded, replay, simulate};
 use crate::data_dir::DataDir;
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::matrix::Matrix;
@@ -162,6 +162,14 @@ pub fn run(
         &format!("every state of the {set} scopes, against every property"),
         Some(larger_scopes(set)),
         |report| Ok(model::check(&scopes::of(set), report, verbose)),
+    );
+    let larger_pairs =
+        (!all).then(|| format!("the pairs with over {} states, and most walks", mix::STATES_SHORT));
+    job.run(
+        "mix",
+        "features and faults together, in scopes that the machine draws",
+        larger_pairs,
+        |report| mix::mix(all, &memory.path().join("mix"), report),
     );
     match job.lacks_proof {
         true => job.report.texts.push(("Not run".to_owned(), NO_PROOF.to_owned())),

@@ -17,6 +17,7 @@
 pub mod args;
 mod former;
 mod main_job;
+mod mix;
 mod model;
 #[doc(hidden)]
 pub mod part;

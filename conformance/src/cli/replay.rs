@@ -3,7 +3,7 @@
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
 use super::part::Part;
-use crate::replay::harness::{self, Coverage, Harness};
+use crate::replay::harness::{self, Coverage, Divergence, Harness};
 use crate::replay::real::Process;
 use crate::replay::shrink::shrink_on;
 use crate::replay::traces::{Suite, load, save};
@@ -105,20 +105,9 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
                     divergence.step, divergence.action
                 );
             }
-            let found = format!("model and real nodes diverge: {divergence}");
-            let shortest = shrink_on(binary, &traces[divergence.trace], &data_dir.join("shrink"));
-            let file = PathBuf::from("divergence.json");
-            let page = shortest.save_with_page(&file)?;
-            let drawn = page.map_or(String::new(), |page| format!(", drawn in {}", page.display()));
-            return Ok(Part {
-                text: format!(
-                    "{text}{found}\n\nThe shortest trace, in {}{drawn}:\n{shortest}",
-                    file.display()
-                ),
-                summary: format!("DIVERGED in trace {}, step {}", divergence.trace, divergence.step),
-                holds: false,
-                json: json!({"diverged": found, "step": divergence.step, "file": file, "counterexamples": ends}),
-            });
+            let mut part = diverged(binary, &traces, &divergence, data_dir, &text)?;
+            part.json["counterexamples"] = json!(ends);
+            return Ok(part);
         }
     };
     let mut part = result(&suites, &coverage, started.elapsed(), is_whole, report);
@@ -128,6 +117,30 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     part.text.insert_str(0, &text);
     part.json["counterexamples"] = json!(ends);
     Ok(part)
+}
+
+/// Shrinks the one of `traces` that diverges, and saves it. What the part says about that follows `text`.
+pub fn diverged(
+    binary: Option<&Path>,
+    traces: &[Trace],
+    divergence: &Divergence,
+    data_dir: &Path,
+    text: &str,
+) -> anyhow::Result<Part> {
+    let found = format!("model and real nodes diverge: {divergence}");
+    let shortest = shrink_on(binary, &traces[divergence.trace], &data_dir.join("shrink"));
+    let file = PathBuf::from("divergence.json");
+    let page = shortest.save_with_page(&file)?;
+    let drawn = page.map_or(String::new(), |page| format!(", drawn in {}", page.display()));
+    Ok(Part {
+        text: format!(
+            "{text}{found}\n\nThe shortest trace, in {}{drawn}:\n{shortest}",
+            file.display()
+        ),
+        summary: format!("DIVERGED in trace {}, step {}", divergence.trace, divergence.step),
+        holds: false,
+        json: json!({"diverged": found, "step": divergence.step, "file": file}),
+    })
 }
 
 /// The scopes of `traces` whose edges are counted. That needs the whole graph, which may be too large for a few traces.

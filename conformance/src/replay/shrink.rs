@@ -1,7 +1,6 @@
 //! The shortest trace on which model and real nodes diverge.
 //!
-//! Steps are left out for as long as the rest is a path of the model and still diverges (Zeller and
-//! Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, 2002). A step that is no longer possible
+//! Steps are left out for as long as the rest is a path of the model and still diverges. A step that is no longer possible
 //! without an earlier one goes as well. Replays are deterministic, so the result is, too.
 
 use crate::replay::divergence_page;
@@ -9,7 +8,7 @@ use crate::replay::harness::{Divergence, replay_on};
 use crate::replay::traces::save;
 use anyhow::Context;
 use katakv_model_lib::Trace;
-use std::ops::Range;
+use katakv_model_search::shrink::fewer_steps;
 use std::path::{Path, PathBuf};
 use std::{fmt, fs, slice};
 
@@ -26,67 +25,31 @@ pub fn shrink(trace: &Trace, data_dir: &Path) -> ShrunkTrace {
 
 /// The same. With a `binary`, each node is a process of that program.
 pub fn shrink_on(binary: Option<&Path>, trace: &Trace, data_dir: &Path) -> ShrunkTrace {
-    let mut replays = 0;
-    let mut diverges = |trace: &Trace| {
+    let with = |steps| Trace::new(&trace.scope, trace.mutant.as_deref(), steps);
+    let (mut replays, mut divergence) = (0, None);
+    let mut diverges = |mut trace: Trace| {
         replays += 1;
         let dir = data_dir.join(replays.to_string());
-        let diverged = replay_on(binary, slice::from_ref(trace), &dir, 1, |_| {}).err();
+        let diverged = replay_on(binary, slice::from_ref(&trace), &dir, 1, |_| {}).err();
         // If it cannot be removed, it only takes space.
         let _ = fs::remove_dir_all(dir);
         // The steps after a divergence have nothing to do with it.
-        diverged.map(|divergence| {
-            let steps = trace.steps[..divergence.step].to_vec();
-            (
-                Trace {
-                    steps,
-                    ..trace.clone()
-                },
-                divergence,
-            )
-        })
+        trace.steps.truncate(divergence.insert(diverged?).step);
+        Some(trace.steps)
     };
-    let Some((mut shortest, mut divergence)) = diverges(trace) else {
-        return ShrunkTrace {
-            trace: trace.clone(),
-            divergence: None,
-        };
+    let trace = match diverges(trace.clone()) {
+        Some(steps) => with(fewer_steps(steps, |rest| diverges(possible(&with(rest))?))),
+        None => trace.clone(),
     };
-    // Large pieces first, then ever smaller ones. At last single steps, until none can go.
-    let mut piece = shortest.steps.len() / 2;
-    while piece > 0 {
-        let (mut from, mut has_shrunk) = (0, false);
-        while from < shortest.steps.len() {
-            let shorter = without(&shortest, from..from + piece);
-            match shorter.and_then(|shorter| diverges(&shorter)) {
-                Some(shorter) => {
-                    (shortest, divergence) = shorter;
-                    has_shrunk = true;
-                }
-                None => from += piece,
-            }
-        }
-        piece = if piece == 1 && has_shrunk { 1 } else { piece / 2 };
-    }
-    ShrunkTrace {
-        trace: shortest,
-        divergence: Some(divergence),
-    }
+    ShrunkTrace { trace, divergence }
 }
 
 /// The trace without the steps that are impossible.
 pub fn possible(trace: &Trace) -> Option<Trace> {
-    without(trace, 0..0)
-}
-
-/// The trace without a piece, and without the steps that are then impossible.
-fn without(trace: &Trace, piece: Range<usize>) -> Option<Trace> {
     let system = trace.system().ok()?;
     let mut state = system.initial();
     let (mut steps, mut enabled) = (Vec::new(), Vec::new());
-    for action in trace.steps[..piece.start]
-        .iter()
-        .chain(trace.steps.iter().skip(piece.end))
-    {
+    for action in &trace.steps {
         enabled.clear();
         system.enabled(&state, &mut enabled);
         if enabled.contains(action)

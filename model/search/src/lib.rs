@@ -10,6 +10,7 @@
 //! | `shard` | one of several shares of the work |
 //! | `verdicts` | the verdict on a property over several scopes |
 //! | `random_walks` | random walks that a seed reproduces |
+//! | `mix`, `shrink` | features together, in scopes that it draws; shortens a path |
 //! | `recoverability` | from which states the replicas can recover |
 //! | `mutant_search`, `matrix` | which property catches which mutant |
 //! | `coverage`, `unseen` | what a search covers of the protocol and its faults, and what no search does |
@@ -22,6 +23,7 @@ pub mod find;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod graph;
 pub mod matrix;
+pub mod mix;
 pub mod mutant_search;
 mod options;
 mod progress;
@@ -30,6 +32,7 @@ pub mod recoverability;
 mod scope_report;
 pub mod shard;
 pub mod shortest;
+pub mod shrink;
 pub mod unseen;
 pub mod verdicts;
 

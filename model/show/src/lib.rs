@@ -3,6 +3,7 @@
 //! | file | what it makes |
 //! |---|---|
 //! | `table.rs`, `json.rs`, `junit.rs` | the results of `check`: as tables, as JSON, and for CI systems |
+//! | `mix.rs` | the results of `mix` |
 //! | [`diagram`], [`report`] | pictures of traces, and the page of a run |
 //! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
 //! | `trace_source.rs` | the trace that a name, a scope or a file stands for |
@@ -17,6 +18,7 @@ pub mod golden;
 pub mod json;
 pub mod junit;
 pub mod live_check;
+pub mod mix;
 pub mod report;
 pub mod table;
 pub mod trace_source;

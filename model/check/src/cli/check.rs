@@ -1,7 +1,7 @@
 //! `check`.
 
 use super::scope_args::{Limits, With};
-use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, find, interrupt};
+use super::{FAILURE, USAGE, code, error, find, interrupt};
 use katakv_model::process::terminal::say;
 use katakv_model::search::check::{ScopeReport, SearchOptions, Verdict};
 use katakv_model::search::coverage;
@@ -149,11 +149,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             return Ok(ExitCode::FAILURE);
         }
     }
-    Ok(match worst {
-        Verdict::Holds => ExitCode::SUCCESS,
-        Verdict::Fails => ExitCode::FAILURE,
-        Verdict::NotExhausted => ExitCode::from(NOT_EXHAUSTED),
-    })
+    Ok(code(worst))
 }
 
 fn share(scopes: Vec<Scope>, shard: Shard) -> Result<Vec<Scope>, String> {

@@ -11,6 +11,7 @@ mod find;
 mod golden;
 mod interrupt;
 mod list;
+mod mix;
 mod mutants;
 mod output;
 mod prove;
@@ -20,6 +21,7 @@ mod scope_args;
 use clap::{Parser, Subcommand};
 use katakv_model::mutants::Mutant;
 use katakv_model::process::terminal::note;
+use katakv_model::search::check::Verdict;
 use katakv_model::show::suggest;
 use std::fmt::Display;
 use std::process::ExitCode;
@@ -43,6 +45,7 @@ Examples:
   katakv-model check full                             check all scopes that can be exhausted
   katakv-model check deep --seconds 60 --seed 7       random walks: they find mistakes, and prove nothing
   katakv-model check tiny --with writes=2,crashes=1   a scope with your own bounds
+  katakv-model mix                                    every two and three features together
   katakv-model find tiny 'n0.commit < n1.commit'      the shortest path to where this is true
   katakv-model prove                                  the proof for every size, with z3
   katakv-model mutants                                check that every wrong protocol is caught
@@ -60,6 +63,8 @@ pub(crate) struct Args {
 enum Command {
     /// Search scopes, and print which properties hold.
     Check(check::Args),
+    /// Check features and faults together, in scopes that it draws by itself.
+    Mix(mix::Args),
     /// Find the shortest path to a state that you describe, or show that there is none.
     Find(find::Args),
     /// Search counterexamples of wrong protocols. Each must violate a property, or never show a witness.
@@ -89,6 +94,7 @@ enum Command {
 pub(crate) fn run(args: Args) -> ExitCode {
     let ended = match args.command {
         Command::Check(args) => check::run(&args),
+        Command::Mix(args) => mix::run(&args),
         Command::Find(args) => find::run(&args),
         Command::Mutants(args) => mutants::run(&args),
         Command::Prove(args) => prove::run(&args),
@@ -121,6 +127,14 @@ fn no_such(what: &str, unknown: &str, known: &[&str]) -> ExitCode {
 fn error(code: u8, error: impl Display) -> ExitCode {
     note(format_args!("error: {error}"));
     ExitCode::from(code)
+}
+
+fn code(verdict: Verdict) -> ExitCode {
+    ExitCode::from(match verdict {
+        Verdict::Holds => 0,
+        Verdict::Fails => FAILURE,
+        Verdict::NotExhausted => NOT_EXHAUSTED,
+    })
 }
 
 fn success(is_success: bool) -> ExitCode {

@@ -1,0 +1,107 @@
+//! `mix`.
+
+use super::{USAGE, code, error, interrupt, mutant};
+use katakv_model::process::terminal::{Progress, say};
+use katakv_model::search::check::Verdict;
+use katakv_model::search::shard::Shard;
+use katakv_model::{Trace, mutants};
+use katakv_model_search::mix::{Plan, blind};
+use katakv_model_show::mix as show;
+use serde_json::json;
+use std::fs;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+#[derive(clap::Args)]
+#[command(after_help = "\
+Every two features are exhausted in a small scope. Then random walks go through large scopes with three or more. A combination
+counts only where its features have occurred in one path. A finding is shrunk, and printed as a trace.
+
+Examples:
+  katakv-model mix                                    the pairs, then walks: a minute
+  katakv-model mix --seconds 3600 --seed 7 > out      an hour; `explore --trace out` opens what it has found
+  katakv-model mix --scopes 0                         only the pairs
+  katakv-model mix --mutant later-epoch-excuses       find a mistake without being told its scope
+  katakv-model mix --mutants --seconds 600            how many of all mutants it finds so
+
+Exit codes:
+  0    with `--scopes 0`: no property is violated in any state; with `--mutants`: all are caught
+  1    a property is violated, or two features never occur together
+  2    wrong usage
+  3    nothing was found, but not every state was seen, as after any walk; with `--mutants`: some are not caught
+  130  ended with Ctrl-C, after printing what was found so far")]
+pub(crate) struct Args {
+    /// Decides the scopes that are walked, and every step in them.
+    #[arg(long, default_value_t = 0)]
+    seed: u64,
+    /// Stop searching after so many seconds. The walks get at least half of them.
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..))]
+    seconds: u64,
+    /// Stop after walks through so many scopes.
+    #[arg(long, value_name = "N")]
+    scopes: Option<usize>,
+    /// Only share K of N, to divide the work among machines: every N-th pair, and walks of its own.
+    #[arg(long, value_name = "K/N", default_value = "1/1")]
+    shard: Shard,
+    /// Threads to search with.
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
+    threads: u8,
+    /// Search this wrong protocol.
+    #[arg(long, value_name = "NAME")]
+    mutant: Option<String>,
+    /// Measure the search: try every wrong protocol, or these, and say which are caught.
+    #[arg(long, value_name = "NAME", num_args = 0.., conflicts_with = "mutant")]
+    mutants: Option<Vec<String>>,
+    /// Write one walk through each of the first 64 scopes to FILE, for `katakv-conformance replay --traces`.
+    #[arg(long, value_name = "FILE", conflicts_with = "mutants")]
+    samples: Option<PathBuf>,
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    let plan = Plan {
+        seed: args.seed,
+        time: Duration::from_secs(args.seconds),
+        scopes: args.scopes.unwrap_or(usize::MAX),
+        states_max: usize::MAX,
+        shard: args.shard,
+        threads: args.threads.into(),
+        mutant: args.mutant.as_deref().map(mutant).transpose()?,
+    };
+    let write_samples = |traces: &[Trace]| {
+        let Some(file) = &args.samples else { return Ok(()) };
+        let lines = String::from_iter(traces.iter().map(|trace| format!("{}\n", json!(trace))));
+        fs::write(file, lines)
+            .map_err(|why| error(USAGE, format_args!("cannot write {}: {why}", file.display())))
+    };
+    // Now, and not after an hour.
+    write_samples(&[])?;
+    interrupt::ends_early();
+    let mut progress = Progress::new();
+    let show_progress = |line| progress.show(|| line);
+    let (verdict, text, json) = if let Some(names) = &args.mutants {
+        let chosen = match names.is_empty() {
+            true => Vec::from_iter(mutants::ALL),
+            false => names.iter().map(|name| mutant(name)).collect::<Result<_, _>>()?,
+        };
+        let hunts = blind::hunt(&plan, &chosen, show_progress);
+        let verdict = match hunts.iter().all(|hunt| hunt.caught_by.is_some()) {
+            true => Verdict::Holds,
+            false => Verdict::NotExhausted,
+        };
+        (verdict, show::hunts_text(&hunts), show::hunts_json(&hunts))
+    } else {
+        let mixed = plan.run(show_progress).map_err(|problem| error(USAGE, problem))?;
+        write_samples(&mixed.samples)?;
+        (mixed.verdict(), show::text(&mixed), show::json(&mixed))
+    };
+    progress.clear();
+    match args.json {
+        true => say(format_args!("{json:#}")),
+        false => say(text.trim_end()),
+    }
+    Ok(interrupt::code().unwrap_or(code(verdict)))
+}

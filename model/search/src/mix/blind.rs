@@ -1,0 +1,85 @@
+//! The measure of the search: which mutants it catches, without being told their scopes.
+
+use super::{Features, Mixed, Plan, left};
+use crate::check::Verdict;
+use katakv_model_lib::mutants::Mutant;
+use katakv_model_lib::properties::witnesses;
+use katakv_model_proof::threads::side_by_side;
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+/// A witness is missing if the sound protocol has shown it in so many of the same scopes, and the mutant in none.
+const SHOWN_MIN: usize = 12;
+
+/// From this walked scope on, each is followed by one pair, for so many states. Pairs find stuck states, but take longer than walks.
+const PAIRS_FROM: usize = 200;
+const PAIR_STATES_MAX: usize = 20_000;
+
+/// What became of one mutant.
+pub struct Hunt {
+    /// The mutant.
+    pub mutant: &'static Mutant,
+    /// The property that it has violated, or what has never happened.
+    pub caught_by: Option<String>,
+    /// What its search has seen until then.
+    pub mixed: Mixed,
+}
+
+/// Gives each of `mutants` the same scopes, one after the other, until it is caught or the time of `plan` is over.
+pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], mut progress: impl FnMut(String)) -> Vec<Hunt> {
+    let started = Instant::now();
+    let has_time = || !left(plan.time, started).is_zero();
+    let mut hunts = Vec::from_iter(mutants.iter().map(|mutant| Hunt {
+        mutant,
+        caught_by: None,
+        mixed: Mixed::default(),
+    }));
+    let mut pairs = Features::combinations(2).into_iter();
+    let mut shown: BTreeMap<&str, usize> = BTreeMap::new();
+    for number in (0..plan.scopes).take_while(|_| has_time()) {
+        let open = Vec::from_iter(hunts.iter_mut().filter(|hunt| hunt.caught_by.is_none()));
+        if open.is_empty() {
+            break;
+        }
+        progress(format!(
+            "scope {}: {} of {} mutants are left",
+            number + 1,
+            open.len(),
+            mutants.len()
+        ));
+        let pair = (number >= PAIRS_FROM).then(|| pairs.next()).flatten();
+        let protocols = Vec::from_iter(open.iter().map(|hunt| Some(hunt.mutant)).chain([None]));
+        let mut results = side_by_side(&protocols, plan.threads, |_, &mutant| {
+            let plan = Plan {
+                mutant,
+                states_max: PAIR_STATES_MAX,
+                ..*plan
+            };
+            let mut mixed = plan.walk(number, has_time);
+            if let Some(pair) = pair.filter(|_| mixed.findings.is_empty()) {
+                mixed.add(plan.exhaust(pair, left(plan.time, started)));
+            }
+            Some(mixed)
+        });
+        let sound = results.pop().expect("the sound protocol is the last one");
+        // What the sound protocol violates too says nothing about a mutant.
+        if sound.verdict() == Verdict::Fails {
+            continue;
+        }
+        for witness in witnesses::names(sound.witnessed) {
+            *shown.entry(witness).or_default() += 1;
+        }
+        for (hunt, mixed) in open.into_iter().zip(results) {
+            hunt.mixed.add(mixed);
+            let violated = hunt
+                .mixed
+                .findings
+                .first()
+                .map(|finding| finding.property.to_owned());
+            let mut missing = hunt.mixed.missing_witnesses().into_iter();
+            let missing = missing.find(|witness| shown.get(witness) >= Some(&SHOWN_MIN));
+            hunt.caught_by = violated.or(missing.map(|witness| format!("never seen: {witness}")));
+        }
+    }
+    hunts
+}

@@ -1,0 +1,29 @@
+//! Random numbers that are the same in every build and on every machine.
+
+use katakv_model_lib::world::digest::mix;
+
+pub(super) struct Dice(u64);
+
+impl Dice {
+    pub(super) fn new<const N: usize>(seed: [u64; N]) -> Dice {
+        Dice(mix(seed))
+    }
+
+    pub(super) fn word(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(1);
+        mix([self.0])
+    }
+
+    /// From 0 to below 1.
+    pub(super) fn share(&mut self) -> f64 {
+        (self.word() >> 11) as f64 / (1u64 << 53) as f64
+    }
+
+    pub(super) fn below(&mut self, bound: usize) -> usize {
+        (self.word() % bound as u64) as usize
+    }
+
+    pub(super) fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
+        all[self.below(all.len())]
+    }
+}

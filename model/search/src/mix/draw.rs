@@ -1,0 +1,103 @@
+//! Scopes that have given features: a small one to exhaust, and large ones to walk.
+
+use super::dice::Dice;
+use super::features::{FEATURES, Feature, Features, OTHER_LIMITS, VARIATIONS};
+use katakv_core::Limits;
+use katakv_model_lib::{Scope, scopes};
+
+const PLAIN: &str = "network=Ordered,disks=Immediate,start=Leading,writes=1";
+
+fn with(scope: Scope, bounds: &str) -> Scope {
+    scopes::with(scope, bounds).unwrap_or_else(|why| unreachable!("{bounds} in {}: {why}", scope.name))
+}
+
+/// The same, unless the scope would be refused, or be beyond the assumptions about faults.
+fn with_if_possible(scope: Scope, bounds: &str) -> Scope {
+    let other = scopes::with(scope, bounds).ok();
+    other.filter(|other| !other.trusts_old_disks()).unwrap_or(scope)
+}
+
+/// The features that lose disks share one key, so their losses are added up.
+fn with_feature(scope: Scope, feature: &Feature, count: usize) -> Scope {
+    let mut next = with(scope, &feature.bounds.replace('#', &count.to_string()));
+    if next.losses != scope.losses {
+        let kinds = [scope.losses.1, next.losses.1].concat();
+        next.losses = (scope.losses.0 + next.losses.0, kinds.leak());
+    }
+    next
+}
+
+/// If there is a client, and nothing else needs writes, it makes them itself.
+fn with_client_writes(scope: Scope, levels: &str) -> Scope {
+    scope.client.map_or(scope, |client| {
+        let bounds = format!("writes=0,client={{writes=[{levels}],reads={}}}", client.reads);
+        with_if_possible(scope, &bounds)
+    })
+}
+
+/// One write, and each of the features once. A move is half done.
+pub(super) fn small(features: Features) -> Scope {
+    let add = |scope, feature| with_feature(scope, feature, 1);
+    let scope = features.each().fold(with(Scope::BASE, PLAIN), add);
+    let scope = with_client_writes(with_if_possible(scope, "stage=Last"), "Quorum");
+    with(scope, "recoverability=true")
+}
+
+/// These features and some others, several times each.
+pub(super) fn large(features: Features, dice: &mut Dice) -> Scope {
+    let others = dice.one_of(&[0.0, 0.15, 0.3, 0.7]);
+    let others = Features::of((0..FEATURES.len()).filter(|_| dice.share() < others));
+    let add = |scope, feature| with_feature(scope, feature, 1 + dice.below(4));
+    let all = Features(features.0 | others.0);
+    let mut scope = all.each().fold(with(Scope::BASE, PLAIN), add);
+    scope.limits = Limits::of_server();
+    let (epochs, writes) = (dice.one_of(&[2, 3, 4, 6, 9, 9]), 2 + dice.below(3));
+    let budgets = format!("epochs={epochs},writes={writes},heartbeats=40,pre_votes=30");
+    // A message without effect would stay in flight, and be tried again at each step.
+    scope = with(
+        with(scope, &budgets),
+        "levels=[Leader,Quorum,All],skip_no_op_deliveries=false",
+    );
+    if let Some(levels) = dice.one_of(&[None, Some("Quorum"), Some("Leader,Leader"), Some("Leader,All")]) {
+        scope = with_client_writes(scope, levels);
+    }
+    for (percent, bounds) in VARIATIONS
+        .iter()
+        .chain(dice.one_of(&[&[], OTHER_LIMITS, OTHER_LIMITS]))
+    {
+        if dice.below(100) < *percent {
+            scope = with_if_possible(scope, dice.one_of(bounds));
+        }
+    }
+    scope
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_key_of_a_scope_is_drawn_and_so_is_every_variation() {
+        let mut dice = Dice::new([1]);
+        let triples = Features::combinations(3).into_iter().cycle().take(1_000);
+        let mut drawn = Vec::from_iter(triples.map(|triple| large(triple, &mut dice)));
+        drawn.push(small(Features(3)));
+        let fields = Vec::from_iter(drawn.iter().map(Scope::fields));
+        let is_constant = |key: &&String| fields.iter().all(|other| other[*key] == fields[0][*key]);
+        // A reduction of the search, and the way beyond the assumptions about faults.
+        assert_eq!(
+            Vec::from_iter(fields[0].keys().filter(is_constant)),
+            ["drop_dead_messages", "losses_at_once"],
+            "a new key needs a line in features.rs"
+        );
+        for bounds in VARIATIONS
+            .iter()
+            .chain(OTHER_LIMITS)
+            .flat_map(|(_, bounds)| *bounds)
+        {
+            let has_them =
+                |scope: &Scope| scopes::with(*scope, bounds).is_ok_and(|same| same.name == scope.name);
+            assert!(drawn.iter().any(has_them), "{bounds}");
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! What is mixed. A new feature, or a new key of a scope, gets a line in one of the two tables.
+
+use katakv_core::{Effect, Message, Reply, Role, Store};
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::{Action, Loss, State};
+
+/// A feature or a fault. Every two of them are searched together, and every three are walked.
+pub struct Feature {
+    /// Its name in the matrix.
+    pub name: &'static str,
+    /// What a scope needs for it, as for `--with`. `#` is how often it may occur.
+    pub(super) bounds: &'static str,
+    /// Whether it occurs in this step. That it was allowed, or asked for, is not enough.
+    occurs: fn(&Step<'_>) -> bool,
+}
+
+const fn feature(name: &'static str, bounds: &'static str, occurs: fn(&Step<'_>) -> bool) -> Feature {
+    Feature { name, bounds, occurs }
+}
+
+/// Every feature.
+#[rustfmt::skip]
+pub const FEATURES: &[Feature] = &[
+    feature("failover", "epochs=2", is_reelected),
+    feature("crash", "crashes=#,stores=[Kept,Lost]", |step| matches!(step.action, Action::Crash { .. })),
+    feature("lost disk", "losses=[#,[Disk]],heartbeats=1", |step| matches!(loss(step), Some(Loss::Disk))),
+    feature("old disk", "losses=[#,[{Latest=1},{Latest=2}]],recall_attempts=1", |step| matches!(loss(step), Some(Loss::Latest(1 | 2)))),
+    feature("init", "losses=[#,[{Latest=255}]],recall_attempts=1", |step| loss(step) == Some(Loss::ALL_RECORDS)),
+    feature("move", "moves=#,symmetry=false", has_moved),
+    feature("compaction", "compactions=#", |step| matches!(step.action, Action::Compact { .. })),
+    feature("transfer", "transfers=#,epochs=2", hands_over),
+    feature("read", "reads=#", |step| grows(step, |state| state.ledger.history.as_ref().map(|history| history.answered))),
+    feature("TTL", "ttl=1,ticks=#,expiries=#", expires),
+    feature("retry", "start=Registered,retries=#", |step| grows(step, |state| state.ledger.idempotent_writes.retries)),
+    feature("transaction", "transactions=#", answers_transaction),
+    feature("client", "client={writes=[],reads=#}", |step| grows(step, |state| state.client.as_ref().map(|client| client.answered))),
+];
+
+/// What else a walked scope may have: in how many of a hundred scopes, and the bounds of which one is then drawn. Bounds that do
+/// not go with those before them are left out.
+#[rustfmt::skip]
+pub(super) const VARIATIONS: &[(usize, &[&str])] = &[
+    (50, &["network=Unordered"]),
+    (4, &["network=Duplicating"]),
+    (50, &["disks=Deferred"]),
+    (25, &["start=Fresh"]),
+    (50, &["levels=[Leader]", "levels=[Quorum]", "levels=[Leader,All]"]),
+    (30, &["batches=[1,2]"]),
+    (45, &["deletes=true", "increments=true"]),
+    (30, &["counts=true"]),
+    (50, &["registrations=1"]),
+    (20, &["sick=true"]),
+    (50, &["unanswered=true"]),
+    (8, &["no_ops=true"]),
+    (6, &["losses=[2,[Record]]"]),
+    (50, &["nodes=5", "nodes=6"]),
+    (80, &["leaving=[2,4]", "leaving=[0,1,2]", "leaving=[2,1,0,4,5,6]"]),
+    (75, &["stage=Joint", "stage=Joint", "stage=Joint", "stage=Last", "stage=Finished", "moved=1", "moved=2,moves=3,nodes=5", "moved=3,moves=4,nodes=6"]),
+    (50, &["undos=1", "undos=2"]),
+    (30, &["unsteady=[2]", "unsteady=[2]", "unsteady=[0]", "unsteady=[2,4]", "unsteady=[0,1,2]"]),
+    (40, &["router=1"]),
+];
+
+/// The same for limits. A third of the walked scopes keep those of a server.
+#[rustfmt::skip]
+pub(super) const OTHER_LIMITS: &[(usize, &[&str])] = &[
+    (85, &["pre_vote=false"]),
+    (50, &["push_commit=false"]),
+    (50, &["window=1", "window=2"]),
+    (50, &["append_entries_max=1", "append_entries_max=2", "append_bytes_max=1"]),
+    (40, &["uncommitted_max=1", "uncommitted_max=2"]),
+    (40, &["reads_waiting_max=1"]),
+    (30, &["leader_acks_max=1"]),
+    (70, &["quorum_heartbeats=0", "quorum_heartbeats=2"]),
+    (50, &["transfer_heartbeats=0", "transfer_heartbeats=1"]),
+    (20, &["quarantine=false"]),
+    (50, &["clients_max=1"]),
+    (30, &["expired_max=1"]),
+    (70, &["recall_attempts=0", "recall_attempts=1"]),
+];
+
+/// Some features, as bits in the order of [`FEATURES`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Features(pub(super) u32);
+
+impl Features {
+    /// Those at these places.
+    pub fn of(places: impl IntoIterator<Item = usize>) -> Features {
+        Features(places.into_iter().fold(0, |bits, place| bits | 1 << place))
+    }
+
+    /// Every set of `count` features.
+    pub fn combinations(count: u32) -> Vec<Features> {
+        let all = (0..1u32 << FEATURES.len()).filter(|bits| bits.count_ones() == count);
+        all.map(Features).collect()
+    }
+
+    /// Their names.
+    pub fn names(self) -> Vec<&'static str> {
+        self.each().map(|feature| feature.name).collect()
+    }
+
+    pub(super) fn each(self) -> impl Iterator<Item = &'static Feature> {
+        let all = FEATURES.iter().enumerate();
+        all.filter_map(move |(place, feature)| (self.0 >> place & 1 == 1).then_some(feature))
+    }
+
+    pub(super) fn includes(self, other: Features) -> bool {
+        self.0 & other.0 == other.0
+    }
+
+    /// These, and what occurs in `step`.
+    pub(super) fn after(self, step: &Step<'_>) -> Features {
+        let has = |place: &usize| self.0 >> place & 1 == 1 || (FEATURES[*place].occurs)(step);
+        Features::of((0..FEATURES.len()).filter(has))
+    }
+}
+
+fn grows<T: Ord>(step: &Step<'_>, count: fn(&State) -> T) -> bool {
+    count(&step.transition.state) > count(step.before)
+}
+
+fn loss(step: &Step<'_>) -> Option<Loss> {
+    match step.action {
+        Action::Lose { loss, .. } => Some(*loss),
+        _ => None,
+    }
+}
+
+fn is_reelected(step: &Step<'_>) -> bool {
+    step.replica().is_some_and(|(before, after)| {
+        let is_later = matches!(after.node().role(), Role::Leader(leadership) if leadership.barrier.0 > 1);
+        is_later && after.node().serving() && !before.node().serving()
+    })
+}
+
+/// A leader commits a group of other replicas.
+fn has_moved(step: &Step<'_>) -> bool {
+    step.replica().is_some_and(|(before, after)| {
+        let (before, after) = (before.node(), after.node());
+        before.serving()
+            && after.serving()
+            && before.committed_members().replicas != after.committed_members().replicas
+    })
+}
+
+/// The target of a transfer campaigns.
+fn hands_over(step: &Step<'_>) -> bool {
+    matches!(step.delivered(), Some((_, _, Message::TimeoutNow { epoch }))
+        if step.replica().is_some_and(|(before, after)| before.node().epoch().max(*epoch) < after.node().epoch()))
+}
+
+/// A replica removes a key whose time has come.
+fn expires(step: &Step<'_>) -> bool {
+    step.replica().is_some_and(|(before, after)| {
+        let (before, after) = (before.node().store(), after.node().store());
+        after.data().len() < before.data().len() && !before.deadlines().due(after.clock_ms(), 1).is_empty()
+    })
+}
+
+fn answers_transaction(step: &Step<'_>) -> bool {
+    let transactions = &step.transition.state.ledger.transactions;
+    step.effects().any(|effect| {
+        matches!(effect, Effect::Reply { request, reply: Reply::Written { .. } }
+            if transactions.iter().any(|write| u64::from(*write) == request.0))
+    })
+}

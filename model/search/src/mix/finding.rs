@@ -1,0 +1,88 @@
+//! A violation, in as few steps and within as small bounds as can be found.
+
+use super::schedule::kind;
+use crate::shrink::fewer_steps;
+use katakv_model_lib::process::interrupt;
+use katakv_model_lib::properties::{self, Property};
+use katakv_model_lib::{Action, Scope, System, Trace, scopes};
+use serde_json::Value;
+
+/// Something that does not hold.
+pub struct Finding {
+    /// The name of the property.
+    pub property: &'static str,
+    /// A path to where it does not hold.
+    pub trace: Trace,
+}
+
+impl Finding {
+    /// Shrinks steps and bounds in turn, since each makes room for the other. A path to a stuck state is a shortest one already.
+    pub(super) fn shrink(&mut self) {
+        let Some(property) = properties::ALL.iter().find(|known| known.name == self.property) else {
+            return;
+        };
+        loop {
+            let before = self.trace.clone();
+            let system = before.system().expect("it was just searched");
+            self.trace.steps = fewer_steps(before.steps.clone(), |steps| violates(&system, &steps, property));
+            let mut scope = system.scope;
+            for (key, base) in Scope::BASE.fields() {
+                let bounds = smaller(&scope.fields()[&key], &base).into_iter();
+                let mut scopes = bounds.filter_map(|value| scopes::with_value(scope, &key, &value).ok());
+                let shrunk = scopes.find_map(|scope| {
+                    let mut trace = Trace::new(scope.name, before.mutant.as_deref(), Vec::new());
+                    trace.steps = violates(&trace.system().ok()?, &self.trace.steps, property)?;
+                    (!scope.trusts_old_disks()).then_some((scope, trace))
+                });
+                if let Some(shrunk) = shrunk {
+                    (scope, self.trace) = shrunk;
+                }
+            }
+            if self.trace == before {
+                return;
+            }
+        }
+    }
+}
+
+/// Values that are nearer to `base`, the nearest first.
+fn smaller(value: &Value, base: &Value) -> Vec<Value> {
+    let mut values = vec![base.clone()];
+    match (value, value.as_u64()) {
+        _ if value == base => return Vec::new(),
+        (_, Some(number)) => values.extend((base.as_u64().unwrap_or(0) + 1..number.min(40)).map(Value::from)),
+        (Value::Array(items), _) => {
+            for (place, item) in items.iter().enumerate() {
+                let with = |item: &[Value]| [&items[..place], item, &items[place + 1..]].concat().into();
+                let inner = base.get(place).map(|base| smaller(item, base));
+                values.push(with(&[]));
+                values.extend(inner.into_iter().flatten().map(|item| with(&[item])));
+            }
+        }
+        _ => {}
+    }
+    values
+}
+
+/// Follows `steps` as nearly as it can, and returns those that it has taken until `property` is violated. Without an earlier step,
+/// later messages have other numbers in them. So a step that is not possible stands for one of its kind, or else for none.
+fn violates(system: &System, steps: &[Action], property: &Property) -> Option<Vec<Action>> {
+    let outline = |action: &Action| match action {
+        Action::Deliver { from, to, .. } => (kind(action), *from, *to),
+        _ => (kind(action), action.node(), action.node()),
+    };
+    let (mut state, mut taken, mut steps) = (system.initial(), Vec::new(), steps.iter());
+    while property.holds(system, &state) {
+        let (wanted, mut enabled) = (steps.next().filter(|_| !interrupt::requested())?, Vec::new());
+        system.enabled(&state, &mut enabled);
+        let same = enabled.iter().find(|action| *action == wanted);
+        if let Some(action) =
+            same.or_else(|| enabled.iter().find(|action| outline(action) == outline(wanted)))
+            && let Some(transition) = system.perform(&state, action)
+        {
+            state = transition.state;
+            taken.push(action.clone());
+        }
+    }
+    Some(taken)
+}

@@ -1,0 +1,274 @@
+//! Features together, in scopes that nobody has written. Every two are exhausted in a small scope, and every three are walked in
+//! large ones. A combination counts only where its features have occurred in one path.
+//!
+//! | file | what it does |
+//! |---|---|
+//! | `features` | what is mixed |
+//! | `draw`, `dice` | makes the scopes |
+//! | `walks`, `schedule` | where each walk begins; which steps it takes |
+//! | `finding` | shrinks a violation |
+//! | `blind` | how many mutants this search catches |
+
+pub mod blind;
+mod dice;
+mod draw;
+mod features;
+mod finding;
+mod schedule;
+mod walks;
+
+pub use features::{FEATURES, Features};
+pub use finding::Finding;
+
+use crate::check::{self, SearchOptions, Verdict};
+use crate::shard::Shard;
+use crate::{recoverability, shortest};
+use dice::Dice;
+use katakv_core::Sound;
+use katakv_model_lib::mutants::Mutant;
+use katakv_model_lib::process::interrupt;
+use katakv_model_lib::properties::{self, witnesses};
+use katakv_model_lib::{Action, Scope, System, Trace};
+use katakv_model_proof::threads::side_by_side;
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+/// How many steps are taken in one scope. Many scopes find shallow faults sooner, and deep ones need many steps in one. So every
+/// second scope gets twice as many, every fourth four times as many, and so on, for so many doublings.
+const STEPS: usize = 300;
+const DOUBLINGS: u32 = 7;
+
+/// The results of so many scopes are collected at a time, and so many paths are kept as samples.
+const BATCH: usize = 64;
+
+/// What to search.
+#[derive(Clone, Copy)]
+pub struct Plan {
+    /// Decides the walked scopes and all steps in them, with any number of threads.
+    pub seed: u64,
+    /// When to stop. If there are walks, the pairs get half of it at most.
+    pub time: Duration,
+    /// How many scopes are walked at most.
+    pub scopes: usize,
+    /// After how many states the search of a pair gives up.
+    pub states_max: usize,
+    /// Its share of the pairs. Each share has walks of its own.
+    pub shard: Shard,
+    /// Threads to search with.
+    pub threads: usize,
+    /// The wrong protocol to search, in place of the sound one.
+    pub mutant: Option<&'static Mutant>,
+}
+
+/// The search of two features in their small scope.
+pub struct Pair {
+    /// The two.
+    pub features: Features,
+    /// The name of the scope, which `check` knows.
+    pub scope: &'static str,
+    /// Unique states.
+    pub unique: usize,
+    /// It also fails if no path has both.
+    pub verdict: Verdict,
+}
+
+/// What the search has seen.
+#[derive(Default)]
+pub struct Mixed {
+    /// Each pair of the share.
+    pub pairs: Vec<Pair>,
+    /// How many scopes were walked.
+    pub scopes: usize,
+    /// How many steps the walks took.
+    pub steps: usize,
+    /// One for each property that is violated.
+    pub findings: Vec<Finding>,
+    /// A path with many features through each of the first scopes.
+    pub samples: Vec<Trace>,
+    together: BTreeSet<Features>,
+    witnessed: u128,
+}
+
+impl Mixed {
+    /// Walks never see every state.
+    pub fn verdict(&self) -> Verdict {
+        let of_walks = match (self.findings.is_empty(), self.scopes) {
+            (false, _) => Verdict::Fails,
+            (true, 0) => Verdict::Holds,
+            (true, _) => Verdict::NotExhausted,
+        };
+        self.pairs
+            .iter()
+            .map(|pair| pair.verdict)
+            .fold(of_walks, Ord::max)
+    }
+
+    /// Every three features that no walk had in one path.
+    pub fn missing_triples(&self) -> Vec<Features> {
+        let mut triples = Features::combinations(3);
+        triples.retain(|triple| !self.together.iter().any(|path| path.includes(*triple)));
+        triples
+    }
+
+    /// The witnesses that no walk has shown.
+    pub fn missing_witnesses(&self) -> Vec<&'static str> {
+        witnesses::names(!self.witnessed)
+    }
+
+    fn add(&mut self, other: Mixed) {
+        self.pairs.extend(other.pairs);
+        self.scopes += other.scopes;
+        self.steps += other.steps;
+        self.samples.extend(other.samples);
+        self.samples.truncate(BATCH);
+        self.together.extend(other.together);
+        self.witnessed |= other.witnessed;
+        self.findings.extend(other.findings);
+        self.findings
+            .sort_by_key(|finding| (finding.property, finding.trace.steps.len()));
+        self.findings.dedup_by_key(|finding| finding.property);
+    }
+}
+
+impl Plan {
+    /// Searches the pairs, and then walks. It ends early after Ctrl-C, and soon after a finding. `progress` gets a line of text.
+    ///
+    /// # Errors
+    /// If its share has nothing to search.
+    pub fn run(&self, progress: impl FnMut(String) + Send) -> anyhow::Result<Mixed> {
+        let progress = Mutex::new(progress);
+        let progress = |line| progress.lock().expect("showing progress does not panic")(line);
+        let (started, mut mixed) = (Instant::now(), Mixed::default());
+        let (pairs, time) = match (self.shard.of(Features::combinations(2)), self.scopes) {
+            (pairs, 0) => (pairs?, self.time),
+            (pairs, _) => (pairs.unwrap_or_default(), self.time / 2),
+        };
+        let exhausted = side_by_side(&pairs, self.threads, |place, pair| {
+            progress(format!("pair {} of {}", place + 1, pairs.len()));
+            Some(self.exhaust(*pair, left(time, started)))
+        });
+        exhausted.into_iter().for_each(|pair| mixed.add(pair));
+        let has_time = || !left(self.time, started).is_zero();
+        while mixed.scopes < self.scopes && mixed.findings.is_empty() && has_time() {
+            let numbers = Vec::from_iter((mixed.scopes..self.scopes).take(BATCH));
+            let walked = side_by_side(&numbers, self.threads, |_, number| {
+                let seconds = started.elapsed().as_secs();
+                progress(format!("walks through scope {}, after {seconds} s", number + 1));
+                has_time().then(|| self.walk(*number, has_time))
+            });
+            walked.into_iter().for_each(|scope| mixed.add(scope));
+        }
+        for finding in &mut mixed.findings {
+            progress(format!("shrinking the violation of “{}”", finding.property));
+            finding.shrink();
+        }
+        Ok(mixed)
+    }
+
+    fn system(&self, scope: Scope) -> System {
+        match self.mutant {
+            Some(mutant) => System::new(scope, mutant.rules),
+            None => System::new(scope, &Sound).with_refinement(),
+        }
+    }
+
+    fn trace(&self, scope: &Scope, steps: Vec<Action>) -> Trace {
+        Trace::new(scope.name, self.mutant.map(|mutant| mutant.name), steps)
+    }
+
+    fn exhaust(&self, features: Features, time: Duration) -> Mixed {
+        let (mut scope, mut mixed) = (draw::small(features), Mixed::default());
+        let mut pair = Pair {
+            features,
+            scope: scope.name,
+            unique: 0,
+            verdict: Verdict::NotExhausted,
+        };
+        if !time.is_zero() {
+            scope.stop.states_max = self.states_max;
+            scope.stop.seconds_max = time.as_secs().max(1);
+            let report = check::run_system(self.system(scope), SearchOptions::with_threads(1), |_| {});
+            (pair.unique, pair.verdict) = match report.verdict() {
+                Verdict::Holds if !occur_together(&self.system(scope), features) => {
+                    (report.unique, Verdict::Fails)
+                }
+                verdict => (report.unique, verdict),
+            };
+            mixed.findings.extend(
+                report
+                    .counterexample
+                    .map(|found| self.finding(&scope, found.steps)),
+            );
+        }
+        mixed.pairs.push(pair);
+        mixed
+    }
+
+    /// Draws the scope with this number, and walks through it. The triples take turns.
+    fn walk(&self, number: usize, has_time: impl Fn() -> bool) -> Mixed {
+        let mut triples = Features::combinations(3);
+        let (number, count) = (self.shard.first_walk(number as u64), triples.len() as u64);
+        triples.sort_by_cached_key(|triple| Dice::new([self.seed, number / count, triple.0.into()]).word());
+        let mut dice = Dice::new([self.seed, number]);
+        let scope = draw::large(triples[(number % count) as usize], &mut dice);
+        let steps = STEPS << number.trailing_ones().min(DOUBLINGS);
+        let system = self.system(scope).with_all_witnesses();
+        let walked = walks::walk(&system, &mut dice, |taken| taken < steps && has_time());
+        Mixed {
+            pairs: Vec::new(),
+            scopes: 1,
+            steps: walked.steps,
+            findings: Vec::from_iter(
+                (walked.violated != 0).then(|| self.finding(&scope, walked.path.clone())),
+            ),
+            samples: vec![self.trace(&scope, walked.path)],
+            together: walked.together,
+            witnessed: system.observed.witnessed.bits(),
+        }
+    }
+
+    /// If no property is violated after the `steps`, they lead to a stuck state.
+    fn finding(&self, scope: &Scope, steps: Vec<Action>) -> Finding {
+        let (system, trace) = (self.system(*scope), self.trace(scope, steps));
+        let states = trace
+            .replay(&system)
+            .expect("the search has just taken these steps");
+        let violated = states
+            .last()
+            .map_or(0, |last| properties::violated(&system, last));
+        let property = *properties::names(violated)
+            .first()
+            .unwrap_or(&recoverability::NAME);
+        Finding { property, trace }
+    }
+}
+
+/// What is left of `time`. Nothing after Ctrl-C.
+fn left(time: Duration, started: Instant) -> Duration {
+    match interrupt::requested() {
+        true => Duration::ZERO,
+        false => time.saturating_sub(started.elapsed()),
+    }
+}
+
+/// Whether some path has all of `features`. Of the paths to a state, one with most of them is continued.
+fn occur_together(system: &System, features: Features) -> bool {
+    let mut on_the_way = Vec::new();
+    let reached = shortest::breadth_first(system, |met| {
+        on_the_way.resize(on_the_way.len().max(met.place + 1), Features::default());
+        let Some((from, step)) = &met.step else {
+            return ControlFlow::Continue(());
+        };
+        let here = Features(on_the_way[*from].after(step).0 & features.0);
+        if here.includes(on_the_way[met.place]) {
+            on_the_way[met.place] = here;
+        }
+        match here == features {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    });
+    !reached.exhausted
+}

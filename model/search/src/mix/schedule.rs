@@ -1,0 +1,130 @@
+//! Chooses the steps of one walk.
+//!
+//! A uniform choice spends all faults at the start, before the cluster has anything to lose, and no message is ever very late. Here
+//! each kind of fault, request and timer has a weight of its own, mostly far below that of a delivery. Nodes, links, disks and
+//! kinds of messages are *held* for a while. Most walks begin with a fault, a request or a timer, and then show what comes of it.
+
+use super::dice::Dice;
+use katakv_core::{Message, NodeId, Timer};
+use katakv_model_lib::world::digest::digest;
+use katakv_model_lib::{Action, Msg, State, System, Transition};
+use std::mem::discriminant;
+
+/// What is held happens only if nothing else can.
+const HELD: f64 = 1e-9;
+
+pub(super) struct Schedule {
+    dice: Dice,
+    /// Decides the weights, and what is held when.
+    seed: u64,
+    /// The share of the time for which each thing is held.
+    held: f64,
+    /// The nodes on one side of a network partition, as bits by id.
+    side: u64,
+    /// The kind and the receiver of a message that was in flight at the start. Such ones are held for the whole walk.
+    late: Option<(u64, NodeId)>,
+    /// So many of the first steps are faults, requests or timers.
+    kicks: u64,
+    steps: u64,
+}
+
+impl Schedule {
+    pub(super) fn new(mut dice: Dice, state: &State) -> Schedule {
+        let nodes = Vec::from_iter(state.all().map(|replica| replica.node()));
+        let leaders = nodes.iter().filter(|node| node.leader() == Some(node.id()));
+        let leader = leaders
+            .min_by_key(|node| node.epoch())
+            .map_or(0, |node| 1 << node.id().0);
+        let sides = [0, 0, leader, 1 << dice.one_of(&nodes).id().0, dice.word()];
+        let mut in_flight = state.network.envelopes();
+        let late = in_flight.nth(dice.below(in_flight.len() * 3 / 2 + 1));
+        Schedule {
+            side: dice.one_of(&sides),
+            late: late.map(|envelope| (kind_of_message(&envelope.msg), envelope.to)),
+            kicks: dice.one_of(&[0, 1, 1, 2]),
+            seed: dice.word(),
+            held: dice.one_of(&[0.0, 0.0, 0.05, 0.15]),
+            steps: 0,
+            dice,
+        }
+    }
+
+    /// A step that changes `state`, if there is one.
+    pub(super) fn step(&mut self, system: &System, state: &State) -> Option<(Action, Transition)> {
+        self.steps += 1;
+        let mut actions = Vec::new();
+        system.enabled(state, &mut actions);
+        let mut weights = Vec::from_iter(actions.iter().map(|action| self.weight(action)));
+        while !actions.is_empty() {
+            let mut left = self.dice.share() * weights.iter().sum::<f64>();
+            let place = weights.iter().position(|weight| {
+                left -= weight;
+                left <= 0.0
+            });
+            weights.swap_remove(place.unwrap_or(0));
+            let action = actions.swap_remove(place.unwrap_or(0));
+            let transition = system.perform(state, &action);
+            if let Some(transition) = transition.filter(|next| next.state.digest() != state.digest()) {
+                return Some((action, transition));
+            }
+        }
+        None
+    }
+
+    fn weight(&self, action: &Action) -> f64 {
+        let (kind, node) = (kind(action), action.node());
+        let id = |node: NodeId| u64::from(node.0);
+        let unless_held = |things: &[[u64; 2]]| match things.iter().any(|thing| self.is_held(*thing)) {
+            true => HELD,
+            false => 1.0,
+        };
+        let halved = |of: u64, times| 1.0 / f64::from(1u32 << Dice::new([self.seed, kind, of]).below(times));
+        let rare = || halved(u64::MAX, 8) * halved(id(node), 4);
+        let side = |node: NodeId| self.side >> node.0 & 1;
+        match action {
+            Action::Deliver { .. } | Action::Sync { .. } if self.steps <= self.kicks => HELD,
+            Action::Timeout { .. } if self.steps <= self.kicks => 1.0,
+            _ if self.steps <= self.kicks => halved(u64::MAX, 4),
+            Action::Deliver {
+                from,
+                msg: Msg::Peer(_),
+                ..
+            } if side(*from) != side(node) || self.late == Some((kind, node)) => HELD,
+            Action::Deliver { from, .. } => {
+                let (from, to) = (id(*from), id(node));
+                unless_held(&[[from, from], [to, to], [from, to], [kind, to]])
+            }
+            Action::Sync { .. } => unless_held(&[[kind, id(node)]]) * halved(id(node), 6),
+            Action::Crash { .. } | Action::Lose { .. } => rare() / 8.0,
+            Action::Timeout { timer, .. } if *timer == Timer::Election => rare() / 2.0,
+            _ => rare(),
+        }
+    }
+
+    /// Each thing has periods of its own length, from 8 steps to 256.
+    fn is_held(&self, [one, other]: [u64; 2]) -> bool {
+        let mut dice = Dice::new([self.seed, one, other]);
+        let period = (self.steps + dice.word() % 256) >> (3 + dice.below(6));
+        Dice::new([dice.word(), period]).share() < self.held
+    }
+}
+
+/// The same number for actions that differ only in their details.
+pub(super) fn kind(action: &Action) -> u64 {
+    match action {
+        Action::Deliver { msg, .. } => kind_of_message(msg),
+        Action::Timeout { timer, .. } => digest(&(discriminant(action), timer)),
+        Action::Regroup { wish, .. } => digest(&(discriminant(action), discriminant(wish))),
+        Action::Lose { loss, .. } => digest(&(discriminant(action), loss)),
+        _ => digest(&discriminant(action)),
+    }
+}
+
+fn kind_of_message(msg: &Msg) -> u64 {
+    match msg {
+        // It depends on the scope which of the two a vote is.
+        Msg::Peer(Message::Vote { .. } | Message::VoteFor { .. }) => digest(&"vote"),
+        Msg::Peer(message) => digest(&("peer", discriminant(message))),
+        Msg::Request(_) | Msg::Reply(..) => digest(&"client"),
+    }
+}

@@ -1,0 +1,188 @@
+//! Walks through one scope. Most of them do not begin at its start, but where an earlier one has shown something new (Ecoffet et
+//! al., *First return, then explore*, 2021). So rare events add up along a path.
+
+use super::dice::Dice;
+use super::features::Features;
+use super::schedule::Schedule;
+use katakv_core::{Log, Message};
+use katakv_model_lib::properties::{self, witnesses};
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::world::digest::digest;
+use katakv_model_lib::{Action, Msg, Replica, State, System};
+use std::collections::{BTreeSet, HashMap};
+use std::iter;
+use std::mem::discriminant;
+
+/// The longest path.
+const DEPTH_MAX: usize = 1_000;
+
+/// What the walks through one scope have seen.
+#[derive(Default)]
+pub(super) struct Walked {
+    pub(super) steps: usize,
+    /// The features that have occurred in one path, for each path.
+    pub(super) together: BTreeSet<Features>,
+    /// The path to a violation, or else the longest of those with the most features.
+    pub(super) path: Vec<Action>,
+    /// The properties that are violated at its end, as bits.
+    pub(super) violated: u64,
+}
+
+/// The end of a path.
+#[derive(Clone)]
+struct End {
+    state: State,
+    /// Its last step, among all that were taken.
+    step: Option<usize>,
+    depth: usize,
+    features: Features,
+}
+
+impl End {
+    /// How much it has spent of the scarce budgets, and then its length.
+    fn cost(&self) -> (usize, usize) {
+        let ledger = &self.state.ledger;
+        let epoch = self.state.all().map(|replica| replica.node().epoch().0).max();
+        let reads = ledger.history.as_ref().map_or(0, |history| history.reads);
+        let spent = ledger.crashes + ledger.losses + ledger.compactions + ledger.moves + ledger.undos + reads;
+        (
+            usize::from(spent) + ledger.levels.len() + epoch.unwrap_or(0) as usize,
+            self.depth,
+        )
+    }
+}
+
+/// For each situation, how often it was seen, and the cheapest path to it.
+#[derive(Default)]
+struct Archive {
+    places: HashMap<u64, usize>,
+    situations: Vec<(usize, End)>,
+}
+
+impl Archive {
+    fn add(&mut self, situation: u64, end: &End) {
+        let place = *self.places.entry(situation).or_insert_with(|| {
+            self.situations.push((0, end.clone()));
+            self.situations.len() - 1
+        });
+        let (seen, cheapest) = &mut self.situations[place];
+        *seen += 1;
+        if end.cost() < cheapest.cost() {
+            *cheapest = end.clone();
+        }
+    }
+
+    /// The rarest of a few. Now and then none.
+    fn draw(&mut self, dice: &mut Dice) -> Option<&End> {
+        let few = dice.below(5).min(self.situations.len());
+        let drawn = (0..few).map(|_| dice.below(self.situations.len()));
+        let place = drawn.min_by_key(|place| self.situations[*place].0)?;
+        let (seen, end) = &mut self.situations[place];
+        *seen += 1;
+        Some(end)
+    }
+}
+
+/// Walks until a property is violated, or `goes_on` is false of the number of steps.
+pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: impl Fn(usize) -> bool) -> Walked {
+    let start = End {
+        state: system.initial(),
+        step: None,
+        depth: 0,
+        features: Features::default(),
+    };
+    let mut walked = Walked {
+        violated: properties::observe(system, &start.state),
+        ..Walked::default()
+    };
+    // Each step with the one before it.
+    let mut taken: Vec<(Option<usize>, Action)> = Vec::new();
+    let mut archive = Archive::default();
+    let (mut best, mut walks) = (start.clone(), 0);
+    // A walk that can take no step counts as one, so that this ends.
+    while walked.violated == 0 && goes_on(taken.len().max(walks)) {
+        walks += 1;
+        let mut end = archive.draw(dice).unwrap_or(&start).clone();
+        let mut schedule = Schedule::new(Dice::new([dice.word()]), &end.state);
+        let depth_max = DEPTH_MAX.min(end.depth + dice.one_of(&[8, 8, 16, 16, 16, 32, 32, 64, 128]));
+        while walked.violated == 0
+            && end.depth < depth_max
+            && let Some((action, transition)) = schedule.step(system, &end.state)
+        {
+            let step = Step {
+                before: &end.state,
+                action: &action,
+                transition: &transition,
+            };
+            witnesses::observe_step(system, &step);
+            let (features, node) = (end.features.after(&step), action.node());
+            taken.push((end.step, action));
+            end = End {
+                state: transition.state,
+                step: Some(taken.len() - 1),
+                depth: end.depth + 1,
+                features,
+            };
+            walked.violated = properties::observe(system, &end.state);
+            archive.add(features.0.into(), &end);
+            match end.state.find(node) {
+                Some(replica) => archive.add(situation(&end.state, replica), &end),
+                None => archive.add(digest(&end.state.client), &end),
+            }
+        }
+        walked.together.insert(end.features);
+        let rank = |end: &End| (end.features.0.count_ones(), end.depth);
+        if walked.violated != 0 || rank(&end) > rank(&best) {
+            best = end;
+        }
+    }
+    let backwards = iter::successors(best.step, |step| taken[*step].0);
+    walked.path = backwards.map(|step| taken[step].1.clone()).collect();
+    walked.path.reverse();
+    walked.steps = taken.len();
+    walked
+}
+
+/// A digest of how a replica stands among the others, without names and numbers.
+fn situation(state: &State, replica: &Replica) -> u64 {
+    let (node, last) = (replica.node(), replica.node().log().last());
+    let others = || state.all().map(|other| other.node());
+    let own = (
+        (discriminant(node.role()), node.serving(), node.is_recalling()),
+        (discriminant(&node.membership()), node.is_vacant()),
+        node.members().moving.map(|moving| moving.is_joint),
+        node.members() == node.committed_members(),
+        (
+            node.log().compacted().index.0 > 0,
+            node.applied().index < node.commit(),
+        ),
+        // It has acknowledged a write, and does not know that this is committed.
+        (state.ledger.acks.iter()).any(|ack| ack.node == node.id() && ack.at.index > node.commit()),
+    );
+    let among_others = (
+        others().any(|other| other.epoch() > node.epoch()),
+        others().any(|other| other.log().last().epoch > last.epoch),
+        others().any(|other| other.commit() > last.index),
+        others().any(|other| {
+            other
+                .log()
+                .epoch_at(last.index)
+                .is_some_and(|epoch| epoch != last.epoch)
+        }),
+        others().filter(|other| other.serving()).count(),
+    );
+    // These decide something, however late they come.
+    let coming = state
+        .network
+        .envelopes()
+        .filter(|envelope| envelope.to == node.id());
+    let coming = coming.fold(0u8, |kinds, envelope| match &envelope.msg {
+        Msg::Peer(Message::Vote { epoch } | Message::VoteFor { epoch, .. }) if *epoch >= node.epoch() => {
+            kinds | 1
+        }
+        Msg::Peer(Message::Dismissed { .. }) => kinds | 2,
+        Msg::Peer(Message::Snapshot { .. }) => kinds | 4,
+        _ => kinds,
+    });
+    digest(&(own, among_others, coming))
+}
