@@ -77,7 +77,12 @@ def read(pages: Path, file: Path) -> str:
     text = file.read_text()
     if leads_to := re.search(r'http-equiv="refresh" content="0;URL=([^"]+)"', text):
         return read(pages, file.parent / leads_to[1])
-    return text if is_definition(pages, file, text) else definitions(pages).get(key(file, text), text)
+    if is_definition(pages, file, text):
+        return text
+    # A crate in between may add a conversion from a type of its own, which the definition's page cannot know.
+    traits = TRAIT.finditer(FOREIGN.sub("", text))
+    conversions = "".join(trait[0] for trait in traits if signature(trait[1]).startswith("impl From<"))
+    return conversions + definitions(pages).get(key(file, text), text)
 
 
 def of_module(pages: Path, folder: Path, path: str) -> Iterator[str]:
