@@ -131,7 +131,7 @@ PARTS = (
         "scope",
         "one of the largest scopes: each commit has another one",
         "computing",
-        ('"$programs/katakv-model" check full --except standard --shard "$((commits % 18 + 1))/18" --seconds 1200',),
+        ('"$programs/katakv-model" check full --except standard --shard "$((commits % 23 + 1))/23" --seconds 1200',),
         needs=("release",),
         paths=r"model/(core|lib)/src/",
     ),
