@@ -29,12 +29,13 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
         },
     );
     let unique: usize = reports.iter().map(|report| report.unique).sum();
+    let others: usize = reports.iter().map(ScopeReport::unrefined_edges).sum();
     let edges: usize = reports.iter().map(ScopeReport::refined_edges).sum();
     let exhausted = reports.iter().filter(|report| report.exhausted).count();
     let part = Part {
         text: text(&reports, verbose),
         summary: format!(
-            "{exhausted} of {} scopes exhausted, {unique} unique states, {edges} edges refined; {}",
+            "{exhausted} of {} scopes exhausted, {unique} unique states, {edges} edges refined, {others} not; {}",
             reports.len(),
             verdicts::counted(&reports)
         ),

@@ -103,9 +103,10 @@ fn validated(report: &Report) -> String {
         "NOTHING CHECKED: "
     };
     format!(
-        "{nothing}{} recorded events validated, {skipped} skipped, {} steps refined",
+        "{nothing}{} recorded events validated, {skipped} skipped, {} steps refined, {} unchecked",
         events - skipped,
-        report.refined()
+        report.refined(),
+        report.unchecked()
     )
 }
 
@@ -136,7 +137,7 @@ mod tests {
         };
         assert_eq!(
             validated(&report),
-            "NOTHING CHECKED: 7 recorded events validated, 3 skipped, 0 steps refined"
+            "NOTHING CHECKED: 7 recorded events validated, 3 skipped, 0 steps refined, 0 unchecked"
         );
     }
 }

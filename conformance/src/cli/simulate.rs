@@ -63,7 +63,11 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         simulated / 3600.0,
         findings.failed.len()
     );
-    summary += &format!("; {} steps refined", grouped(findings.refined as usize));
+    summary += &format!(
+        "; {} steps refined, {} unchecked",
+        grouped(findings.refined as usize),
+        grouped(findings.unchecked as usize)
+    );
     // Each run begins with an election among the founders, whose steps refine the proved protocol.
     let has_checked = findings.refined > 0 && findings.operations > 0;
     if !has_checked {
@@ -144,6 +148,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         ("operations", json!(findings.operations)),
         ("skipped", json!(findings.skipped)),
         ("refined", json!(findings.refined)),
+        ("unchecked", json!(findings.unchecked)),
         ("faults", json!(times.collect::<BTreeMap<_, _>>())),
         ("failed", json!(failed)),
     ] {

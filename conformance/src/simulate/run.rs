@@ -33,6 +33,8 @@ pub struct Run {
     pub skipped: usize,
     /// How many steps refine the proved protocol.
     pub refined: u64,
+    /// How many were not checked against it.
+    pub unchecked: u64,
     /// What the servers have done.
     pub reached: BTreeSet<Mechanism>,
 }
@@ -73,6 +75,7 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
     };
     violations.extend(broken_promises(&history, excuses));
     violations.extend(promises::redis::check(&redis, excuses));
+    let mut unchecked = 0;
     let (mut refined, mut transitions, mut skipped) = (0, TransitionCounts::default(), 0);
     let known_faults = KnownFaults {
         restored: &restored(&plan.faults),
@@ -80,6 +83,7 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
     };
     match validate_with(record, known_faults) {
         Ok(report) => {
+            unchecked = report.unchecked();
             (refined, transitions, skipped) = (report.refined(), report.transitions, report.skipped)
         }
         Err(error) => violations.push(format!("broken: nodes do what the model says\n{error}")),
@@ -94,6 +98,7 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
         transitions,
         skipped,
         refined,
+        unchecked,
         reached,
     })
 }
@@ -159,6 +164,7 @@ impl Run {
             transitions: TransitionCounts::default(),
             skipped: 0,
             refined: 0,
+            unchecked: 0,
             reached: BTreeSet::new(),
         }
     }

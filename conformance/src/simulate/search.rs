@@ -39,6 +39,8 @@ pub struct Findings {
     pub skipped: usize,
     /// How many steps refine the proved protocol.
     pub refined: u64,
+    /// How many were not checked against it.
+    pub unchecked: u64,
     /// In how many runs the servers have done this.
     pub reached: BTreeMap<Mechanism, usize>,
     /// How many runs had faults that stay.
@@ -186,6 +188,7 @@ impl Findings {
         self.operations += run.operations;
         self.skipped += run.skipped;
         self.refined += run.refined;
+        self.unchecked += run.unchecked;
         if !run.violations.is_empty() {
             self.failed.push(run);
         }

@@ -117,8 +117,8 @@ impl Group {
         self.came_later[id] |= !is_original && restart == Restart::FirstRecorded;
         let must_trust = gap || !matches!(restart, Restart::WithDisk { .. });
         let is_restored = self.replicas.restored[id];
-        if !must_trust && !is_restored && !replica.has_moved {
-            self.properties.refines(replica.departure.as_deref())?;
+        if !is_restored {
+            self.properties.refines(&replica.judged)?;
         }
         self.kept[id] = KeptPromises::of(recorded).filter(|_| !is_restored);
         self.properties
@@ -177,8 +177,7 @@ impl Group {
         let Some(ReplayedReplica {
             node,
             effects,
-            departure,
-            has_moved,
+            judged,
             ..
         }) = self.replicas.get(id)
         else {
@@ -192,8 +191,8 @@ impl Group {
             replicas: &self.replicas,
         })?;
         // A mutant is to break a guarantee, as in the model.
-        if mutant.is_none() && !has_moved {
-            self.properties.refines(departure.as_deref())?;
+        if mutant.is_none() {
+            self.properties.refines(judged)?;
         }
         self.replicas.restored[id] &= may_lack_something;
         Ok(())

@@ -46,6 +46,12 @@ impl Report {
     pub fn refined(&self) -> u64 {
         self.checked.get(refinement::NAME).copied().unwrap_or_default()
     }
+
+    /// How many of the inputs and restarts that were replayed were not checked against it.
+    #[doc(hidden)]
+    pub fn unchecked(&self) -> u64 {
+        self.transitions.total().saturating_sub(self.refined())
+    }
 }
 
 impl fmt::Display for Report {
@@ -72,6 +78,12 @@ impl fmt::Display for Report {
             f,
             "{} snapshots installed, {} events skipped",
             self.snapshots, self.skipped
+        )?;
+        writeln!(
+            f,
+            "{} steps refined, {} unchecked",
+            self.refined(),
+            self.unchecked()
         )?;
         for EventLog { file, events, end } in &self.event_logs {
             let end = match end {

@@ -15,9 +15,12 @@ fn the_protocol_is_proved() {
     if is_there_for_tests() {
         let proof = proof::prove(2, |_| {}).unwrap();
         assert!(proof.holds(), "{proof}");
-        let (moves, others): (Vec<_>, Vec<_>) = proof.obligations.iter().partition(|each| each.has_moves);
-        assert_eq!(others.len(), refinement::actions().count() + 2);
-        assert!(moves.iter().any(|each| each.action == "regroup"));
+        for action in refinement::actions().chain(["got_value"]) {
+            assert!(
+                proof.obligations.iter().any(|each| each.action == action),
+                "{action}"
+            );
+        }
         assert!(proof.obligations.iter().all(|each| each.proved > 0), "{proof}");
     }
 }
@@ -55,7 +58,14 @@ fn without_z3_nothing_is_said_to_be_proved() {
 #[test]
 fn the_code_takes_every_action() {
     let mut taken = BTreeSet::new();
-    for scope in ["tiny", "reads", "client with crashes=0"] {
+    for scope in [
+        "tiny",
+        "reads",
+        "client with crashes=0",
+        "rebuild-crash",
+        "move-joint",
+        "restored",
+    ] {
         let system = System::new(scopes::find(scope).unwrap(), &Sound).with_refinement();
         let has_departed = |state: &State| state.replicas.iter().any(|replica| replica.departure().is_some());
         assert!(
@@ -65,6 +75,24 @@ fn the_code_takes_every_action() {
         taken.extend(system.refined_actions());
     }
     assert_eq!(taken, refinement::actions().collect());
+}
+
+#[test]
+fn moves_and_lost_disks_are_refined_and_a_disk_that_goes_back_is_not() {
+    for (scope, is_refined) in [("move-joint", true), ("rebuild-twice", true), ("restored", false)] {
+        let report = check::run(
+            scopes::find(scope).unwrap(),
+            SearchOptions::with_threads(1),
+            |_| {},
+        );
+        let edges = report.states - 1;
+        assert_eq!(report.verdict(), Verdict::Holds, "{scope}");
+        assert_eq!(
+            (report.refined_edges(), report.unrefined_edges()),
+            if is_refined { (edges, 0) } else { (0, edges) },
+            "{scope}"
+        );
+    }
 }
 
 #[test]
@@ -85,6 +113,11 @@ fn mutants_leave_the_protocol_where_they_make_their_mistake() {
         ("count-older-epochs", "which needs `epoch(x) = a.epoch`"),
         ("own-copy-unsynced", "answers “written"),
         ("reads-before-barrier", "which needs `epoch(a.commit) = a.epoch`"),
+        ("no-joint-stage", "which needs `overlaps(g)`"),
+        ("two-stages-at-once", "which needs `g.before in a.commit`"),
+        ("new-group-commits", "acknowledged(n, a.epoch, x)`"),
+        ("learner-acknowledges", "which needs `not a.disk_learns`"),
+        ("life-id-from-logs", "begins no life with a new id"),
         ("reads-join-a-round", "which needs `a.round < r`"),
     ] {
         let caught = mutant_search::run(mutants::find(name).unwrap());

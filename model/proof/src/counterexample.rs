@@ -11,6 +11,8 @@ use std::collections::HashMap;
 use std::fmt;
 
 const ENTRIES_MAX: usize = 5;
+/// Most actions break no promise at once, and it takes long to find that out with more entries.
+const ENTRIES_FOR_PROMISES: usize = 3;
 
 /// See the module.
 #[derive(Clone, Debug, Serialize)]
@@ -105,7 +107,7 @@ impl Model<'_> {
     fn facts(&mut self) -> Vec<String> {
         let (writer, mut facts) = (self.writer, Vec::new());
         for (place, symbol) in writer.protocol.symbols.iter().enumerate() {
-            if symbol.sort != Sort::Bool || !matches!(symbol.kind, Kind::Fact | Kind::Ghost) {
+            if symbol.sort != Sort::Bool || !matches!(symbol.kind, Kind::Local | Kind::Fact | Kind::Ghost) {
                 continue;
             }
             let mut tuples = tuples(symbol.arguments.iter().map(|sort| writer.values(*sort)));
@@ -158,7 +160,9 @@ impl Counterexample {
     /// The smallest one that breaks a promise. If one action cannot do that, the smallest one that breaks an invariant.
     pub(super) fn find(writer: Writer<'_>, about: &str) -> Result<Option<Counterexample>, ProofError> {
         let small = || (1..=ENTRIES_MAX).map(|entries| writer.small(entries));
-        let promises = small().map(|writer| (writer, writer.touched(&writer.protocol.promises)));
+        let promises = small()
+            .take(ENTRIES_FOR_PROMISES)
+            .map(|writer| (writer, writer.touched(&writer.protocol.promises)));
         for (writer, goals) in promises.chain(small().map(|writer| (writer, writer.goals()))) {
             let (assumptions, violations) = (
                 writer.assumptions(),

@@ -5,8 +5,8 @@
 //!
 //! | file | what it holds |
 //! |---|---|
-//! | `protocol.txt` | the state, the actions, the promises, and the invariants that they rest on |
-//! | `moves.txt` | the same for elections and commits where quorums change. No step is checked against it |
+//! | `protocol.txt` | the state, the actions and the promises |
+//! | `invariants.txt` | why the promises hold |
 //! | `syntax.rs`, `parse.rs` | their language |
 //! | `smt.rs`, `z3.rs`, `prove.rs` | the questions, the program that answers them, and the result |
 //! | `counterexample.rs` | a small state in which a wrong protocol breaks an invariant |
@@ -28,14 +28,11 @@ pub use z3::{ProofError, is_installed, is_there_for_tests};
 
 use std::sync::LazyLock;
 
-/// The abstract protocol.
-pub const TEXT: &str = include_str!("protocol.txt");
+/// The abstract protocol, and its invariants.
+pub const TEXT: &str = concat!(include_str!("protocol.txt"), "\n", include_str!("invariants.txt"));
 
 static PROTOCOL: LazyLock<syntax::Protocol> =
     LazyLock::new(|| parse::parse(TEXT).expect("the protocol is well formed"));
 
-/// Its elections and commits, where quorums change.
-pub const MOVES_TEXT: &str = include_str!("moves.txt");
-
-static MOVES: LazyLock<syntax::Protocol> =
-    LazyLock::new(|| parse::parse(MOVES_TEXT).expect("the protocol is well formed"));
+/// The same as [`TEXT`], which has the moves.
+pub const MOVES_TEXT: &str = TEXT;

@@ -49,6 +49,7 @@ fn not(term: Term) -> Term {
 struct Parser {
     protocol: Protocol,
     variables: BTreeMap<&'static str, Variable>,
+    layers: Vec<&'static str>,
     tokens: VecDeque<&'static str>,
 }
 
@@ -71,11 +72,22 @@ impl Parser {
             "sort" => self.declare_variables()?,
             "given" => self.declare(Kind::Given)?,
             "own" => self.declare(Kind::Own)?,
+            "local" => self.declare(Kind::Local)?,
             "fact" => self.declare(Kind::Fact)?,
             "ghost" => self.declare(Kind::Ghost)?,
-            "action" => self.begin_action()?,
+            "action" | "client" => self.begin_action(keyword == "client")?,
+            "let" => self.name()?,
+            "layer" => self.layers = self.words(),
+            "by" => {
+                let layers = self.words();
+                self.action()?
+                    .lemmas
+                    .last_mut()
+                    .context("it follows no `hence`")?
+                    .layers = layers;
+            }
             "need" | "hence" => {
-                let parameters = self.action()?.parameters.clone();
+                let parameters = Vec::from_iter(self.action()?.constants());
                 let formula = self.formula(name, text, &parameters)?;
                 let Action { needs, lemmas, .. } = self.action()?;
                 if keyword == "need" { needs } else { lemmas }.push(formula);
@@ -86,7 +98,10 @@ impl Parser {
                     "axiom" => self.protocol.axioms.push(formula),
                     "initially" => self.protocol.initially.push(formula),
                     "promise" => self.protocol.promises.push(formula),
-                    _ => self.protocol.invariants.push(formula),
+                    _ => self.protocol.invariants.push(Formula {
+                        layers: self.layers.clone(),
+                        ..formula
+                    }),
                 }
             }
             "add" => self.update(true)?,
@@ -101,6 +116,13 @@ impl Parser {
 
     fn next(&mut self) -> Result<&'static str> {
         self.tokens.pop_front().context("the line ends too early")
+    }
+
+    fn words(&mut self) -> Vec<&'static str> {
+        self.tokens
+            .drain(..)
+            .filter(|token| ![":", ","].contains(token))
+            .collect()
     }
 
     fn takes(&mut self, token: &str) -> bool {
@@ -163,20 +185,37 @@ impl Parser {
         Ok(())
     }
 
-    fn begin_action(&mut self) -> Result<()> {
+    fn begin_action(&mut self, is_of_client: bool) -> Result<()> {
         let name = self.next()?;
         let parameters =
             self.list(|parser| parser.atom()?.variable().context("a parameter is a variable"))?;
         let is_of_node = parameters.first().is_some_and(|first| first.sort == Sort::Node);
         ensure!(is_of_node, "the first parameter is the node that acts");
-        let (needs, lemmas, updates) = Default::default();
         self.protocol.actions.push(Action {
             name,
             parameters,
-            needs,
-            lemmas,
-            updates,
+            is_of_client,
+            ..Action::default()
         });
+        Ok(())
+    }
+
+    /// The equation of a `let` always has a solution, so refinement need not look at it.
+    fn name(&mut self) -> Result<()> {
+        let variable = self.atom()?.variable().context("a name is a variable")?;
+        self.expect("=")?;
+        let value = self.atom()?;
+        let action = self.action()?;
+        let mut above = action.needs.iter().chain(&action.lemmas);
+        let is_new = action.constants().all(|constant| constant != variable)
+            && above.all(|formula| !formula.free.contains(&variable));
+        let is_known = value.parts().iter().all(|part| action.pattern(part).is_none());
+        ensure!(
+            is_new && is_known && action.updates.is_empty(),
+            "`let` gives a new name to a known value, before any change"
+        );
+        let equation = binary(Operator::Equal, Term::Variable(variable), value);
+        action.names.push((variable, equation));
         Ok(())
     }
 
@@ -203,10 +242,12 @@ impl Parser {
         let kind = self.protocol.symbols[symbol].kind;
         let action = self.action()?;
         let is_allowed = match kind {
+            Kind::Ghost => true,
+            _ if action.is_of_client => false,
             Kind::Given => false,
             Kind::Own => arguments == [Term::Variable(action.parameters[0])] && condition == Term::Bool(true),
+            Kind::Local => arguments.first() == Some(&Term::Variable(action.parameters[0])),
             Kind::Fact => adds,
-            Kind::Ghost => true,
         };
         ensure!(
             is_allowed,
@@ -235,6 +276,7 @@ impl Parser {
             text,
             term,
             free,
+            layers: Vec::new(),
         })
     }
 
@@ -350,6 +392,12 @@ mod tests {
             ("a.log := x if said(x)", "its own node"),
             ("said(x) := false", "adds facts"),
             ("add said(x)\nadd said(y)", "once"),
+            ("local kept(Node)\nadd kept(n)", "its own node"),
+            ("client hear(a, x)\nadd said(x)", "changes ghosts"),
+            ("let x = a.log", "a new name"),
+            ("need said(y)\nlet y = a.log", "a new name"),
+            ("let y = n.log", "a known value"),
+            ("add said(y)\nlet y = x", "before any change"),
             ("need heard(x)", "`heard` is not declared"),
             ("need said(x) said(y)", "`said` is unexpected"),
         ] {

@@ -1,10 +1,10 @@
 //! The proof: induction over the actions.
 
+use super::PROTOCOL;
 use super::counterexample::Counterexample;
 use super::smt::{Case, Writer};
 use super::syntax::{Action, Formula, Protocol};
 use super::z3::{self, ProofError};
-use super::{MOVES, PROTOCOL};
 use crate::threads::side_by_side;
 use serde::Serialize;
 use std::fmt;
@@ -17,7 +17,7 @@ const ENTRIES: usize = 3;
 #[derive(Debug, Serialize)]
 #[non_exhaustive]
 pub struct Obligations {
-    /// Whether it is of the text with changing quorums.
+    /// Whether its text has changing quorums. The one text has.
     pub has_moves: bool,
     /// The name of the action.
     pub action: &'static str,
@@ -35,7 +35,7 @@ pub struct Obligations {
 #[derive(Debug, Serialize)]
 #[non_exhaustive]
 pub struct Proof {
-    /// For the first state, for each action, and for the promises; then the same with changing quorums.
+    /// For the first state, for each action, and for the promises.
     pub obligations: Vec<Obligations>,
     /// What the invariants imply.
     pub promises: Vec<&'static str>,
@@ -67,7 +67,6 @@ impl Proof {
 impl fmt::Display for Proof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for Obligations {
-            has_moves,
             action,
             is_possible,
             proved,
@@ -81,14 +80,13 @@ impl fmt::Display for Proof {
                 "NEVER POSSIBLE"
             };
             let open = String::from_iter(open.iter().map(|name| format!("; OPEN: {name}")));
-            let text = if *has_moves { "moves: " } else { "" };
-            writeln!(f, "{text}{action:<14} {possible}, {proved:>2} proved{open}")?;
+            writeln!(f, "{action:<14} {possible}, {proved:>2} proved{open}")?;
         }
         writeln!(f, "\n{} ({:.1} s)", self.summary(), self.seconds)?;
         if self.holds() {
             writeln!(
                 f,
-                "\nFor any number of nodes, epochs, writes and crashes, and any quorums that overlap:"
+                "\nFor any number of nodes, epochs, writes, crashes, moves and lost disks:"
             )?;
             self.promises
                 .iter()
@@ -144,49 +142,45 @@ impl WrongProtocol {
     }
 }
 
-fn writers<'a>(protocols: &[&'a Protocol]) -> Vec<Writer<'a>> {
-    let of = |&protocol: &&'a Protocol| {
-        let actions = protocol.actions.iter().map(Case::Action);
-        let cases = [Case::Start].into_iter().chain(actions).chain([Case::Promises]);
-        cases.map(move |case| Writer {
-            protocol,
-            case,
-            entries: None,
-        })
-    };
-    protocols.iter().flat_map(of).collect()
+fn writers(protocol: &Protocol) -> Vec<Writer<'_>> {
+    let actions = protocol.actions.iter().map(Case::Action);
+    let cases = [Case::Start].into_iter().chain(actions).chain([Case::Promises]);
+    Vec::from_iter(cases.map(|case| Writer {
+        protocol,
+        case,
+        entries: None,
+    }))
 }
 
 /// How far the progress of [`prove`] goes.
 pub fn cases() -> usize {
-    writers(&[&PROTOCOL, &MOVES]).len()
+    writers(&PROTOCOL).len()
 }
 
 /// Every obligation of the proof, for any solver that reads SMT-LIB.
 pub fn script() -> String {
-    let of = |writer: Writer<'_>| {
-        let (action, assumptions) = (writer.name(), writer.assumptions());
-        let ask = |invariant: &Formula| {
-            let (name, violation) = (invariant.name, writer.violation(invariant));
-            format!("; unsat, if `{name}` holds after it\n(push)\n{violation}\n(check-sat)\n(pop)\n")
-        };
-        let questions = String::from_iter(writer.goals().into_iter().map(ask));
-        format!("; {action}\n(set-logic UF)\n{assumptions}\n{questions}(reset)\n")
+    writers(&PROTOCOL).into_iter().map(script_of).collect()
+}
+
+fn script_of(writer: Writer<'_>) -> String {
+    let ask = |goal: &Formula| {
+        let (action, name, question) = (writer.name(), goal.name, writer.obligation(goal));
+        format!("; {action}: unsat, if `{name}` holds\n(set-logic UF)\n{question}\n(check-sat)\n(reset)\n")
     };
-    writers(&[&PROTOCOL, &MOVES]).into_iter().map(of).collect()
+    writer.goals().into_iter().map(ask).collect()
 }
 
 /// Proves the protocol, with so many z3 processes at a time. `progress` gets how many actions have begun.
 pub fn prove(threads: usize, progress: impl Fn(usize) + Sync) -> Result<Proof, ProofError> {
-    prove_protocols(&[&PROTOCOL, &MOVES], threads, progress)
+    prove_protocol(&PROTOCOL, threads, progress)
 }
 
-fn prove_protocols(
-    protocols: &[&Protocol],
+fn prove_protocol(
+    protocol: &Protocol,
     threads: usize,
     progress: impl Fn(usize) + Sync,
 ) -> Result<Proof, ProofError> {
-    let (started, writers) = (Instant::now(), writers(protocols));
+    let (started, writers) = (Instant::now(), writers(protocol));
     let results = side_by_side(&writers, threads, |place, writer| {
         progress(place);
         Some(obligations(*writer))
@@ -197,9 +191,7 @@ fn prove_protocols(
     });
     Ok(Proof {
         obligations,
-        promises: (protocols.iter().flat_map(|protocol| &protocol.promises))
-            .map(|promise| promise.name)
-            .collect(),
+        promises: protocol.promises.iter().map(|promise| promise.name).collect(),
         counterexample: open.transpose()?.flatten(),
         seconds: started.elapsed().as_secs_f64(),
     })
@@ -207,16 +199,15 @@ fn prove_protocols(
 
 fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
     let invariants = writer.goals();
-    let violations = invariants.iter().map(|invariant| writer.violation(invariant));
     let is_possible = z3::are_possible(&writer.small(ENTRIES).assumptions(), &[String::new()])? == [true];
-    let violated = z3::are_possible(&writer.assumptions(), &Vec::from_iter(violations))?;
+    let violated = z3::answers(&script_of(writer), invariants.len())?;
     let open = invariants
         .iter()
         .zip(violated)
         .filter(|(_, is_violated)| *is_violated);
     let open = Vec::from_iter(open.map(|(invariant, _)| invariant.name));
     Ok(Obligations {
-        has_moves: std::ptr::eq(writer.protocol, &*MOVES),
+        has_moves: true,
         action: writer.name(),
         is_action: writer.action().is_some(),
         is_possible,
@@ -243,37 +234,24 @@ mod tests {
                 "NEVER POSSIBLE",
             ),
             ("action rise(a)\nhence wish: seen(a)\na.up := true", "OPEN: wish"),
+            ("action rise(a)\nlet n = a\na.up := true\nadd seen(n)", ""),
+            (
+                "layer one\ninvariant down: not n.up\naction wait(a)\nhence down: not a.up\nby one",
+                "",
+            ),
+            (
+                "layer one\ninvariant down: not n.up\naction wait(a)\nhence down: not a.up\nby other",
+                "OPEN: down",
+            ),
             ("promise all: seen(n)", "OPEN: all"),
             ("axiom a != n", "NEVER POSSIBLE"),
         ]
         .into_iter()
         .filter(|_| is_there_for_tests())
         {
-            let proof =
-                prove_protocols(&[&parse(format!("{SMALL}{more}").leak()).unwrap()], 1, |_| {}).unwrap();
+            let proof = prove_protocol(&parse(format!("{SMALL}{more}").leak()).unwrap(), 1, |_| {}).unwrap();
             assert_eq!(proof.holds(), expected.is_empty(), "{more}: {proof}");
             assert!(proof.to_string().contains(expected), "{more}: {proof}");
-        }
-    }
-
-    #[test]
-    fn changing_quorums_need_each_of_their_conditions() {
-        for (condition, instead, action) in [
-            ("need epoch(a.commit) = a.epoch", "", "regroup"),
-            ("need g.before in a.commit", "", "regroup"),
-            (" or p.group = g.before)", ")", "commit"),
-        ]
-        .into_iter()
-        .filter(|_| is_there_for_tests())
-        {
-            let protocol = parse(super::super::MOVES_TEXT.replace(condition, instead).leak()).unwrap();
-            let writer = writers(&[&protocol])
-                .into_iter()
-                .find(|each| each.name() == action);
-            assert!(
-                !obligations(writer.unwrap()).unwrap().open.is_empty(),
-                "{condition}"
-            );
         }
     }
 }

@@ -130,7 +130,23 @@ impl<'a> Writer<'a> {
         }
     }
 
+    /// A whole question: the goal holds if this is unsatisfiable.
+    pub(super) fn obligation(self, goal: &Formula) -> String {
+        let is_used = |each: &Formula| {
+            goal.layers.is_empty()
+                || each
+                    .layers
+                    .first()
+                    .is_none_or(|layer| goal.layers.contains(layer))
+        };
+        format!("{}\n{}", self.assumptions_with(is_used), self.violation(goal))
+    }
+
     pub(super) fn assumptions(self) -> String {
+        self.assumptions_with(|_| true)
+    }
+
+    fn assumptions_with(self, is_used: impl Fn(&Formula) -> bool) -> String {
         let mut lines = Vec::from_iter(Sort::ALL.map(|sort| match self.entries {
             None => format!("(declare-sort {sort:?} 0)"),
             Some(_) => format!(
@@ -158,12 +174,17 @@ impl<'a> Writer<'a> {
             self.protocol
                 .axioms
                 .iter()
-                .chain(state)
+                .chain(state.iter().filter(|formula| is_used(formula)))
                 .map(|formula| self.assume(formula, When::Before)),
         );
         if let Some(action) = self.action() {
-            let parameters = action.parameters.iter();
+            let parameters = action.constants();
             lines.extend(parameters.map(|each| self.constant(&format!("${}", each.letter), each.sort)));
+            let equations = action
+                .names
+                .iter()
+                .map(|(_, equation)| self.term(equation, When::InAction));
+            lines.extend(equations.map(|equation| format!("(assert {equation})")));
             lines.extend(action.needs.iter().map(|need| self.assume(need, When::InAction)));
             lines.extend(action.updates.iter().map(|update| self.update(action, update)));
         }
@@ -323,7 +344,7 @@ impl<'a> Writer<'a> {
 
     fn variable(self, variable: Variable, when: When) -> String {
         let action = self.action().filter(|_| when == When::InAction);
-        let is_parameter = action.is_some_and(|action| action.parameters.contains(&variable));
+        let is_parameter = action.is_some_and(|action| action.constants().any(|each| each == variable));
         format!("{}{}", if is_parameter { "$" } else { "" }, variable.letter)
     }
 

@@ -3,13 +3,17 @@
 //! | line | meaning |
 //! |---|---|
 //! | `sort Entry x y` | `x` and `y` are variables of this sort |
-//! | `given`, `own`, `fact`, `ghost` | a symbol: see [`Kind`]. Without a sort after it, it is true or false |
+//! | `given`, `own`, `local`, `fact`, `ghost` | a symbol: see [`Kind`]. Without a sort after it, it is true or false |
 //! | `axiom`, `initially` | what is assumed: always, and of the first state |
 //! | `action name(a, x)` | a step of the node `a`, for any values of the variables |
+//! | `client name(a, x)` | a step of a client that gets a reply of `a`. It changes only ghosts |
 //! | `need` | the step is possible only if this is true |
+//! | `let y = x.miss` | a name for the lines below. It is no condition |
 //! | `hence` | what follows from that and the invariants. It is proved first, and then helps z3 |
+//! | `by logs, votes` | the `hence` above is proved from these layers alone |
 //! | `a.log := x`, `add voted(..)` | what the step changes, perhaps only `if` something is true. All of it at once |
 //! | `invariant`, `promise` | what is proved: by induction, and from the invariants |
+//! | `layer votes: logs` | the invariants below are proved from each other and from these layers, which is faster than from all |
 //!
 //! A formula has `not`, `and`, `or`, `->`, `=`, `!=`, `<=`, `<` and `in`. It is meant for all values of those
 //! variables that its action does not name. There is no other quantifier.
@@ -37,6 +41,8 @@ pub(super) enum Kind {
     Given,
     /// Each node has one, and only its own steps change it.
     Own,
+    /// A relation that only the steps of its first argument change. The code claims it, as it does a fact.
+    Local,
     /// It never becomes false again.
     Fact,
     /// The code does not have it.
@@ -124,6 +130,8 @@ pub(super) struct Formula {
     pub(super) term: Term,
     /// It is meant for all values of these.
     pub(super) free: Vec<Variable>,
+    /// The layers that its proof may use; all, if there is none. An invariant is in the first of them.
+    pub(super) layers: Vec<&'static str>,
 }
 
 #[derive(Clone, Debug)]
@@ -135,22 +143,31 @@ pub(super) struct Update {
     pub(super) condition: Term,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Action {
     pub(super) name: &'static str,
     /// The first is the node that acts.
     pub(super) parameters: Vec<Variable>,
+    pub(super) is_of_client: bool,
+    /// What each `let` names, with its equation.
+    pub(super) names: Vec<(Variable, Term)>,
     pub(super) needs: Vec<Formula>,
     pub(super) lemmas: Vec<Formula>,
     pub(super) updates: Vec<Update>,
 }
 
 impl Action {
+    /// The variables that have one value in it.
+    pub(super) fn constants(&self) -> impl Iterator<Item = Variable> {
+        let named = self.names.iter().map(|(variable, _)| variable);
+        self.parameters.iter().chain(named).copied()
+    }
+
     /// The variable that an argument of an update stands for, if it stands for every value.
     pub(super) fn pattern(&self, argument: &Term) -> Option<Variable> {
         argument
             .variable()
-            .filter(|variable| !self.parameters.contains(variable))
+            .filter(|variable| self.constants().all(|constant| constant != *variable))
     }
 }
 

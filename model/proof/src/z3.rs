@@ -50,23 +50,32 @@ pub(super) fn run(script: &str) -> Result<Vec<String>, ProofError> {
         .collect())
 }
 
-/// Whether each of `questions` can be true together with `assumptions`. Anything but yes or no is an error: after one
-/// that z3 has not understood, its answers would be about something else.
+/// Whether each of `questions` can be true together with `assumptions`, which z3 reads once.
 pub(super) fn are_possible(assumptions: &str, questions: &[String]) -> Result<Vec<bool>, ProofError> {
-    let ask = |question| format!("{assumptions}\n{question}\n(check-sat)\n(reset)\n");
+    let asked = questions
+        .iter()
+        .map(|question| format!("(push)\n{question}\n(check-sat)\n(pop)\n"));
+    answers(
+        &format!("{assumptions}\n{}", String::from_iter(asked)),
+        questions.len(),
+    )
+}
+
+/// What z3 says to a script with so many `questions`. Anything but yes or no is an error: after one that it has not
+/// understood, its answers would be about something else.
+pub(super) fn answers(script: &str, questions: usize) -> Result<Vec<bool>, ProofError> {
     let answer = |line: String| match line.as_str() {
         "sat" => Ok(true),
         "unsat" => Ok(false),
         _ => Err(ProofError::Failed(format!("it has answered `{line}`"))),
     };
-    let lines = run(&String::from_iter(questions.iter().map(ask)))?;
+    let lines = run(script)?;
     let answers: Vec<bool> = lines.into_iter().map(answer).collect::<Result<_, _>>()?;
-    match answers.len() == questions.len() {
+    match answers.len() == questions {
         true => Ok(answers),
         false => Err(ProofError::Failed(format!(
-            "{} answers to {} questions",
+            "{} answers to {questions} questions",
             answers.len(),
-            questions.len()
         ))),
     }
 }

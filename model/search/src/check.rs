@@ -170,6 +170,8 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
 fn report(system: &System, started: Instant) -> ScopeReport {
     let witnessed = system.observed.witnessed.bits();
     let shown = witnesses::names(witnessed);
+    let mut exercised = subjects::properties(system.observed.subjects.bits());
+    exercised.retain(|property| system.observed.vouches_for(property));
     let must_show = system.scope.shows.iter().copied();
     ScopeReport {
         scope: system.scope,
@@ -182,7 +184,7 @@ fn report(system: &System, started: Instant) -> ScopeReport {
         exhausted: false,
         walks: None,
         violated: properties::names(system.observed.violated.bits() as u64),
-        exercised: subjects::properties(system.observed.subjects.bits()),
+        exercised,
         missing: must_show.filter(|name| !shown.contains(name)).collect(),
         shown,
         recovery: None,

@@ -60,11 +60,17 @@ impl ScopeReport {
         }
     }
 
-    /// How many edges were checked against the proved protocol, if all refine it. Those that lose a disk are among them,
-    /// although the proof says nothing about these.
+    /// How many edges were checked against the proved protocol, if all refine it. None count if the proof does not cover one
+    /// of them: it says nothing about the paths from there.
     pub fn refined_edges(&self) -> usize {
         let holds = self.exercised.contains(&refinement::NAME) && !self.violated.contains(&refinement::NAME);
         if holds { self.states.saturating_sub(1) } else { 0 }
+    }
+
+    /// The other edges.
+    #[doc(hidden)]
+    pub fn unrefined_edges(&self) -> usize {
+        self.states.saturating_sub(1) - self.refined_edges()
     }
 
     /// The probability that two unique states had the same 64-bit fingerprint, so that the search missed one

@@ -68,13 +68,14 @@ pub fn scopes_summary(reports: &[ScopeReport]) -> String {
     let exhausted = reports.iter().filter(|report| report.exhausted).count();
     let unique = grouped(reports.iter().map(|report| report.unique).sum());
     let edges = grouped(reports.iter().map(ScopeReport::refined_edges).sum());
+    let others = grouped(reports.iter().map(ScopeReport::unrefined_edges).sum());
     let collision: f64 = reports.iter().map(ScopeReport::collision_probability).sum();
     let mut text = format!(
         "MiB: the highest resident memory of the process during the search.\n\
          collision: the probability that two unique states had the same fingerprint; one was skipped then.\n\
          recovers: the replicas recover from every state if messages arrive and so many timers fire.\n\
          {exhausted} of {} scopes exhausted, {unique} unique states, collision {collision:.0e}.\n\
-         {edges} edges refine the proved protocol, or lose a disk.\n\n{}",
+         {edges} edges refine the proved protocol; {others} are of scopes with a step outside it.\n\n{}",
         reports.len(),
         properties_table(reports)
     );

@@ -120,6 +120,14 @@ PARTS = (
         paths=r"model/\w+/src/|specs/(traces|pictures)/",
     ),
     Part(
+        "cvc5",
+        "a second solver proves each obligation of the proof",
+        "computing",
+        ('.ci/second-solver "$programs/katakv-model"',),
+        needs=("install", "build"),
+        paths=r"model/proof/src/\w+\.",
+    ),
+    Part(
         "mutate",
         "small mistakes in the changed lines: a test must notice each",
         "computing",

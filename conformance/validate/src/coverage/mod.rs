@@ -44,6 +44,10 @@ impl TransitionCounts {
         }
     }
 
+    pub(crate) fn total(&self) -> u64 {
+        self.0.values().flat_map(BTreeMap::values).sum()
+    }
+
     /// Whether there is a kind that `known` does not have.
     pub fn has_more_than(&self, known: &TransitionCounts) -> bool {
         self.0.keys().any(|kind| !known.0.contains_key(kind))

@@ -34,6 +34,7 @@ use katakv_core::{
     Base, Effect, Entry, EntryId, Epoch, Index, Input, Log, Members, Membership, Message, NodeId, REPLICAS,
     Record, Regroup, RequestBody, Role,
 };
+use katakv_model_proof::refinement::Judged;
 use katakv_node::event_log::Checksum;
 use leader_acks::LeaderAcks;
 use list::CheckCounts;
@@ -282,12 +283,12 @@ impl PropertyChecks {
         Ok(())
     }
 
-    /// A step has left the proved protocol in this way, or has not.
-    pub fn refines(&mut self, departure: Option<&str>) -> Result<(), BrokenProperty> {
-        self.checks
-            .require(Property::Refinement, departure.is_none(), || {
-                departure.unwrap_or_default().to_owned()
-            })
+    /// A step refines the proved protocol. One that the proof does not cover is not counted.
+    pub fn refines(&mut self, judged: &Judged) -> Result<(), BrokenProperty> {
+        let Some(taken) = judged else { return Ok(()) };
+        self.checks.require(Property::Refinement, taken.is_ok(), || {
+            taken.clone().err().unwrap_or_default()
+        })
     }
 
     /// `node` has refused a message that `from` has sent.

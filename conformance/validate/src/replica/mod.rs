@@ -44,9 +44,9 @@ pub struct ReplayedReplica {
     pub effects: Vec<Effect>,
     /// The protocol of the program that has recorded it.
     pub rules: &'static dyn Rules,
-    /// How its last step has left the proved protocol, if it has.
-    pub departure: Option<String>,
-    /// It has taken part in a move. The proved protocol has none, so its steps are not compared with that any more.
+    /// What its last step is in the proved protocol.
+    pub judged: refinement::Judged,
+    /// It has taken part in a move.
     pub has_moved: bool,
 }
 
@@ -65,7 +65,7 @@ impl ReplayedReplica {
         let mut expected = ExpectedEffects::default();
         expected.add(&effects);
         ReplayedReplica {
-            departure: None,
+            judged: None,
             has_moved: node.group().is_some(),
             node,
             durable,
@@ -144,8 +144,7 @@ impl ReplayedReplica {
 
     /// Checks the step from `before` against the proved protocol.
     fn refine(&mut self, before: &View, input: Option<&Input>, synced: &[Record]) {
-        let check = || refinement::check(before, Cause { input, synced }, &self.view(), &self.effects).err();
-        self.departure = (!self.has_moved).then(check).flatten();
+        self.judged = refinement::judge(before, Cause { input, synced }, &self.view(), &self.effects);
     }
 
     /// The node has appended a record to its log.

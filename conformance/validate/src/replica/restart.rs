@@ -8,6 +8,7 @@ use katakv_core::{
     Entries, EntryId, HardState, Index, Input, Log, MemLog, MemStore, Membership, Message, Node, NodeId,
     Record, Recovery, Snapshot, Sound, StoreData, rebuild, step,
 };
+use katakv_model_proof::refinement;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Restart {
@@ -87,7 +88,14 @@ impl ReplayedReplica {
         match rebuild_id(recorded.hard().membership) {
             // It may have been dismissed in the gap.
             Some(id) if !self.knows_rebuild(id) && gap && may_have_left => ReplayedReplica::first(recorded),
-            Some(id) if !self.knows_rebuild(id) => rebuilt(recorded, id, gap),
+            Some(id) if !self.knows_rebuild(id) => {
+                let (mut replica, restart) = rebuilt(recorded, id, gap)?;
+                if !gap {
+                    replica.judged =
+                        refinement::judge_rebuild(&self.view(), &replica.view(), &replica.effects);
+                }
+                Ok((replica, restart))
+            }
             _ => self.restart_with_disk(recorded, gap),
         }
     }

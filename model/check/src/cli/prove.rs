@@ -67,7 +67,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         say(if args.smt {
             proof::script()
         } else {
-            [proof::TEXT, proof::MOVES_TEXT].join("\n")
+            proof::TEXT.to_owned()
         }
         .trim_end());
         return Ok(ExitCode::SUCCESS);

@@ -110,7 +110,8 @@ impl<L, S> Node<L, S> {
     }
 
     /// The progress of a follower, and the last round that it has confirmed.
-    pub(crate) fn follower(&self, peer: NodeId) -> Option<(&Progress, u64)> {
+    #[doc(hidden)]
+    pub fn follower(&self, peer: NodeId) -> Option<(&Progress, u64)> {
         let leadership = self.leadership()?;
         match self.config.place_of(peer) {
             Some(place) => Some((

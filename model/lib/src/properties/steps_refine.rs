@@ -7,7 +7,7 @@ use katakv_model_proof::refinement;
 pub const PROPERTY: Property = Property {
     name: refinement::NAME,
     description: "Each step of a replica is some actions of the protocol that `katakv-model prove` proves, or none. \
-        Only the loss of a disk is outside of it.",
+        A scope with a step that the proof does not cover, such as a disk that goes back, does not count as refined.",
     source: "Abadi and Lamport, The Existence of Refinement Mappings, 1991",
     why,
 };

@@ -52,11 +52,10 @@ pub struct System {
 
 impl System {
     /// The same system, in which each step must refine the proved protocol. `check` searches such systems. Mutants are
-    /// searched without it: it would catch many of them first, and no longer show which guarantee they break. That text of
-    /// the proof has no moves, so a scope with them stays as it is.
+    /// searched without it: it would catch many of them first, and no longer show which guarantee they break.
     pub fn with_refinement(self) -> System {
         System {
-            checks_refinement: self.scope.moves == 0,
+            checks_refinement: true,
             step_cache: StepCache::default(),
             ..self
         }

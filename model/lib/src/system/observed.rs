@@ -33,6 +33,8 @@ pub struct Observed {
     pub subjects: AtomicBits,
     /// The actions of the proved protocol that were taken.
     actions: AtomicBits,
+    /// Whether a step was taken that the proof does not cover.
+    has_unchecked: AtomicBool,
     /// How many unique states were expanded: asked for their actions.
     pub expanded: AtomicUsize,
     /// Set when the search gives up. It expands no state any more.
@@ -46,6 +48,15 @@ impl Observed {
         let all = Vec::from_iter(refinement::actions());
         self.actions
             .set_where((1 << all.len()) - 1, |place| taken.contains(&all[place]));
+    }
+
+    pub(crate) fn note_unchecked(&self) {
+        self.has_unchecked.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the search can vouch for the property. After one step that the proof does not cover, it cannot for refinement.
+    pub fn vouches_for(&self, property: &str) -> bool {
+        property != refinement::NAME || !self.has_unchecked.load(Ordering::Relaxed)
     }
 
     pub(crate) fn actions(&self) -> Vec<&'static str> {

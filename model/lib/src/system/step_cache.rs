@@ -127,14 +127,13 @@ impl System {
     fn after(&self, replica: &Replica, event: &Event) -> (Replica, Vec<Effect>) {
         let (after, effects) = replica.after(self.rules, event);
         // After a refusal the model keeps the replica as it was, which is no step of the code.
-        let is_checked = self.checks_refinement && !after.refused();
-        match is_checked
-            .then(|| replica.refines(event, &after, &effects))
-            .flatten()
-        {
+        if !self.checks_refinement || after.refused() {
+            return (after, effects);
+        }
+        match replica.refines(event, &after, &effects) {
             Some(Err(how)) => return (after.departed(&how), effects),
             Some(Ok(actions)) => self.observed.note_actions(&actions),
-            None => {}
+            None => self.observed.note_unchecked(),
         }
         (after, effects)
     }

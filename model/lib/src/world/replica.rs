@@ -169,27 +169,21 @@ impl Replica {
         View::of(&self.node, self.disk.synced())
     }
 
-    /// The actions of the proved protocol that its step to `after` is. `None` if it loses a disk: the proof has no such action.
-    pub(crate) fn refines(
-        &self,
-        event: &Event,
-        after: &Replica,
-        effects: &[Effect],
-    ) -> Option<Result<Vec<&'static str>, String>> {
+    /// The actions of the proved protocol that its step to `after` is. The proof has no disk that goes back unnoticed.
+    pub(crate) fn refines(&self, event: &Event, after: &Replica, effects: &[Effect]) -> refinement::Judged {
         let (input, synced) = match event {
             Event::Input(input @ Input::Synced(count)) => (Some(input), *count as usize),
             Event::Input(input) => (Some(input), 0),
             Event::Crash { keep, .. } => (None, usize::from(*keep)),
             Event::Tick => return Some(Ok(Vec::new())),
-            Event::Loss { .. } => return None,
+            Event::Loss {
+                loss: Loss::Latest(_),
+                ..
+            } => return None,
+            Event::Loss { .. } => return refinement::judge_rebuild(&self.view(), &after.view(), effects),
         };
         let synced = &Vec::from_iter(self.disk.unsynced().iter().take(synced).cloned());
-        Some(refinement::check(
-            &self.view(),
-            Cause { input, synced },
-            &after.view(),
-            effects,
-        ))
+        refinement::judge(&self.view(), Cause { input, synced }, &after.view(), effects)
     }
 
     pub(crate) fn departed(mut self, how: &str) -> Replica {

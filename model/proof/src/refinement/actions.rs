@@ -1,9 +1,10 @@
 //! Which actions a step is. This file only proposes them: the protocol says whether they are allowed.
 
-use super::claims::{Claims, continued, offered_by};
-use super::evaluate::{Evaluator, MAJORITY, Value, call_text};
-use super::view::{Cause, View};
-use katakv_core::{Base, Effect, EpochHistory, Index, Input, Message, NodeId, Record};
+use super::claims::{Claims, offered_by};
+use super::evaluate::{Evaluator, Value, call_text};
+use super::groups::Group;
+use super::view::{Cause, View, vote};
+use katakv_core::{Effect, EntryId, Index, Input, Message, NodeId};
 
 pub(super) type Followed = Result<(), String>;
 
@@ -15,16 +16,7 @@ pub(super) struct Step<'a> {
     pub(super) node: Evaluator<'a>,
 }
 
-/// The log after a record. `None` if the record does not fit.
-fn log_after(log: &EpochHistory, record: &Record) -> Option<EpochHistory> {
-    match (&record.tail, &record.base) {
-        (Some(tail), _) => continued(log, tail.after, tail.entries.iter().map(|entry| entry.id)),
-        (None, Some(Base::Installed(snapshot))) => Some(snapshot.epoch_history.clone()),
-        (None, Some(Base::Compacted(_)) | None) => Some(log.clone()),
-    }
-}
-
-fn ensure(is_true: bool, otherwise: &str) -> Followed {
+pub(super) fn ensure(is_true: bool, otherwise: &str) -> Followed {
     is_true.then_some(()).ok_or_else(|| otherwise.to_owned())
 }
 
@@ -40,7 +32,13 @@ impl<'a> Step<'a> {
             _ => None,
         };
         let logs = vec![&after.log, &before.log, &after.disk_log, &before.disk_log];
-        let node = Evaluator::new(Claims::new(before, message), logs);
+        let tails = effects.iter().filter_map(|effect| match effect {
+            Effect::Persist(record) => record.tail.as_ref(),
+            _ => None,
+        });
+        let appended = tails.flat_map(|tail| tail.entries.iter().filter_map(Group::of));
+        let groups = [before.group].into_iter().chain(appended).collect();
+        let node = Evaluator::new(Claims::new(before, message), logs, groups);
         Step {
             before,
             cause,
@@ -59,17 +57,23 @@ impl<'a> Step<'a> {
                 self.persist()?;
                 self.change_epoch()?;
                 self.campaign()?;
+                self.commit()?;
                 self.change_log()?;
-                self.lead()?;
+                self.change_life()?;
+                self.begin_round()?;
             }
         }
+        self.finish()
+    }
+
+    pub(super) fn finish(mut self) -> Result<Vec<&'static str>, String> {
         self.send()?;
         self.reply()?;
         self.keep()?;
         Ok(self.node.taken())
     }
 
-    fn own(&self, name: &str) -> Value {
+    pub(super) fn own(&self, name: &str) -> Value {
         let own = self.node.own().find(|(each, _)| *each == name);
         own.expect("a node has it").1
     }
@@ -85,73 +89,32 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// A majority, with as many nodes as possible of which the fact is known. If too few are, the node itself first does
-    /// what makes it true.
+    /// A quorum of `group` of which the fact is known. If there is none, the node itself first does what makes it true. If
+    /// that is not enough, these are all members, and the action says what is missing.
     pub(super) fn quorum(
         &mut self,
+        group: Group,
         fact: &str,
         rest: &[Value],
         own: impl Fn(&mut Self) -> Followed,
     ) -> Result<Value, String> {
-        let is_missing =
-            |step: &Self, node: &NodeId| !step.node.knows(fact, &[&[(*node).into()], rest].concat());
-        let mut members = self.before.members();
-        if members.iter().filter(|node| !is_missing(self, node)).count() < MAJORITY {
-            own(self)?;
-        }
-        members.sort_by_key(|node| is_missing(self, node));
-        Ok(Value::Quorum(std::array::from_fn(|place| members[place])))
+        let known =
+            |step: &Self| group.quorum(|node| step.node.knows(fact, &[&[node.into()], rest].concat()));
+        let nodes = match known(self) {
+            None => own(self).map(|()| known(self))?,
+            nodes => nodes,
+        };
+        let nodes = nodes.or_else(|| group.quorum(|_| true));
+        Ok(Value::Quorum(
+            group.entry,
+            nodes.expect("all members are a quorum"),
+        ))
     }
 
-    fn sync(&mut self) -> Followed {
-        let mut log = self.before.disk_log.clone();
-        let mut epoch = self.before.disk_epoch;
-        for record in self.cause.synced {
-            if let Some(hard) = record.hard {
-                if std::mem::replace(&mut epoch, hard.epoch) != epoch {
-                    self.node.take("sync_epoch", &[epoch.into()])?;
-                }
-                if self.own("disk_vote") != Value::Node(hard.vote) {
-                    self.node.take("sync_vote", &[Value::Node(hard.vote)])?;
-                }
-            }
-            let longer = log_after(&log, record).ok_or("syncs a record that does not fit its disk")?;
-            if longer != log {
-                self.node.claims.record = Some((epoch, longer.last()));
-                // A later record of this step may take the old end away again.
-                self.node.passing = Some(std::mem::replace(&mut log, longer));
-                self.node.take("sync_log", &[log.last().into()])?;
-            }
-        }
-        ensure(
-            log == self.after.disk_log,
-            "has another log on its disk than its records say",
-        )
-    }
-
-    fn restart(&mut self) -> Followed {
+    /// It gives up its role, and the vote that it holds.
+    pub(super) fn stop(&mut self) -> Followed {
         self.node.take("retire", &[])?;
-        self.node.take("restart", &[])?;
-        ensure(
-            self.after.log == self.after.disk_log,
-            "restarts with another log than its disk has",
-        )
-    }
-
-    /// The records in flight lead from the disk to the memory. So a record claims `offered`, as the memory did.
-    fn persist(&self) -> Followed {
-        let (mut epoch, mut log) = (self.before.epoch, Some(self.before.log.clone()));
-        for effect in self.effects {
-            if let Effect::Persist(record) = effect {
-                epoch = record.hard.map_or(epoch, |hard| hard.epoch);
-                log = log.and_then(|log| log_after(&log, record));
-            }
-        }
-        ensure(epoch == self.after.epoch, "persists another epoch than it is in")?;
-        ensure(
-            log.as_ref() == Some(&self.after.log),
-            "persists another log than it has",
-        )
+        self.node.take("release", &[])
     }
 
     fn sent(&self) -> impl Iterator<Item = (NodeId, &'a Message)> + use<'a> {
@@ -164,17 +127,17 @@ impl<'a> Step<'a> {
     fn change_epoch(&mut self) -> Followed {
         let (before, after) = (self.before, self.after);
         let is_elected = before.votes.is_some() && after.leadership.is_some();
-        let votes = self
-            .sent()
-            .any(|(_, message)| matches!(message, Message::Vote { .. } | Message::VoteFor { .. }));
         let gives_up = before.leadership.is_some() && after.leadership.is_none()
-            || before.votes.is_some() && after.votes.is_none() && !is_elected
-            || before.favours.is_some() && after.favours.is_none() && !votes;
-        if gives_up || before.epoch != after.epoch {
+            || before.votes.is_some() && after.votes.is_none() && !is_elected;
+        if before.epoch != after.epoch {
+            self.stop()?;
+        } else if gives_up {
             self.node.take("retire", &[])?;
         }
         match (before.epoch != after.epoch, &after.votes) {
-            (true, Some(_)) => self.node.take("campaign", &[after.epoch.into()]),
+            (true, Some(_)) => self
+                .node
+                .take("campaign", &[after.epoch.into(), after.own("known")]),
             (true, None) => self.node.take("enter", &[after.epoch.into()]),
             (false, _) => Ok(()),
         }
@@ -188,36 +151,42 @@ impl<'a> Step<'a> {
         {
             self.node.take("request", &[])?;
         }
-        let own_vote = |step: &mut Self| {
-            step.node.take("request", &[])?;
-            step.node.take("favour", &[id, step.own("log")])?;
-            step.node.take("vote", &[id])
-        };
+        let is_elected = self.after.leadership.is_some() && self.before.leadership.is_none();
         let counts_itself = self
             .after
             .votes
             .iter()
             .flatten()
             .any(|voter| *voter == self.after.id);
-        if counts_itself && !self.node.knows("voted", &[id, epoch, id]) {
-            own_vote(self)?;
+        let (log, group) = (self.before.log.last().into(), self.before.group);
+        if (is_elected || counts_itself) && !self.node.knows("voted", &[id, epoch, id, log]) {
+            self.node.take("request", &[])?;
+            self.node.take("favour", &[id, log])?;
+            self.node.take("vote", &[id])?;
+            self.node.take("release", &[])?;
         }
-        if self.after.leadership.is_some() && self.own("leads") == Value::Bool(false) {
-            let quorum = self.quorum("voted", &[epoch, id], own_vote)?;
-            self.node.take("elect", &[quorum])?;
+        if is_elected {
+            let quorum = self.quorum(group, "voted", &[epoch, id, log], |_| Ok(()))?;
+            self.node.take("elect", &[quorum, group.entry.into(), log])?;
         }
         Ok(())
     }
 
     fn change_log(&mut self) -> Followed {
         let (old, new) = (&self.before.log, &self.after.log);
-        if old == new {
+        if old == new || self.is_dismissed() {
             return Ok(());
         }
         if self.after.leadership.is_some() {
             let indexes = old.last().index.next().0..=new.last().index.0;
-            let mut proposed = indexes.map(|index| self.after.entry(Index(index)));
-            proposed.try_for_each(|entry| self.node.take("propose", &[entry.into()]))?;
+            for entry in indexes.map(|index| self.after.entry(Index(index))) {
+                let is_group = self
+                    .node
+                    .in_force(entry)
+                    .is_some_and(|group| group.entry == entry);
+                self.node
+                    .take(if is_group { "regroup" } else { "propose" }, &[entry.into()])?;
+            }
             return ensure(
                 new.up_to(old.last().index) == *old,
                 "leads, and changes what it had in its log",
@@ -231,16 +200,17 @@ impl<'a> Step<'a> {
         )
     }
 
-    fn lead(&mut self) -> Followed {
-        let after = self.after;
+    /// A leader counts copies before it appends anything.
+    fn commit(&mut self) -> Followed {
+        let (after, group) = (self.after, self.before.group);
         let commit = after.entry(after.commit).into();
         let is_new = self.own("commit") != after.own("commit") || !self.node.knows("committed", &[commit]);
         if after.leadership.is_some() && is_new {
             let own_copy = |step: &mut Self| step.node.take("acknowledge", &[commit]);
-            let quorum = self.quorum("acknowledged", &[after.epoch.into(), commit], own_copy)?;
-            self.node.take("commit", &[commit, quorum])?;
+            let quorum = self.quorum(group, "acknowledged", &[after.epoch.into(), commit], own_copy)?;
+            self.node.take("commit", &[commit, quorum, group.entry.into()])?;
         }
-        self.begin_round()
+        Ok(())
     }
 
     /// Each message claims what `claims.rs` takes from it.
@@ -253,9 +223,13 @@ impl<'a> Step<'a> {
                     self.claim(does, "requested", &[id, epoch, (*last).into()])?
                 }
                 Message::Vote { .. } | Message::VoteFor { .. } => {
-                    self.favour(to)?;
+                    let named = vote((to, message)).and_then(|(_, named)| named);
+                    self.favour(to, named)?;
                     self.node.take("vote", &[to.into()])?;
-                    self.claim(does, "voted", &[id, epoch, to.into()])?;
+                    match named {
+                        Some(log) => self.claim(does, "voted", &[id, epoch, to.into(), log.into()])?,
+                        None => ensure(epoch == self.own("epoch"), "votes in another epoch than it is in")?,
+                    }
                 }
                 Message::Append { .. } | Message::Snapshot { .. } => {
                     let offered = offered_by(message, &after.log)
@@ -269,6 +243,11 @@ impl<'a> Step<'a> {
                         _ => last.into(),
                     };
                     self.claim(does, "committed", &[commit])?;
+                    self.claim(does, "settled", &[epoch, commit])?;
+                    self.claim(does, "led", &[epoch, id])?;
+                    if let Message::Snapshot { snapshot, .. } = message {
+                        self.keeps_group(&snapshot.epoch_history)?;
+                    }
                 }
                 Message::Appended { matched, .. } => {
                     let entry = self.entry(does, *matched)?;
@@ -297,27 +276,40 @@ impl<'a> Step<'a> {
             .ok_or_else(|| format!("{does}, and has no entry at {index}"))
     }
 
-    fn favour(&mut self, candidate: NodeId) -> Followed {
-        match self.cause.input {
-            Some(Input::Receive {
-                message: Message::RequestVote { last, .. },
-                ..
-            }) if self.own("favours") != candidate.into() => {
-                self.node.take("favour", &[candidate.into(), (*last).into()])
-            }
-            _ => Ok(()),
+    /// It holds or sends a vote, which may name a log.
+    fn favour(&mut self, candidate: NodeId, named: Option<EntryId>) -> Followed {
+        let favoured = named.map(|log| [self.after.id.into(), log.into()]);
+        let is_old = self.own("favours") == candidate.into()
+            && favoured.is_none_or(|it| self.node.knows("favoured", &it));
+        if let Some(Input::Receive {
+            message: Message::RequestVote { last, .. },
+            ..
+        }) = self.cause.input
+            && !is_old
+        {
+            self.node.take("favour", &[candidate.into(), (*last).into()])?;
         }
+        favoured.map_or(Ok(()), |it| self.claim("votes", "favoured", &it))
     }
 
     /// The replica claims what `claims.rs` takes from it, and has what the actions have led to.
     fn keep(&mut self) -> Followed {
         let (after, does) = (self.after, "goes on");
         let (id, epoch) = (Value::from(after.id), Value::from(after.epoch));
-        after.favours.map_or(Ok(()), |candidate| self.favour(candidate))?;
+        for (candidate, named) in &after.favours {
+            self.favour(*candidate, *named)?;
+        }
+        if after.favours.is_empty() && self.own("favours") != Value::Node(None) {
+            self.node.take("release", &[])?;
+        }
         self.claim("commits", "committed", &[self.entry(does, after.commit)?])?;
         self.claim("applies", "committed", &[after.applied.into()])?;
         for voter in after.votes.iter().flatten() {
-            self.claim("counts a vote", "voted", &[(*voter).into(), epoch, id])?;
+            self.claim(
+                "counts a vote",
+                "voted",
+                &[(*voter).into(), epoch, id, after.log.last().into()],
+            )?;
         }
         if let Some(held) = after.held {
             self.claim(
@@ -327,16 +319,22 @@ impl<'a> Step<'a> {
             )?;
         }
         if let Some(kept) = &after.leadership {
-            for (place, peer) in after.peers.into_iter().enumerate() {
-                if kept.matched[place] > Index::ZERO {
-                    let entry = self.entry(does, kept.matched[place])?;
+            self.claim("leads", "settled", &[epoch, after.entry(after.commit).into()])?;
+            let in_force = self.node.in_force(after.log.last());
+            ensure(
+                in_force == Some(after.group),
+                "leads another group than its log has",
+            )?;
+            for &(peer, matched, confirmed) in &kept.followers {
+                if matched > Index::ZERO {
+                    let entry = self.entry(does, matched)?;
                     self.claim("counts a copy", "acknowledged", &[peer.into(), epoch, entry])?;
                 }
-                if kept.confirmed[place] > 0 {
+                if confirmed > 0 {
                     self.claim(
                         "counts a confirmation",
                         "confirmed",
-                        &[peer.into(), after.round(kept.confirmed[place])],
+                        &[peer.into(), after.round(confirmed)],
                     )?;
                 }
             }

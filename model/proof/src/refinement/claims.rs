@@ -11,8 +11,18 @@ pub(super) struct Claims<'a> {
     message: Option<(NodeId, &'a Message)>,
     /// The log of the message's leader, as far as the message and the replica's own log show it together.
     pub(super) offered: Option<EpochHistory>,
-    /// The end of the log after the record that is being synced, and the epoch of that record.
-    pub(super) record: Option<(Epoch, EntryId)>,
+    pub(super) record: Option<Synced>,
+    /// An entry that has the id of its life.
+    pub(super) promotion: Option<EntryId>,
+}
+
+/// What the record that is being synced claims, in its epoch.
+#[derive(Clone, Copy)]
+pub(super) enum Synced {
+    /// The log that ends here is offered.
+    Log(Epoch, EntryId),
+    /// This entry is settled. If the record has a new vote, that is for the leader.
+    Promotion(Epoch, EntryId, Option<NodeId>),
 }
 
 /// The log up to `after`, and then `entries`. `None` if they do not follow each other.
@@ -35,7 +45,7 @@ pub(super) fn offered_by(message: &Message, log: &EpochHistory) -> Option<EpochH
         Message::Append { prev, entries, .. } if has(log, *prev) => {
             continued(log, prev.index, entries.iter().map(|entry| entry.id))
         }
-        Message::Snapshot { snapshot, .. } => Some(snapshot.epoch_history.clone()),
+        Message::Snapshot { snapshot, .. } => Some(snapshot.epoch_history.clone().with_group(None)),
         _ => None,
     }
 }
@@ -48,15 +58,27 @@ impl<'a> Claims<'a> {
             message,
             offered,
             record: None,
+            promotion: None,
         }
     }
 
     pub(super) fn has(&self, fact: &str, arguments: &[Value]) -> bool {
-        let is_of_record =
-            |(epoch, last): (Epoch, EntryId)| fact == "offered" && arguments == [epoch.into(), last.into()];
         self.of_replica(fact, arguments)
             || self.of_message(fact, arguments)
-            || self.record.is_some_and(is_of_record)
+            || self.of_record(fact, arguments)
+    }
+
+    fn of_record(&self, fact: &str, arguments: &[Value]) -> bool {
+        match (fact, self.record) {
+            ("offered", Some(Synced::Log(epoch, entry)))
+            | ("settled", Some(Synced::Promotion(epoch, entry, _))) => {
+                arguments == [epoch.into(), entry.into()]
+            }
+            ("led", Some(Synced::Promotion(epoch, _, Some(leader)))) => {
+                arguments == [epoch.into(), leader.into()]
+            }
+            _ => false,
+        }
     }
 
     fn of_replica(&self, fact: &str, arguments: &[Value]) -> bool {
@@ -64,15 +86,21 @@ impl<'a> Claims<'a> {
         let replica = self.replica;
         let has_up_to = |entry: EntryId, index| has(&replica.log, entry) && entry.index <= index;
         let leadership = replica.leadership.as_ref();
-        // Of a peer, if it leads this epoch.
-        let of_peer = |node, epoch| {
-            leadership
-                .filter(|_| epoch == replica.epoch)
-                .zip(replica.peers.iter().position(|peer| *peer == node))
-        };
+        let leads = |epoch| leadership.filter(|_| epoch == replica.epoch);
+        let of_peer = |node, epoch| leads(epoch)?.followers.iter().find(|(peer, ..)| *peer == node);
         match (fact, arguments) {
-            ("voted", &[Node(Some(voter)), Epoch(epoch), Node(Some(candidate))]) => {
-                (epoch, candidate) == (replica.epoch, replica.id)
+            ("fresh", &[Node(Some(node)), Entry(entry)]) => {
+                node == replica.id && self.promotion == Some(entry)
+            }
+            ("favoured", &[Node(Some(node)), Entry(log)]) => {
+                node == replica.id && replica.favours.iter().any(|(_, named)| *named == Some(log))
+            }
+            ("led", &[Epoch(epoch), Node(Some(node))]) => node == replica.id && leads(epoch).is_some(),
+            ("settled", &[Epoch(epoch), Entry(entry)]) => {
+                leads(epoch).is_some() && has_up_to(entry, replica.commit)
+            }
+            ("voted", &[Node(Some(voter)), Epoch(epoch), Node(Some(candidate)), Entry(log)]) => {
+                (epoch, candidate, log) == (replica.epoch, replica.id, replica.log.last())
                     && replica.votes.iter().flatten().any(|each| *each == voter)
             }
             ("offered", &[Epoch(epoch), Entry(entry)]) => {
@@ -80,7 +108,7 @@ impl<'a> Claims<'a> {
                 epoch == replica.epoch && known.is_some_and(|index| has_up_to(entry, index))
             }
             ("acknowledged", &[Node(Some(node)), Epoch(epoch), Entry(entry)]) => of_peer(node, epoch)
-                .is_some_and(|(kept, peer)| entry != EntryId::ZERO && has_up_to(entry, kept.matched[peer])),
+                .is_some_and(|(_, matched, _)| entry != EntryId::ZERO && has_up_to(entry, *matched)),
             ("committed", &[Entry(entry)]) => has_up_to(entry, replica.commit),
             ("begun", &[Round(epoch, round)]) => {
                 epoch == replica.epoch && leadership.is_some_and(|kept| round <= kept.round)
@@ -90,7 +118,7 @@ impl<'a> Claims<'a> {
                 reads.any(|(_, of, index)| replica.round(*of) == round && replica.entry(*index) == entry)
             }
             ("confirmed", &[Node(Some(node)), Round(epoch, round)]) => {
-                of_peer(node, epoch).is_some_and(|(kept, peer)| round <= kept.confirmed[peer])
+                of_peer(node, epoch).is_some_and(|(.., confirmed)| round <= *confirmed)
             }
             _ => false,
         }
@@ -107,9 +135,25 @@ impl<'a> Claims<'a> {
             ("requested", _, Message::RequestVote { last, .. }) => {
                 arguments == [sender, Epoch(epoch), Entry(*last)]
             }
-            ("voted", _, Message::Vote { .. } | Message::VoteFor { .. }) => {
-                arguments == [sender, Epoch(epoch), self.replica.id.into()]
+            ("voted", _, Message::VoteFor { last, .. }) => {
+                arguments == [sender, Epoch(epoch), self.replica.id.into(), Entry(*last)]
             }
+            // By a promise of the protocol, if the candidate has never forgotten. `outside.rs` has the other case.
+            ("voted", _, Message::Vote { .. }) => {
+                self.replica.votes.is_some()
+                    && epoch == self.replica.epoch
+                    && arguments
+                        == [
+                            sender,
+                            Epoch(epoch),
+                            self.replica.id.into(),
+                            self.replica.log.last().into(),
+                        ]
+            }
+            ("led", _, Message::Append { .. } | Message::Snapshot { .. }) => {
+                arguments == [Epoch(epoch), sender]
+            }
+            ("settled", &[Epoch(of), entry], _) => of == epoch && self.of_message("committed", &[entry]),
             ("offered", &[Epoch(of), Entry(entry)], _) => of == epoch && is_offered(entry),
             ("acknowledged", &[node, Epoch(of), Entry(entry)], Message::Appended { matched, .. }) => {
                 (node, of) == (sender, epoch)

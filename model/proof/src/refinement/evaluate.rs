@@ -4,19 +4,19 @@
 //! have, and the ancestors of an entry that no log here has. So what is true here is true in the whole system.
 
 use super::claims::Claims;
+use super::groups::{Group, Nodes};
 use super::view::has;
 use crate::PROTOCOL;
 use crate::syntax::{Action, Formula, Kind, Operator, Sort, Term, Variable};
-use katakv_core::{EntryId, Epoch, EpochHistory, NodeId, REPLICAS};
+use katakv_core::{EntryId, Epoch, EpochHistory, NodeId};
 use std::fmt;
-
-pub(super) const MAJORITY: usize = REPLICAS / 2 + 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Value {
     Bool(bool),
     Node(Option<NodeId>),
-    Quorum([NodeId; MAJORITY]),
+    /// With the entry of its group.
+    Quorum(EntryId, Nodes),
     Epoch(Epoch),
     Entry(EntryId),
     Round(Epoch, u64),
@@ -46,7 +46,10 @@ impl fmt::Display for Value {
             Value::Bool(value) => value.fmt(f),
             Value::Node(None) => f.write_str("nobody"),
             Value::Node(Some(node)) => node.fmt(f),
-            Value::Quorum([one, other]) => write!(f, "{{{one} {other}}}"),
+            Value::Quorum(_, nodes) => {
+                let names = Vec::from_iter(nodes.iter().flatten().map(NodeId::to_string));
+                write!(f, "{{{}}}", names.join(" "))
+            }
             Value::Epoch(epoch) => epoch.fmt(f),
             Value::Entry(entry) => entry.fmt(f),
             Value::Round(epoch, number) => write!(f, "round {number} of {epoch}"),
@@ -67,6 +70,8 @@ pub(super) fn call_text(name: &str, arguments: impl Iterator<Item = Value>) -> S
 struct Frame {
     variables: Vec<(Variable, Value)>,
     own: Vec<Option<Value>>,
+    /// How many actions it has taken.
+    taken: usize,
 }
 
 /// One node of the protocol, which takes actions.
@@ -74,15 +79,17 @@ pub(super) struct Evaluator<'a> {
     pub(super) claims: Claims<'a>,
     /// Paths in the tree of entries.
     logs: Vec<&'a EpochHistory>,
-    /// One more, which is there only in the middle of the step.
-    pub(super) passing: Option<EpochHistory>,
+    /// More, which are there only in the middle of the step.
+    pub(super) passing: Vec<EpochHistory>,
+    /// The group that was in force before the step, and all that follow it.
+    groups: Vec<Group>,
     own: Vec<Option<Value>>,
     /// The actions so far, each with what was before it.
     taken: Vec<(&'static Action, Frame)>,
 }
 
 impl<'a> Evaluator<'a> {
-    pub(super) fn new(claims: Claims<'a>, logs: Vec<&'a EpochHistory>) -> Evaluator<'a> {
+    pub(super) fn new(claims: Claims<'a>, logs: Vec<&'a EpochHistory>, groups: Vec<Group>) -> Evaluator<'a> {
         let symbols = PROTOCOL.symbols.iter();
         let own = symbols
             .map(|symbol| (symbol.kind == Kind::Own).then(|| claims.replica.own(symbol.name)))
@@ -90,7 +97,8 @@ impl<'a> Evaluator<'a> {
         Evaluator {
             claims,
             logs,
-            passing: None,
+            passing: Vec::new(),
+            groups,
             own,
             taken: Vec::new(),
         }
@@ -126,6 +134,7 @@ impl<'a> Evaluator<'a> {
         let mut frame = Frame {
             variables: action.parameters.iter().copied().zip(values()).collect(),
             own: self.own.clone(),
+            taken: self.taken.len(),
         };
         if let Some(need) = action
             .needs
@@ -158,6 +167,11 @@ impl<'a> Evaluator<'a> {
 
     /// Whether a fact is claimed, or an action has added it.
     pub(super) fn knows(&self, fact: &str, arguments: &[Value]) -> bool {
+        self.knows_after(&self.taken, fact, arguments)
+    }
+
+    /// The same after these actions. A local relation is known only since one of them last took from it.
+    fn knows_after(&self, taken: &[(&Action, Frame)], fact: &str, arguments: &[Value]) -> bool {
         let adds = |(action, frame): &(&Action, Frame)| {
             let mut updates = action.updates.iter();
             let Some(update) = updates.find(|update| PROTOCOL.symbols[update.symbol].name == fact) else {
@@ -173,21 +187,34 @@ impl<'a> Evaluator<'a> {
                 .chain([(&update.condition, &Value::Bool(true))])
                 .all(|(term, value)| self.value(term, &frame) == Some(*value))
         };
-        self.claims.has(fact, arguments) || self.taken.iter().rev().any(adds)
+        let takes = |(action, _): &(&Action, Frame)| {
+            let mut updates = action.updates.iter();
+            updates.any(|update| {
+                PROTOCOL.symbols[update.symbol].name == fact && update.value != Term::Bool(true)
+            })
+        };
+        match taken.iter().rposition(takes) {
+            Some(last) => taken[last + 1..].iter().any(adds),
+            None => self.claims.has(fact, arguments) || taken.iter().rev().any(adds),
+        }
     }
 
-    /// Whether the formula is true for all nodes as these variables.
+    /// Whether the formula is true for all members as these variables.
     fn holds(&self, formula: &Formula, free: &[Variable], frame: &mut Frame) -> bool {
         let Some((variable, rest)) = free.split_first() else {
             return self.value(&formula.term, frame) == Some(Value::Bool(true));
         };
         variable.sort == Sort::Node
-            && self.claims.replica.members().into_iter().all(|node| {
-                frame.variables.push((*variable, node.into()));
-                let holds = self.holds(formula, rest, frame);
-                frame.variables.pop();
-                holds
-            })
+            && self
+                .groups
+                .iter()
+                .flat_map(|group| group.members.all())
+                .all(|node| {
+                    frame.variables.push((*variable, node.into()));
+                    let holds = self.holds(formula, rest, frame);
+                    frame.variables.pop();
+                    holds
+                })
     }
 
     fn value(&self, term: &Term, frame: &Frame) -> Option<Value> {
@@ -213,8 +240,8 @@ impl<'a> Evaluator<'a> {
                 let (left, right) = (self.value(&sides[0], frame)?, self.value(&sides[1], frame)?);
                 Some(Value::Bool(match (operator, left, right) {
                     (Operator::In(_), Value::Entry(entry), Value::Entry(last)) => self.is_in(entry, last)?,
-                    (Operator::In(_), Value::Node(node), Value::Quorum(members)) => {
-                        members.map(Some).contains(&node)
+                    (Operator::In(_), Value::Node(node), Value::Quorum(_, members)) => {
+                        node.is_some() && members.contains(&node)
                     }
                     (Operator::AtMost(_), ..) => left <= right,
                     _ => left == right,
@@ -232,7 +259,9 @@ impl<'a> Evaluator<'a> {
                     .collect::<Option<_>>()?;
                 match symbol.kind {
                     Kind::Given => self.given(symbol.name, &arguments),
-                    Kind::Fact => self.knows(symbol.name, &arguments).then_some(Value::Bool(true)),
+                    Kind::Local | Kind::Fact => self
+                        .knows_after(&self.taken[..frame.taken], symbol.name, &arguments)
+                        .then_some(Value::Bool(true)),
                     Kind::Own | Kind::Ghost => None,
                 }
             }
@@ -249,11 +278,36 @@ impl<'a> Evaluator<'a> {
             ("child", [Value::Entry(parent), Value::Entry(child)]) => {
                 Value::Bool(parent.index.next() == child.index && self.is_in(*parent, *child)?)
             }
-            ("common", [Value::Quorum(one), Value::Quorum(other)]) => {
-                (*one.iter().find(|node| other.contains(node))?).into()
+            ("common", [Value::Quorum(_, one), Value::Quorum(_, other)]) => {
+                Value::Node(*one.iter().find(|node| node.is_some() && other.contains(node))?)
+            }
+            ("group", [Value::Quorum(group, _)]) => (*group).into(),
+            ("group", [Value::Entry(entry)]) => Value::Bool(self.in_force(*entry)?.entry == *entry),
+            ("in_force", [Value::Entry(group), Value::Entry(log)]) => {
+                Value::Bool(self.in_force(*log)?.entry == *group)
+            }
+            ("before", [Value::Entry(group)]) => self.before(*group)?.entry.into(),
+            ("overlaps", [Value::Entry(group)]) => {
+                Value::Bool(self.in_force(*group)?.overlaps(self.before(*group)?))
             }
             _ => return None,
         })
+    }
+
+    /// The known groups in the log that ends with `last`, the latest first.
+    fn groups_in(&self, last: EntryId) -> impl Iterator<Item = Group> {
+        let latest_first = self.groups.iter().rev().copied();
+        latest_first.filter(move |group| self.is_in(group.entry, last) == Some(true))
+    }
+
+    pub(super) fn in_force(&self, last: EntryId) -> Option<Group> {
+        self.groups_in(last).next()
+    }
+
+    /// The root is before itself.
+    fn before(&self, group: EntryId) -> Option<Group> {
+        self.groups_in(group)
+            .find(|each| each.entry != group || group == EntryId::ZERO)
     }
 
     /// Whether the log that ends with `last` has `entry`.
@@ -272,75 +326,4 @@ impl<'a> Evaluator<'a> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::View;
-    use super::*;
-    use katakv_core::{Config, Index, Limits, MemLog, MemStore, Recovery, recover};
-
-    const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
-
-    /// Otherwise the proof would be about something else than what is evaluated.
-    #[test]
-    fn the_axioms_are_true_of_logs_epochs_rounds_and_majorities() {
-        let log = |epochs: &[u64]| {
-            let mut log = EpochHistory::default();
-            (1..)
-                .zip(epochs)
-                .for_each(|(index, epoch)| log.append(EntryId::new(Epoch(*epoch), Index(index))));
-            log
-        };
-        let logs = [log(&[1, 1, 1, 3]), log(&[1, 2, 2]), log(&[4])];
-        let entries = logs
-            .iter()
-            .flat_map(|log| (0..5).map(|index| super::super::view::entry_at(log, Index(index))));
-        let entries = Vec::from_iter(entries.map(Value::from));
-        let values = |sort| match sort {
-            Sort::Round => [(0, 0), (1, 1), (1, 2), (2, 1)]
-                .map(|(epoch, number)| Value::Round(Epoch(epoch), number))
-                .into(),
-            Sort::Entry => entries.clone(),
-            Sort::Epoch => Vec::from_iter((0..4).map(|epoch| Epoch(epoch).into())),
-            _ => {
-                Vec::from_iter((0..3).map(|first| Value::Quorum([MEMBERS[first], MEMBERS[(first + 1) % 3]])))
-            }
-        };
-        let config = Config::new(MEMBERS[0], MEMBERS, Limits::default());
-        let node = recover(
-            config,
-            [],
-            MemLog::default(),
-            MemStore::default(),
-            &mut Vec::new(),
-        )
-        .expect("the disk is empty");
-        let view = View::of(&node, &Recovery::new(MemLog::default(), false));
-        let evaluator = Evaluator::new(Claims::new(&view, None), logs.iter().collect());
-        for axiom in &PROTOCOL.axioms {
-            let mut all = vec![Vec::new()];
-            for variable in &axiom.free {
-                let longer = |known: &Vec<_>| {
-                    Vec::from_iter(
-                        values(variable.sort)
-                            .into_iter()
-                            .map(|value| [&known[..], &[(*variable, value)]].concat()),
-                    )
-                };
-                all = all.iter().flat_map(longer).collect();
-            }
-            for variables in all {
-                let frame = Frame {
-                    variables,
-                    ..Frame::default()
-                };
-                let value = evaluator.value(&axiom.term, &frame);
-                assert_eq!(
-                    value,
-                    Some(Value::Bool(true)),
-                    "{} for {:?}",
-                    axiom.text,
-                    frame.variables
-                );
-            }
-        }
-    }
-}
+mod tests;

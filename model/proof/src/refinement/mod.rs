@@ -13,14 +13,21 @@
 //! |---|---|
 //! | `view.rs` | a replica, as the protocol has it |
 //! | `claims.rs` | what a replica and the message that it gets claim |
+//! | `groups.rs` | what a quorum is |
 //! | `evaluate.rs` | the formulas of the protocol on these values |
 //! | `actions.rs` | which actions a step is |
-//! | `replies.rs` | the same for its replies to clients |
+//! | `disk.rs`, `replies.rs` | the same for its records and lives, and for its replies to clients |
+//! | `outside.rs` | the steps that the proof does not cover |
 
 mod actions;
 mod claims;
+mod disk;
 mod evaluate;
+mod groups;
+mod outside;
 mod replies;
+#[cfg(test)]
+mod tests;
 mod view;
 
 pub use view::{Cause, View};
@@ -30,7 +37,7 @@ use katakv_core::Effect;
 /// The name of the property that every step refines the protocol.
 pub const NAME: &str = "steps refine the proved protocol";
 
-/// Checks the step from `before` to `after`. Returns the names of its actions.
+/// Checks the step from `before` to `after`. Returns the names of its actions: none, if the proof does not cover it.
 ///
 /// # Errors
 /// How it leaves the protocol: a sentence without its full stop.
@@ -40,15 +47,36 @@ pub fn check(
     after: &View,
     effects: &[Effect],
 ) -> Result<Vec<&'static str>, String> {
-    // So old an epoch history no longer says where the log is in the tree.
-    if before.has_forgotten || after.has_forgotten {
-        return Ok(Vec::new());
-    }
-    let taken = actions::Step::new(before, cause, after, effects).follow();
-    taken.map_err(|how| format!("{} {how}", before.id))
+    judge(before, cause, after, effects).unwrap_or(Ok(Vec::new()))
 }
 
-/// The names of all actions.
+/// The actions of a step, or how it leaves the protocol. `None` if the proof does not cover it: it must not count as refined.
+pub type Judged = Option<Result<Vec<&'static str>, String>>;
+
+/// As [`check`], for a caller that counts.
+pub fn judge(before: &View, cause: Cause<'_>, after: &View, effects: &[Effect]) -> Judged {
+    if outside::has_no_action(before, cause, after, effects) {
+        return None;
+    }
+    match actions::Step::new(before, cause, after, effects).follow() {
+        Ok(_) if outside::trusts_a_vote(before, cause) => None,
+        taken => Some(taken.map_err(|how| format!("{} {how}", before.id))),
+    }
+}
+
+/// The same for a replica that loses its disk, and is rebuilt.
+pub fn judge_rebuild(before: &View, after: &View, effects: &[Effect]) -> Judged {
+    let cause = Cause {
+        input: None,
+        synced: &[],
+    };
+    let taken = actions::Step::new(before, cause, after, effects).rebuild();
+    Some(taken.map_err(|how| format!("{} {how}", before.id)))
+}
+
+/// The names of all actions of replicas.
 pub fn actions() -> impl Iterator<Item = &'static str> {
-    super::PROTOCOL.actions.iter().map(|action| action.name)
+    let all = super::PROTOCOL.actions.iter();
+    all.filter(|action| !action.is_of_client)
+        .map(|action| action.name)
 }

@@ -1,8 +1,11 @@
 //! What clients are told, as facts and actions of the protocol.
 
-use super::actions::{Followed, Step};
+use super::actions::{Followed, Step, ensure};
 use super::evaluate::Value;
-use katakv_core::{AckLevel, Effect, EntryId, Fate, Index, Input, Reply, Request, RequestBody, RequestId};
+use super::view::has;
+use katakv_core::{
+    AckLevel, Effect, EntryId, Fate, Index, Input, LostRange, Reply, Request, RequestBody, RequestId,
+};
 
 impl<'a> Step<'a> {
     fn requests(&self) -> &'a [Request] {
@@ -48,7 +51,12 @@ impl<'a> Step<'a> {
             let does = format_args!("answers “{reply}”");
             let commit = Value::from(self.after.entry(self.after.commit));
             match (reply, body) {
-                (Reply::Written { .. }, _) if self.is_at_level_leader(request, body) => {}
+                (Reply::Written { at, .. }, _) if self.is_at_level_leader(request, body) => {
+                    ensure(
+                        has(&self.after.log, *at),
+                        "acknowledges a write that is not in its log",
+                    )?;
+                }
                 (
                     Reply::Value { at, .. } | Reply::Page { at, .. },
                     Some(RequestBody::Read { seen, .. } | RequestBody::Scan { seen, .. }),
@@ -56,9 +64,7 @@ impl<'a> Step<'a> {
                     self.node.take("read", &[(*seen).into(), (*at).into()])?;
                 }
                 (Reply::Value { at, .. }, _) => self.answer(request, *at)?,
-                (Reply::Lost(range), _) => self
-                    .node
-                    .take("lose", &[EntryId::new(range.epoch, range.last).into(), commit])?,
+                (Reply::Lost(range), _) => self.lose(*range)?,
                 (
                     Reply::Fate {
                         at,
@@ -85,7 +91,21 @@ impl<'a> Step<'a> {
         Ok(())
     }
 
-    /// Such a write promises nothing that the protocol has.
+    /// Each entry of the range is lost. A client chooses its length, so three entries stand for all. The committed entries of an
+    /// epoch are one run: if the range meets that, it does so where it is nearest to the end of the run. And if any entry of
+    /// the range may follow the commit, the last one may.
+    fn lose(&mut self, LostRange { epoch, first, last }: LostRange) -> Followed {
+        let commit = self.after.entry(self.after.commit);
+        let end = self.after.log.last_of_epoch(epoch).unwrap_or(first);
+        let nearest = end.min(commit.index).max(first).min(last);
+        let lose = |index| {
+            self.node
+                .take("lose", &[EntryId::new(epoch, index).into(), commit.into()])
+        };
+        [first, nearest, last].into_iter().try_for_each(lose)
+    }
+
+    /// Such a write need not be committed.
     fn is_at_level_leader(&self, request: RequestId, body: Option<&RequestBody>) -> bool {
         match body {
             Some(
@@ -108,10 +128,19 @@ impl<'a> Step<'a> {
         let waited: Option<&(RequestId, u64, Index)> = reads.find(|(each, ..)| *each == request);
         let (_, round, index) = waited.ok_or("answers a linearizable read that has waited for no round")?;
         let round = self.before.round(*round);
-        let quorum = self.quorum("confirmed", &[round], |step| step.node.take("confirm", &[round]))?;
+        let group = self.after.group;
+        let quorum = self.quorum(group, "confirmed", &[round], |step| {
+            step.node.take("confirm", &[round])
+        })?;
         self.node.take(
             "answer",
-            &[round, self.before.entry(*index).into(), at.into(), quorum],
+            &[
+                round,
+                self.before.entry(*index).into(),
+                at.into(),
+                quorum,
+                group.entry.into(),
+            ],
         )
     }
 }

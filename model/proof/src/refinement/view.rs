@@ -1,9 +1,10 @@
 //! A replica, as the protocol has it.
 
 use super::evaluate::Value;
+use super::groups::Group;
 use katakv_core::{
-    AckLevel, EntryId, Epoch, EpochHistory, Index, Input, Log, MemLog, Message, Node, NodeId, REPLICAS,
-    Record, Recovery, RequestId, Role, Store,
+    AckLevel, Entry, EntryId, Epoch, EpochHistory, HardState, Index, Input, Log, MemLog, Members, Membership,
+    Message, Node, NodeId, Payload, Record, Recovery, RequestId, Role, Store,
 };
 
 /// What happens to a replica.
@@ -19,8 +20,13 @@ pub struct Cause<'a> {
 #[derive(Clone, Debug)]
 pub struct View {
     pub(super) id: NodeId,
-    pub(super) peers: [NodeId; REPLICAS - 1],
     pub(super) epoch: Epoch,
+    pub(super) vote: Option<NodeId>,
+    pub(super) membership: Membership,
+    /// The group in force.
+    pub(super) group: Group,
+    /// Of a learner: the entries after its commit that name a life, each with the id.
+    pub(super) promotions: Vec<(EntryId, u64)>,
     pub(super) log: EpochHistory,
     pub(super) has_forgotten: bool,
     pub(super) commit: Index,
@@ -28,20 +34,23 @@ pub struct View {
     /// Who has voted for it, if it campaigns.
     pub(super) votes: Option<Vec<NodeId>>,
     pub(super) leadership: Option<Leadership>,
-    /// To whom a vote is held.
-    pub(super) favours: Option<NodeId>,
+    /// The votes that are held: for whom, and for which log if they name one.
+    pub(super) favours: Vec<(NodeId, Option<EntryId>)>,
     /// The highest acknowledgement that is held.
     pub(super) held: Option<Index>,
-    pub(super) disk_epoch: Epoch,
-    pub(super) disk_vote: Option<NodeId>,
+    pub(super) disk: HardState,
     pub(super) disk_log: EpochHistory,
+    /// The entries on its disk that name a life, while the disk has another membership than the memory.
+    pub(super) disk_promotions: Vec<(EntryId, u64)>,
+    /// Its disk is that of a learner, and yet it would restart as a voter.
+    pub(super) is_promoted_by_store: bool,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Leadership {
-    pub(super) matched: [Index; REPLICAS - 1],
+    /// Each follower, how far it has the log, and the last round that it has confirmed.
+    pub(super) followers: Vec<(NodeId, Index, u64)>,
     pub(super) round: u64,
-    pub(super) confirmed: [u64; REPLICAS - 1],
     /// The linearizable reads that wait, with their round and their read index.
     pub(super) reads: Vec<(RequestId, u64, Index)>,
     /// The writes that wait for no other disk.
@@ -58,54 +67,109 @@ pub(super) fn has(log: &EpochHistory, entry: EntryId) -> bool {
     log.epoch_at(entry.index) == Some(entry.epoch)
 }
 
+/// Those that name a life, each with its id.
+pub(super) fn promotions(entries: &[Entry]) -> impl Iterator<Item = (EntryId, u64)> {
+    entries.iter().filter_map(|entry| match entry.payload {
+        Payload::Promote { rebuild_id } => Some((entry.id, rebuild_id)),
+        _ => None,
+    })
+}
+
+/// If the message is a vote: for whom, and for which log if it names one.
+pub(super) fn vote((to, message): (NodeId, &Message)) -> Option<(NodeId, Option<EntryId>)> {
+    match message {
+        Message::Vote { .. } => Some((to, None)),
+        Message::VoteFor { last, .. } => Some((to, Some(*last))),
+        _ => None,
+    }
+}
+
+/// The group in force. To search a log at each step would take too long, so only that of a candidate is searched. A leader
+/// claims its group, and each of its steps has to justify that.
+fn group<S>(node: &Node<MemLog, S>, log: &EpochHistory) -> Group {
+    let of = |group: &katakv_core::Group| Group {
+        entry: entry_at(log, group.at),
+        members: group.members,
+    };
+    // The empty log of a dismissed replica begins with a group that is none of its entries.
+    let found = match node.role() {
+        Role::Candidate { .. } => node.log().all().iter().rev().find_map(Group::of).or_else(|| {
+            let base = node.log().epoch_history(node.log().compacted().index);
+            base.group()
+                .filter(|group| group.at <= base.last().index)
+                .map(|group| of(group))
+        }),
+        _ => node.group().filter(|group| group.at <= log.last().index).map(of),
+    };
+    let [first, second] = node.config().peers;
+    found.unwrap_or_else(|| Group {
+        entry: EntryId::ZERO,
+        members: Members::new([node.id(), first, second]),
+    })
+}
+
 impl View {
     /// Of a replica whose synced records are `disk`.
     pub fn of<S: Store>(node: &Node<MemLog, S>, disk: &Recovery<MemLog>) -> View {
-        let whole = |log: &MemLog| log.epoch_history(log.last().index);
+        let whole = |log: &MemLog| log.epoch_history(log.last().index).with_group(None);
         let (on_disk, disk_log) = disk.state();
-        let (mut votes, mut leadership, mut favours, mut held) = (None, None, None, None);
+        let (mut votes, mut leadership, mut held) = (None, None, None);
         match node.role() {
             Role::Candidate { votes: given } => votes = Some(given.clone()),
             Role::Leader(kept) => {
                 let (reads, writes) = (kept.reads.waiting.iter(), kept.pending.iter());
                 let at_level_leader = writes.filter(|write| write.level == AckLevel::Leader);
+                let follower = |peer| {
+                    node.follower(peer)
+                        .map(|(progress, round)| (peer, progress.matched, round))
+                };
                 leadership = Some(Leadership {
-                    matched: kept.progress.each_ref().map(|progress| progress.matched),
+                    followers: node.peers().filter_map(follower).collect(),
                     round: kept.reads.round,
-                    confirmed: kept.reads.confirmed_rounds,
                     reads: reads.map(|read| (read.request, read.round, read.index)).collect(),
                     at_level_leader: at_level_leader.map(|write| write.request).collect(),
                 });
             }
             Role::Follower { .. } | Role::PreCandidate { .. } => {}
         }
-        for (to, message) in node.held_messages() {
-            match message {
-                Message::Vote { .. } | Message::VoteFor { .. } => favours = Some(to),
-                Message::Appended { matched, .. } => held = held.max(Some(*matched)),
-                _ => {}
+        for (_, message) in node.held_messages() {
+            if let Message::Appended { matched, .. } = message {
+                held = held.max(Some(*matched));
             }
         }
+        let (log, membership, entries) = (whole(node.log()), node.membership(), node.log().all());
+        let awaited = match membership.is_voter() {
+            true => &[],
+            false => &entries[entries.partition_point(|entry| entry.id.index <= node.commit())..],
+        };
+        let disk_promotions = match on_disk.membership == membership {
+            true => Vec::new(),
+            false => promotions(disk_log.all()).collect(),
+        };
+        let is_applied = |&(entry, rebuild_id): &(EntryId, u64)| {
+            on_disk.membership == Membership::Learner { rebuild_id } && entry.index <= node.applied().index
+        };
         View {
             id: node.id(),
-            peers: node.config().peers,
             epoch: node.epoch(),
-            log: whole(node.log()),
+            vote: node.hard().vote,
+            membership,
+            group: group(node, &log),
+            promotions: promotions(awaited).collect(),
+            log,
             has_forgotten: node.log().has_forgotten(EntryId::ZERO),
             commit: node.commit(),
             applied: node.applied(),
             votes,
             leadership,
-            favours,
+            favours: node.held_messages().filter_map(vote).collect(),
             held,
-            disk_epoch: on_disk.epoch,
-            disk_vote: on_disk.vote,
+            is_promoted_by_store: node.config().limits.recall_attempts == 0
+                && disk_promotions.iter().any(is_applied),
+            disk_promotions,
+            disk: on_disk,
             disk_log: whole(disk_log),
         }
-    }
-
-    pub(super) fn members(&self) -> [NodeId; REPLICAS] {
-        [self.id, self.peers[0], self.peers[1]]
     }
 
     pub(super) fn entry(&self, index: Index) -> EntryId {
@@ -125,7 +189,13 @@ impl View {
             "log" => self.log.last().into(),
             "campaigns" => Value::Bool(self.votes.is_some()),
             "leads" => Value::Bool(leadership.is_some()),
-            "favours" => Value::Node(self.favours),
+            "favours" => Value::Node(self.favours.last().map(|(candidate, _)| *candidate)),
+            "learns" => Value::Bool(!self.membership.is_voter()),
+            "known" => self
+                .votes
+                .as_ref()
+                .map_or(EntryId::ZERO, |_| self.entry(self.commit))
+                .into(),
             "commit" => {
                 let commit = leadership.map(|_| self.entry(self.commit));
                 commit
@@ -134,8 +204,9 @@ impl View {
                     .into()
             }
             "round" => self.round(leadership.map_or(0, |leadership| leadership.round)),
-            "disk_epoch" => self.disk_epoch.into(),
-            "disk_vote" => Value::Node(self.disk_vote),
+            "disk_epoch" => self.disk.epoch.into(),
+            "disk_learns" => Value::Bool(!self.disk.membership.is_voter()),
+            "disk_vote" => Value::Node(self.disk.vote),
             "disk_log" => self.disk_log.last().into(),
             _ => unreachable!("a replica has no {name}"),
         }

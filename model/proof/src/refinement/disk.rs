@@ -1,0 +1,204 @@
+//! The records of a step, its crash, and the lives of the replica, as actions of the protocol.
+
+use super::actions::{Followed, Step, ensure};
+use super::claims::{Synced, continued};
+use super::evaluate::Value;
+use super::view::{has, promotions};
+use katakv_core::{Base, Effect, EntryId, EpochHistory, HardState, Input, Membership, Message, Record};
+
+/// The log after a record. `None` if the record does not fit.
+fn log_after(log: &EpochHistory, record: &Record) -> Option<EpochHistory> {
+    match (&record.tail, &record.base) {
+        (Some(tail), _) => continued(log, tail.after, tail.entries.iter().map(|entry| entry.id)),
+        (None, Some(Base::Installed(snapshot))) => Some(snapshot.epoch_history.clone().with_group(None)),
+        (None, Some(Base::Compacted(_)) | None) => Some(log.clone()),
+    }
+}
+
+/// Whether it is the record of a dismissal. The log in memory stays until that is synced.
+fn dismisses(record: &Record) -> bool {
+    matches!(&record.base, Some(Base::Installed(snapshot))
+        if snapshot.last() == EntryId::ZERO && snapshot.epoch_history.group().is_some())
+}
+
+/// The first of `known` that is in `log`, and has the id of this life.
+fn promotion(
+    known: impl Iterator<Item = (EntryId, u64)>,
+    log: &EpochHistory,
+    life: Membership,
+) -> Result<EntryId, &'static str> {
+    let own =
+        known.filter(|&(entry, rebuild_id)| life == Membership::Rebuilt { rebuild_id } && has(log, entry));
+    own.map(|(entry, _)| entry)
+        .min()
+        .ok_or("becomes a voter, and no entry has the id of its life")
+}
+
+impl Step<'_> {
+    pub(super) fn sync(&mut self) -> Followed {
+        let (mut log, mut hard) = (self.before.disk_log.clone(), self.before.disk);
+        for record in self.cause.synced {
+            let (old, new) = (hard, record.hard.unwrap_or(hard));
+            let longer = log_after(&log, record).ok_or("syncs a record that does not fit its disk")?;
+            hard = new;
+            if new.epoch != old.epoch {
+                self.node.take("sync_epoch", &[new.epoch.into()])?;
+            }
+            if dismisses(record) {
+                self.node
+                    .take("forget", &[new.epoch.into(), Value::Node(new.vote)])?;
+                log = longer;
+                continue;
+            }
+            if longer != log {
+                self.node.claims.record = Some(Synced::Log(new.epoch, longer.last()));
+                // A later record of this step may take either end away again.
+                self.node.passing = vec![std::mem::replace(&mut log, longer.clone()), longer];
+                self.node.take("sync_log", &[log.last().into()])?;
+            }
+            match (old.membership.is_voter(), new.membership.is_voter()) {
+                (true, false) => self.node.take("sync_resign", &[])?,
+                (false, true) => self.sync_promotion(new, &log)?,
+                _ => {}
+            }
+            if self.own("disk_vote") != Value::Node(new.vote) {
+                self.node.take("sync_vote", &[Value::Node(new.vote)])?;
+            }
+        }
+        ensure(
+            log == self.after.disk_log,
+            "has another log on its disk than its records say",
+        )
+    }
+
+    fn sync_promotion(&mut self, hard: HardState, log: &EpochHistory) -> Followed {
+        let tails = self.cause.synced.iter().flat_map(|record| &record.tail);
+        let known = self.before.disk_promotions.iter().copied();
+        let entry = promotion(
+            known.chain(tails.flat_map(|tail| promotions(&tail.entries))),
+            log,
+            hard.membership,
+        )?;
+        let leader = hard.vote.filter(|_| self.own("disk_vote") == Value::Node(None));
+        self.node.claims.record = Some(Synced::Promotion(hard.epoch, entry, leader));
+        self.node.claims.promotion = Some(entry);
+        self.node
+            .take("sync_promote", &[entry.into(), Value::Node(hard.vote)])
+    }
+
+    /// Whether the step removes its log.
+    pub(super) fn is_dismissed(&self) -> bool {
+        self.cause.synced.iter().any(dismisses)
+    }
+
+    pub(super) fn restart(&mut self) -> Followed {
+        self.stop()?;
+        self.node.take("restart", &[])?;
+        ensure(
+            self.after.log == self.after.disk_log,
+            "restarts with another log than its disk has",
+        )
+    }
+
+    /// Its disk is lost, and it starts with a new one.
+    pub(super) fn rebuild(mut self) -> Result<Vec<&'static str>, String> {
+        self.stop()?;
+        self.node
+            .take("forget", &[self.after.epoch.into(), Value::Node(None)])?;
+        self.has_new_id()?;
+        self.finish()
+    }
+
+    /// Otherwise an entry with that id would not be `fresh`. That no older id comes again is a property of its own.
+    fn has_new_id(&self) -> Followed {
+        let is_new = matches!(self.after.membership, Membership::Learner { rebuild_id }
+            if ![self.after.membership, Membership::Rebuilt { rebuild_id }].contains(&self.before.membership));
+        ensure(is_new, "forgets its log, and begins no life with a new id")
+    }
+
+    /// The records in flight lead from the disk to the memory. So a record claims what the memory did.
+    pub(super) fn persist(&self) -> Followed {
+        let (before, after) = (self.before, self.after);
+        let (mut epoch, mut vote, mut membership) = (before.epoch, before.vote, before.membership);
+        let mut log = Some(
+            if self.is_dismissed() {
+                &after.disk_log
+            } else {
+                &before.log
+            }
+            .clone(),
+        );
+        for effect in self.effects {
+            let Effect::Persist(record) = effect else { continue };
+            if let Some(hard) = record.hard {
+                HardState {
+                    epoch,
+                    vote,
+                    membership,
+                } = hard;
+            }
+            if let Some(Base::Compacted(base)) = &record.base {
+                self.keeps_group(base)?;
+            }
+            match dismisses(record) {
+                true => self.has_new_id()?,
+                false => log = log.and_then(|log| log_after(&log, record)),
+            }
+        }
+        ensure(epoch == after.epoch, "persists another epoch than it is in")?;
+        ensure(vote == after.vote, "persists another vote than it has")?;
+        ensure(
+            membership == after.membership,
+            "persists another life than it is in",
+        )?;
+        ensure(
+            log.as_ref() == Some(&after.log),
+            "persists another log than it has",
+        )
+    }
+
+    /// What replaces the entry of the group in force has that group.
+    pub(super) fn keeps_group(&self, base: &EpochHistory) -> Followed {
+        let (entry, members) = (self.after.group.entry, self.after.group.members);
+        let is_kept = base
+            .group()
+            .is_some_and(|kept| (kept.at, kept.members) == (entry.index, members));
+        ensure(
+            entry == EntryId::ZERO || !has(base, entry) || is_kept,
+            "drops the entry of its group, and the group with it",
+        )
+    }
+
+    pub(super) fn change_life(&mut self) -> Followed {
+        let (before, after) = (self.before, self.after);
+        if before.membership == after.membership {
+            return Ok(());
+        }
+        if !after.membership.is_voter() {
+            self.stop()?;
+            return self.node.take("resign", &[]);
+        }
+        let is_same_life = matches!(before.membership, Membership::Learner { rebuild_id }
+            if after.membership == Membership::Rebuilt { rebuild_id });
+        ensure(is_same_life, "becomes a voter of another life")?;
+        let received = match self.cause.input {
+            Some(Input::Receive {
+                message: Message::Append { entries, .. },
+                ..
+            }) => &entries[..],
+            _ => &[],
+        };
+        let known = before.promotions.iter().copied().chain(promotions(received));
+        let entry = promotion(known, &after.log, after.membership)?;
+        self.node.claims.promotion = Some(entry);
+        self.node.take("promote", &[entry.into()])?;
+        if after.vote.is_some() && (before.epoch, before.vote) == (after.epoch, after.vote) {
+            return Ok(());
+        }
+        self.claim(
+            "spends its vote",
+            "led",
+            &[after.epoch.into(), Value::Node(after.vote)],
+        )
+    }
+}
