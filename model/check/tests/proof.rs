@@ -79,7 +79,11 @@ fn the_code_takes_every_action() {
 
 #[test]
 fn moves_and_lost_disks_are_refined_and_a_disk_that_goes_back_is_not() {
-    for (scope, is_refined) in [("move-joint", true), ("rebuild-twice", true), ("restored", false)] {
+    for (scope, is_refined) in [
+        ("move-joint", true),
+        ("rebuild-damage", true),
+        ("restored", false),
+    ] {
         let report = check::run(
             scopes::find(scope).unwrap(),
             SearchOptions::with_threads(1),

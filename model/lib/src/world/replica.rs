@@ -4,6 +4,7 @@ use crate::process::panic_guard::guard_panic;
 use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
 use crate::world::losses::{Loss, StoreAfterCrash};
+use crate::world::nodes::MEMBERS;
 use crate::world::protocol::Protocol;
 use katakv_core::{
     Base, Config, Effect, EntryId, Epoch, Input, MemLog, MemStore, Membership, Message, Node, NodeId,
@@ -166,7 +167,14 @@ impl Replica {
     }
 
     pub(crate) fn view(&self) -> View {
-        View::of(&self.node, self.disk.synced())
+        let view = View::of(&self.node, self.disk.synced());
+        let has_only_joined =
+            !MEMBERS.contains(&self.node.id()) && self.past.lives.len() == 1 && self.past.loss == 0;
+        if has_only_joined {
+            view.in_first_life()
+        } else {
+            view
+        }
     }
 
     /// The actions of the proved protocol that its step to `after` is. The proof has no disk that goes back unnoticed.

@@ -1,7 +1,7 @@
 //! The steps of the code that the proof does not cover. They are told by what happens, never by a check that fails.
 
 use super::view::{Cause, View};
-use katakv_core::{Effect, Input, Membership, Message};
+use katakv_core::{Effect, Input, Message};
 
 /// The protocol has no action for this step.
 pub(super) fn has_no_action(before: &View, cause: Cause<'_>, after: &View, effects: &[Effect]) -> bool {
@@ -34,6 +34,6 @@ fn counts_by_its_store(before: &View, cause: Cause<'_>, after: &View, effects: &
 /// claims is only assumed.
 pub(super) fn trusts_a_vote(before: &View, cause: Cause<'_>) -> bool {
     before.votes.is_some()
-        && before.membership != Membership::Original
+        && !before.is_first_life
         && matches!(cause.input, Some(Input::Receive { message: Message::Vote { epoch }, .. }) if *epoch == before.epoch)
 }

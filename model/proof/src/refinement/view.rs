@@ -23,6 +23,7 @@ pub struct View {
     pub(super) epoch: Epoch,
     pub(super) vote: Option<NodeId>,
     pub(super) membership: Membership,
+    pub(super) is_first_life: bool,
     /// The group in force.
     pub(super) group: Group,
     /// Of a learner: the entries after its commit that name a life, each with the id.
@@ -154,6 +155,7 @@ impl View {
             epoch: node.epoch(),
             vote: node.hard().vote,
             membership,
+            is_first_life: membership == Membership::Original,
             group: group(node, &log),
             promotions: promotions(awaited).collect(),
             log,
@@ -169,6 +171,15 @@ impl View {
             disk_promotions,
             disk: on_disk,
             disk_log: whole(disk_log),
+        }
+    }
+
+    /// Of a newcomer that has never held the partition before. It looks like a rebuilt replica, so only an observer can tell.
+    #[doc(hidden)]
+    pub fn in_first_life(self) -> View {
+        View {
+            is_first_life: true,
+            ..self
         }
     }
 
