@@ -1,3 +1,4 @@
+use super::queries::is_member;
 use super::steps::StepProperty;
 use crate::system::step::Step;
 use crate::world::state::State;
@@ -63,6 +64,12 @@ pub(crate) fn lacks_promise(state: &State, node: NodeId, hard: HardState, log: &
         let lacks_vote = epoch == hard.epoch && voted && hard.vote.is_none();
         let lacks_entry =
             log.epoch_at(durable.index) != Some(durable.epoch) && log.last().epoch <= durable.epoch;
-        epoch > hard.epoch || lacks_vote || lacks_entry
+        // Where members change, a replica is promoted without some who know of a later campaign of its earlier life. That
+        // campaign elects nobody (`specs/rebuild.md`), and nor does that of a node which has left.
+        let is_void = || {
+            state.newcomer.is_some()
+                && (state.replica(node).is_promoted_anew() || !is_member(state, peer.node().id()))
+        };
+        ((epoch > hard.epoch || lacks_vote) && !is_void()) || lacks_entry
     })
 }

@@ -39,6 +39,8 @@ struct Past {
     lives: Vec<u64>,
     /// The number of the last loss that it has suffered, among those of all replicas.
     loss: u64,
+    /// Whether its disk has gone back since its last life began.
+    has_gone_back: bool,
     /// Only kept where disks go back.
     has_crashed: bool,
     names_votes: bool,
@@ -147,6 +149,12 @@ impl Replica {
         &self.past.lives
     }
 
+    /// Whether it was promoted in a life that began after its last loss.
+    pub(crate) fn is_promoted_anew(&self) -> bool {
+        matches!(self.node.membership(), Membership::Rebuilt { rebuild_id }
+            if !self.past.has_gone_back && self.past.lives.last() == Some(&rebuild_id))
+    }
+
     /// Whether it has ever crashed, in a scope where disks go back.
     pub(crate) fn has_crashed(&self) -> bool {
         self.past.has_crashed
@@ -246,6 +254,7 @@ impl Replica {
                 || effects.iter().any(empties)
             {
                 self.past.lives.push(rebuild_id);
+                self.past.has_gone_back = false;
             }
         }
     }
@@ -311,6 +320,7 @@ impl Replica {
             self.flushed = MemStore::default();
         }
         self.past.loss = rebuild_id;
+        self.past.has_gone_back = matches!(loss, Loss::Latest(_));
         let start_id = self.node.start_id().map(|start_id| start_id + 100 * rebuild_id);
         self.restart(rules, found, self.flushed.clone(), start_id, effects);
     }
