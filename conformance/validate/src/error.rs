@@ -1,6 +1,6 @@
 //! What can be wrong with a recorded event.
 
-use crate::properties::BrokenProperty;
+use crate::property_list::BrokenProperty;
 use katakv_common::wire::limits::LimitError;
 use katakv_core::{RecoverError, Timer, Violation};
 use katakv_node::event_log::EventLogError;

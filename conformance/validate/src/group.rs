@@ -7,7 +7,8 @@ use super::error::EventError;
 use super::properties::client_replies::Asked;
 use super::properties::{Before, PropertyChecks, StepTaken};
 use super::replica::restart::{KeptPromises, Restart};
-use super::replica::{ModelNode, RecordedNode, ReplayedReplica};
+use super::replica::{RecordedNode, ReplayedReplica};
+use super::replicas::Replicas;
 use katakv_core::{
     EntryId, Input, Log, Members, Membership, Message, NodeId, RequestBody, RequestId, StoreData,
 };
@@ -32,41 +33,6 @@ pub struct Group {
     pub transitions: TransitionCounts,
     /// How many snapshots replicas have installed.
     pub snapshots: usize,
-}
-
-/// The running replicas.
-#[derive(Default)]
-pub struct Replicas {
-    replicas: ByNode<Option<ReplayedReplica>>,
-    /// Those who may have done more than is recorded, until they restart.
-    pub incomplete: ByNode<bool>,
-    /// Those whose disk may be an earlier copy, until they find out.
-    pub restored: ByNode<bool>,
-}
-
-impl Replicas {
-    pub fn get(&self, id: NodeId) -> Option<&ReplayedReplica> {
-        self.replicas[id].as_ref()
-    }
-
-    pub fn nodes(&self) -> impl Iterator<Item = &ModelNode> {
-        self.replicas.values().flatten().map(|replica| &replica.node)
-    }
-
-    /// On how many voters' disks the entry is.
-    pub fn copies(&self, at: EntryId) -> usize {
-        self.replicas
-            .iter()
-            .filter(|(id, _)| self.has_copy(*id, at))
-            .count()
-    }
-
-    /// An incomplete replica counts, since it may have it, and one whose disk has gone back, since it may have had it.
-    pub fn has_copy(&self, id: NodeId, at: EntryId) -> bool {
-        let has_it =
-            |replica: &ReplayedReplica| replica.node.membership().is_voter() && replica.has_durably(at);
-        self.incomplete[id] || self.restored[id] || self.get(id).is_some_and(has_it)
-    }
 }
 
 const NOT_RESTARTED: EventError = EventError::OutOfPlace("a replica that has not restarted yet");

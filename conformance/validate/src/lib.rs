@@ -8,8 +8,8 @@
 //! | `recording` | reads the event logs, and keeps which messages were sent |
 //! | `node` | replays the events of one node |
 //! | `replica` | one replica: each input goes through `step`, and each effect must follow, once |
-//! | `group` | the replicas of a partition; `by_node` has a value for each |
-//! | `properties` | the model's properties, checked over the group after each step |
+//! | `group`, `replicas` | the replicas of a partition; `by_node` has a value for each |
+//! | `properties`, `property_list` | the model's properties, checked over the group after each step |
 //! | `coverage` | which edges of the model the recorded steps have visited |
 //! | `excerpt` | the steps that have led to an event |
 //! | `error`, `report` | what is wrong with an event; what a valid recording has shown |
@@ -29,8 +29,10 @@ pub mod excerpt;
 mod group;
 mod node;
 mod properties;
+mod property_list;
 mod recording;
 mod replica;
+mod replicas;
 mod report;
 
 pub use error::EventError;

@@ -1,9 +1,9 @@
 //! Replies to clients.
 
-use super::list::{BrokenProperty, CheckCounts, Property};
 use super::{MAJORITY, PropertyChecks, StepTaken};
-use crate::group::Replicas;
+use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use crate::replica::ReplayedReplica;
+use crate::replicas::Replicas;
 use katakv_core::{AckLevel, Effect, EntryId, Fate, Index, Log, REPLICAS, Reply, RequestBody};
 
 /// What a client has asked, as far as the reply can be checked.

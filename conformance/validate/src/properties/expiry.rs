@@ -1,7 +1,7 @@
 //! Expiry of keys with a TTL.
 
-use super::list::{BrokenProperty, CheckCounts, Property};
 use super::{StepTaken, is_leader};
+use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use katakv_core::{Entry, Index, Log, Payload};
 
 /// A leader appends the next expiry only after it has applied the one before.

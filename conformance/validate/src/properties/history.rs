@@ -1,6 +1,6 @@
 //! The committed history of a partition, and what a second implementation makes of its entries.
 
-use super::list::{BrokenProperty, CheckCounts, Property};
+use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use crate::replica::ModelNode;
 use katakv_core::{
     Entry, EntryId, Epoch, EpochHistory, Index, LOG_TIME_AHEAD_MAX_MS, Log, Outcome, Payload, Store,

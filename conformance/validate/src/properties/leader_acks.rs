@@ -1,10 +1,10 @@
 //! Writes that a leader has acknowledged at level `leader`: their number is bounded, and none is forgotten.
 
 use super::MAJORITY;
-use super::list::{BrokenProperty, CheckCounts, Property};
 use crate::by_node::ByNode;
-use crate::group::Replicas;
+use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use crate::replica::ModelNode;
+use crate::replicas::Replicas;
 use katakv_core::{EntryId, Log, NodeId, Store};
 use std::collections::VecDeque;
 

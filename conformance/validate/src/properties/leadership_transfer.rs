@@ -1,7 +1,7 @@
 //! Leadership transfers.
 
 use super::StepTaken;
-use super::list::{BrokenProperty, CheckCounts, Property};
+use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use katakv_core::{Effect, Entry, Log, Message, NodeId, Payload, Role};
 
 pub fn check(step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {

@@ -5,7 +5,6 @@
 //!
 //! | file | what it checks |
 //! |---|---|
-//! | `list` | the names, and which properties a recording cannot show |
 //! | this one | elections, logs, refusals |
 //! | `history` | the committed entries, and what a second implementation makes of them |
 //! | `client_replies` | replies to clients |
@@ -18,16 +17,16 @@ mod expiry;
 mod history;
 mod leader_acks;
 mod leadership_transfer;
-pub mod list;
 mod moves;
 mod real_time_order;
 mod rebuilt;
 
-pub use list::{BrokenProperty, NOT_CHECKED, PROPERTIES, Property};
+pub use crate::property_list::{BrokenProperty, NOT_CHECKED, PROPERTIES, Property};
 
 use super::by_node::ByNode;
-use super::group::Replicas;
 use super::replica::ModelNode;
+use super::replicas::Replicas;
+use crate::property_list::CheckCounts;
 use client_replies::Asked;
 use history::History;
 use katakv_core::{
@@ -37,7 +36,6 @@ use katakv_core::{
 use katakv_model_proof::refinement::Judged;
 use katakv_node::event_log::Checksum;
 use leader_acks::LeaderAcks;
-use list::CheckCounts;
 use real_time_order::RealTimeOrder;
 use rebuilt::Rebuilding;
 use std::collections::{BTreeMap, HashMap};

@@ -1,7 +1,7 @@
 //! Partitions whose members change.
 
-use super::list::{BrokenProperty, Property};
 use super::{PropertyChecks, StepTaken, is_leader};
+use crate::property_list::{BrokenProperty, Property};
 use katakv_core::{Base, Effect, EntryId, Log, Members, Message, NodeId};
 
 impl PropertyChecks {

@@ -9,8 +9,8 @@
 //! A node that has received a message from a gap may be replayed later than it really acted. Operations that
 //! begin there are not checked until the node is in a later epoch than any leader so far.
 
-use super::list::{BrokenProperty, CheckCounts, Property};
 use crate::by_node::ByNode;
+use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use katakv_core::{Epoch, Index, NodeId};
 
 #[derive(Default)]

@@ -2,8 +2,8 @@
 //! that the check does not depend on what the replica says about itself.
 
 use super::StepTaken;
-use super::list::{BrokenProperty, CheckCounts, Property};
 use crate::by_node::ByNode;
+use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use crate::replica::ModelNode;
 use katakv_core::{Effect, Index, Log, Membership, Message, NodeId, Payload, Role};
 use std::collections::BTreeSet;

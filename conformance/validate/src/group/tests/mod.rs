@@ -8,6 +8,7 @@ mod restarts;
 mod steps;
 
 use super::*;
+use crate::replica::ModelNode;
 use katakv_core::{
     Condition, Config, Entry, Epoch, HardState, IdempotentWrite, Index, Limits, MemLog, MemStore, Membership,
     Message, Op, Payload, REPLICAS, Record, Recovery, Sound, Timer, Transaction, WriteId, step,
