@@ -62,8 +62,8 @@ fn leaves_unasked(step: &Step<'_>) -> bool {
     };
     let own = step.before.replica(to).node();
     let committed = nodes(step.before).filter_map(MemNode::committed_group);
-    // Perhaps only the sender knew that its group is committed.
-    let forgotten = (step.before.ledger.has_lost_disk(from)).then_some((at.index, *members));
+    // Perhaps only the sender knew that its group is committed, and has restarted since.
+    let forgotten = (step.before.replica(from).node().commit() < at.index).then_some((at.index, *members));
     let last = (committed.map(|group| (group.at, group.members)).chain(forgotten)).max_by_key(|(at, _)| *at);
     let is_member = last.is_none_or(|(at, members)| members.counts(to) && own.log().last().index >= at);
     step.becomes_learner() && is_member
