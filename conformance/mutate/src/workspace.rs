@@ -80,19 +80,25 @@ impl Workspace {
         for path in files(&copy)?.keys().filter(|path| !sources.contains_key(*path)) {
             fs::remove_file(copy.join(path))?;
         }
+        let mut wrong = Vec::new();
         for (path, mut content) in sources {
             let mut unchanged_since = Some(fs::metadata(root.join(&path))?.modified()?).filter(|_| is_seeded);
             if path.extension().is_some_and(|extension| extension == "rs")
                 && let Some(changed) = change(&path, str::from_utf8(&content)?)?
             {
                 (content, unchanged_since) = (changed.into_bytes(), None);
+                wrong.push(path.clone());
             }
+            // Cargo does not compile a test again for its package's program, so it would start the sound one. `src` comes first.
+            let tests = path.ancestors().find(|folder| folder.ends_with("tests"));
+            let is_wrong = |src: PathBuf| wrong.iter().any(|file| file.starts_with(&src));
+            let is_stale = tests.is_some_and(|tests| is_wrong(tests.with_file_name("src")));
             // Cargo rebuilds what has a new modification time.
             let path = copy.join(path);
-            if fs::read(&path).ok().as_ref() != Some(&content) {
+            if is_stale || fs::read(&path).ok().as_ref() != Some(&content) {
                 fs::create_dir_all(path.parent().context("a file is in a directory")?)?;
                 fs::write(&path, content)?;
-                if let Some(time) = unchanged_since {
+                if let Some(time) = unchanged_since.filter(|_| !is_stale) {
                     File::open(&path)?.set_modified(time)?;
                 }
             }

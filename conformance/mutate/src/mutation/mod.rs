@@ -16,7 +16,16 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
-use suite::Suite;
+use suite::{Reach, Suite};
+
+/// Which tests look, and for how many seconds those of a package look for one mistake. Every mistake gets the likely tests before
+/// any gets all of them.
+const ROUNDS: [(Reach, u64); 4] = [
+    (Reach::Own, 1),
+    (Reach::Namesakes, 4),
+    (Reach::Namesakes, 40),
+    (Reach::All, u64::MAX),
+];
 
 /// A mistake as `cargo mutants --list --json` prints it.
 #[derive(Debug, Deserialize)]
@@ -83,7 +92,7 @@ pub struct Mutation {
     pub folders: BTreeMap<String, Score>,
     /// Those that no test notices.
     pub survivors: Vec<String>,
-    /// Those that no test had noticed when the time was up.
+    /// Those that no test has noticed within the budget, and that some test has not looked for.
     pub undecided: Vec<String>,
     /// How many do not compile, or cannot be made active in a running program.
     pub not_tried: usize,
@@ -135,57 +144,63 @@ pub fn run(
         ..Mutation::default()
     };
     let deadline = budget.map(|budget| Instant::now() + budget);
-    let mut undecided = BTreeSet::new();
-    // The nearer a test is to the code, the quicker it is. So each package gets only what those below it have missed.
+    let mut suites = Vec::new();
     for tester in packages::bottom_up(workspace.path())? {
-        let open: Vec<&str> = (mistakes.iter())
-            .filter(|mistake| tester.has(&mistake.package))
-            .map(|mistake| mistake.name.as_str())
-            .collect();
-        let verdicts = look_for(&open, &tester, &programs, each, deadline)?;
-        let with = |wanted| {
-            open.iter()
-                .zip(&verdicts)
-                .filter(move |(_, verdict)| **verdict == wanted)
-        };
-        undecided.extend(with(None).map(|(name, _)| name.to_string()));
-        let noticed: BTreeSet<String> = with(Some(true)).map(|(name, _)| name.to_string()).collect();
-        for mistake in mistakes.extract_if(.., |mistake| noticed.contains(&mistake.name)) {
-            result.add(&mistake, true);
+        let own = programs.iter().filter(|program| program.folder == tester.folder);
+        let own = Vec::from_iter(own.map(|program| program.path.clone()));
+        if !own.is_empty() {
+            suites.push((Suite::new(tester.folder.clone(), &own, deadline)?, tester));
+        }
+    }
+    for (reach, seconds) in ROUNDS {
+        // The nearer a test is to the code, the quicker it is. So each package gets only what those below it have missed.
+        for (suite, tester) in &mut suites {
+            let noticed = look_for(
+                &mistakes,
+                tester,
+                suite,
+                reach,
+                each.min(Duration::from_secs(seconds)),
+            )?;
+            for mistake in mistakes.extract_if(.., |mistake| noticed.contains(&mistake.name)) {
+                result.add(&mistake, true);
+            }
         }
     }
     for mistake in mistakes {
-        match undecided.contains(&mistake.name) {
-            true => result.undecided.push(mistake.name),
-            false => result.add(&mistake, false),
+        let mut testers = suites.iter().filter(|(_, tester)| tester.has(&mistake.package));
+        match budget.is_none() || testers.all(|(suite, _)| suite.has_missed(&mistake.name)) {
+            true => result.add(&mistake, false),
+            false => result.undecided.push(mistake.name),
         }
     }
     result.seconds = started.elapsed().as_secs_f64();
     Ok(result)
 }
 
-/// Whether the tests of `tester` notice each of `mistakes`. `None` where the time has run out.
+/// The names of the `mistakes` that the tests of `tester` notice in one round.
 fn look_for(
-    mistakes: &[&str],
+    mistakes: &[Mistake],
     tester: &Package,
-    programs: &[TestProgram],
+    suite: &mut Suite,
+    reach: Reach,
     each: Duration,
-    deadline: Option<Instant>,
-) -> anyhow::Result<Vec<Option<bool>>> {
-    let own = programs.iter().filter(|program| program.folder == tester.folder);
-    let own: Vec<PathBuf> = own.map(|program| program.path.clone()).collect();
-    if mistakes.is_empty() || own.is_empty() {
-        return Ok(vec![Some(false); mistakes.len()]);
+) -> anyhow::Result<BTreeSet<String>> {
+    let open = mistakes.iter().filter(|mistake| match reach {
+        Reach::Own => tester.name == mistake.package,
+        _ => tester.has(&mistake.package),
+    });
+    let open = Vec::from_iter(open.map(|mistake| mistake.name.as_str()));
+    if open.is_empty() || suite.is_late() {
+        return Ok(BTreeSet::new());
     }
-    note(format_args!(
-        "{} looks for {} mistakes",
-        tester.name,
-        mistakes.len()
-    ));
-    match Suite::new(tester.folder.clone(), &own, deadline)? {
-        Some(suite) => suite.run_all(mistakes, each),
-        None => Ok(vec![None; mistakes.len()]),
-    }
+    note(format_args!("{} looks for {} mistakes", tester.name, open.len()));
+    suite.widen(reach, &open)?;
+    let noticed = open
+        .iter()
+        .zip(suite.run_all(&open, each)?)
+        .filter(|(_, is_noticed)| *is_noticed);
+    Ok(noticed.map(|(name, _)| name.to_string()).collect())
 }
 
 fn list(package: Option<&str>, select: &[String]) -> anyhow::Result<Vec<Mistake>> {
@@ -253,6 +268,10 @@ fn build(
             "the tests do not compile:\n{}",
             errors[0].text
         );
+        note(format_args!(
+            "building again, without {} that do not compile",
+            broken.len()
+        ));
         mistakes.retain(|mistake| !broken.contains(&mistake.name));
     }
 }

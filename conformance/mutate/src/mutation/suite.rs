@@ -10,6 +10,7 @@ use katakv_model_proof::threads;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -20,16 +21,22 @@ const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// A program with more tests than this has generated them. They run in groups.
 const TESTS_MAX: usize = 500;
 
+#[derive(Default)]
 pub struct Suite {
-    /// No test begins later.
+    /// No test runs later.
     deadline: Option<Instant>,
     /// Where they run.
     directory: PathBuf,
+    /// Those that have not run yet.
+    waiting: Vec<Test>,
     tests: Vec<Test>,
+    /// The mistakes in the functions that a test calls which fails by itself.
+    in_doubt: BTreeSet<String>,
     /// How many tests have a word in their names.
     words: BTreeMap<String, usize>,
 }
 
+#[derive(Default)]
 struct Test {
     program: PathBuf,
     /// One, or those of a group.
@@ -40,6 +47,18 @@ struct Test {
     reaches: BTreeSet<String>,
     /// Of its name.
     words: BTreeSet<String>,
+    /// The mistakes with which it has passed.
+    missed: Mutex<BTreeSet<String>>,
+}
+
+/// Which tests take part. Many more would spend the budget before the first mistake is tried.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Reach {
+    /// The unit tests of the mistake's own package.
+    Own,
+    /// Those whose program or module is named like a part of the mistake's path.
+    Namesakes,
+    All,
 }
 
 /// The words of a name, in the singular.
@@ -51,6 +70,28 @@ fn words(name: &str) -> BTreeSet<String> {
 }
 
 impl Test {
+    fn has_missed(&self, mistake: &str) -> bool {
+        self.missed.lock().is_ok_and(|missed| missed.contains(mistake))
+    }
+
+    /// `paths` has the words of the mistakes' files.
+    fn is_within(&self, reach: Reach, paths: &BTreeSet<String>) -> bool {
+        let program = self.program.file_name().unwrap_or_default().to_string_lossy();
+        // Cargo adds a hash, and names the unit tests after their crate.
+        let program = program.split('-').next().unwrap_or_default();
+        let is_unit = program.starts_with("katakv");
+        let is_namesake = |name| {
+            words(name)
+                .iter()
+                .any(|word| !word.is_empty() && paths.contains(word))
+        };
+        match reach {
+            Reach::Own => is_unit,
+            Reach::Namesakes => is_namesake(self.module()) || !is_unit && is_namesake(program),
+            Reach::All => true,
+        }
+    }
+
     fn module(&self) -> &str {
         self.names[0].rsplit_once("::").map_or("", |(module, _)| module)
     }
@@ -64,14 +105,9 @@ impl Test {
 }
 
 impl Suite {
-    /// All tests of `programs`, without those that fail by themselves: some read the source, and it is not as it should
-    /// be. `None` if the time is up before each has run.
-    pub fn new(
-        directory: PathBuf,
-        programs: &[PathBuf],
-        deadline: Option<Instant>,
-    ) -> anyhow::Result<Option<Suite>> {
-        let mut found = Vec::new();
+    /// All tests of `programs`. None has run yet.
+    pub fn new(directory: PathBuf, programs: &[PathBuf], deadline: Option<Instant>) -> anyhow::Result<Suite> {
+        let mut waiting = Vec::new();
         for program in programs {
             let output = Command::new(program)
                 .args(["--list", "--format=terse"])
@@ -81,71 +117,101 @@ impl Suite {
             let names = names.lines().filter_map(|line| line.strip_suffix(": test"));
             let names: Vec<String> = names.map(String::from).collect();
             let group = if names.len() > TESTS_MAX { TESTS_MAX } else { 1 };
-            found.extend(names.chunks(group).map(|names| (program.clone(), names.to_vec())));
+            waiting.extend(names.chunks(group).map(|names| Test {
+                program: program.clone(),
+                names: names.to_vec(),
+                words: words(&names[0]),
+                ..Test::default()
+            }));
         }
-        note(format_args!("running {} tests without a mistake", found.len()));
-        let notes = tempfile::tempdir()?;
-        let mut suite = Suite {
+        Ok(Suite {
             deadline,
             directory,
-            tests: Vec::new(),
-            words: BTreeMap::new(),
-        };
-        let tests = side_by_side(&found, "tests", |place, (program, names)| {
-            if suite.is_late() {
-                return Ok(None);
-            }
-            let name = &names[0];
-            let reached = notes.path().join(place.to_string());
-            let mut command = suite.command(program, names);
-            command.env(REACHED, &reached);
-            let began = Instant::now();
-            let passes = passes(&mut command, Path::new("/dev/null"), TEST_TIMEOUT)?;
-            let test = || Test {
-                program: program.clone(),
-                names: names.clone(),
-                takes: began.elapsed(),
-                // Without the file, it has reached nothing.
-                reaches: fs::read_to_string(&reached)
-                    .unwrap_or_default()
-                    .lines()
-                    .map(String::from)
-                    .collect(),
-                words: words(name),
-            };
-            if !passes {
-                note(format_args!("left out, since it fails by itself: {name}"));
-            }
-            Ok(passes.then(test))
-        })?;
-        if suite.is_late() {
-            return Ok(None);
-        }
-        suite.tests = tests.into_iter().flatten().collect();
-        for word in suite.tests.iter().flat_map(|test| &test.words) {
-            *suite.words.entry(word.clone()).or_default() += 1;
-        }
-        ensure!(
-            found.is_empty() || !suite.tests.is_empty(),
-            "every test fails by itself"
-        );
-        Ok(Some(suite))
+            waiting,
+            ..Suite::default()
+        })
     }
 
-    fn is_late(&self) -> bool {
+    /// Runs more tests without a mistake. It leaves out those that fail by themselves: some read the source, and it is not as
+    /// it should be.
+    pub fn widen(&mut self, reach: Reach, mistakes: &[&str]) -> anyhow::Result<()> {
+        let files = mistakes.iter().filter_map(|mistake| mistake.split(':').next());
+        let paths = files.flat_map(words).collect();
+        let new = Vec::from_iter(self.waiting.extract_if(.., |test| test.is_within(reach, &paths)));
+        if new.is_empty() {
+            return Ok(());
+        }
+        note(format_args!("running {} tests without a mistake", new.len()));
+        let results = side_by_side(&new, "tests", |_, test| {
+            let (reached, began) = (tempfile::NamedTempFile::new()?, Instant::now());
+            let mut command = self.command(&test.program, &test.names);
+            let passes = self.passes(command.env(REACHED, reached.path()), TEST_TIMEOUT)?;
+            Ok((passes, began.elapsed(), fs::read_to_string(&reached)?))
+        })?;
+        for (test, (passes, takes, reached)) in new.into_iter().zip(results) {
+            let reaches = reached.lines().map(String::from).collect();
+            match passes {
+                None => self.waiting.push(test),
+                Some(true) => {
+                    for word in &test.words {
+                        *self.words.entry(word.clone()).or_default() += 1;
+                    }
+                    self.tests.push(Test {
+                        takes,
+                        reaches,
+                        ..test
+                    });
+                }
+                Some(false) => {
+                    note(format_args!(
+                        "left out, since it fails by itself: {}",
+                        test.names[0]
+                    ));
+                    self.in_doubt.extend(reaches);
+                }
+            }
+        }
+        ensure!(
+            !self.waiting.is_empty() || !self.tests.is_empty(),
+            "every test fails by itself"
+        );
+        Ok(())
+    }
+
+    /// `None` if the time is up before that is known.
+    fn passes(&self, command: &mut Command, timeout: Duration) -> anyhow::Result<Option<bool>> {
+        if self.is_late() {
+            return Ok(None);
+        }
+        let left = self
+            .deadline
+            .map_or(timeout, |deadline| deadline - Instant::now());
+        // A test that is killed leaves its files.
+        let files = tempfile::tempdir()?;
+        let passes = passes(
+            command.env("TMPDIR", files.path()),
+            Path::new("/dev/null"),
+            timeout.min(left),
+        )?;
+        Ok((passes || !self.is_late()).then_some(passes))
+    }
+
+    /// Whether every test that could notice `mistake` has passed with it.
+    pub fn has_missed(&self, mistake: &str) -> bool {
+        let is_done = |test: &&Test| test.has_missed(mistake);
+        self.waiting.is_empty()
+            && !self.in_doubt.contains(mistake)
+            && self.tests_for(mistake).iter().all(is_done)
+    }
+
+    pub fn is_late(&self) -> bool {
         self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
     /// Returns for each of `mistakes` whether a test notices it. Without the mistake, the tests that look for
-    /// it take up to `time`. `None` if the time is up before.
-    pub fn run_all(&self, mistakes: &[&str], time: Duration) -> anyhow::Result<Vec<Option<bool>>> {
-        side_by_side(mistakes, "mistakes", |_, mistake| {
-            let verdict = self.notices(mistake, time)?;
-            if verdict == Some(false) {
-                note(format_args!("not noticed here: {mistake}"));
-            }
-            Ok(verdict)
-        })
+    /// it take up to `time`, with those that have looked before.
+    pub fn run_all(&self, mistakes: &[&str], time: Duration) -> anyhow::Result<Vec<bool>> {
+        side_by_side(mistakes, "mistakes", |_, mistake| self.notices(mistake, time))
     }
 
     /// The tests that look for a mistake. Those of one module are alike: what one of them does not notice, the next one
@@ -173,11 +239,16 @@ impl Suite {
         tests.into_iter().map(|(_, test)| test).collect()
     }
 
-    fn notices(&self, mistake: &str, time: Duration) -> anyhow::Result<Option<bool>> {
+    fn notices(&self, mistake: &str, time: Duration) -> anyhow::Result<bool> {
         // The first batch takes half a second, and each of the others as long as all before it.
         let mut batches: BTreeMap<(u32, &Path), Vec<&Test>> = BTreeMap::new();
         let mut takes = Duration::ZERO;
-        for test in self.tests_for(mistake) {
+        let (done, left): (Vec<&Test>, _) = self
+            .tests_for(mistake)
+            .into_iter()
+            .partition(|test| test.has_missed(mistake));
+        let time = time.saturating_sub(done.iter().map(|test| test.takes).sum());
+        for test in left {
             // Quicker ones may still fit.
             if takes + test.takes > time && !batches.is_empty() {
                 continue;
@@ -188,20 +259,24 @@ impl Suite {
                 .map_or(0, |log| log + 1);
             batches.entry((number, &test.program)).or_default().push(test);
         }
-        for ((_, program), tests) in batches {
-            if self.is_late() {
-                return Ok(None);
-            }
+        for ((_, program), tests) in &batches {
             let mut command = self.command(program, tests.iter().flat_map(|test| &test.names));
             command.env(ACTIVE, mistake);
             // Others run at the same time, and a mistake may make a test slow without letting it hang.
             let takes: Duration = tests.iter().map(|test| test.takes).sum();
             let timeout = takes * 3 + Duration::from_secs(10);
-            if !passes(&mut command, Path::new("/dev/null"), timeout)? {
-                return Ok(Some(true));
+            match self.passes(&mut command, timeout)? {
+                Some(true) => {}
+                ended => return Ok(ended.is_some()),
+            }
+            for mut missed in tests.iter().flat_map(|test| test.missed.lock()) {
+                missed.insert(mistake.to_owned());
             }
         }
-        Ok(Some(false))
+        if !batches.is_empty() {
+            note(format_args!("not noticed so far: {mistake}"));
+        }
+        Ok(false)
     }
 
     fn command<'a>(&self, program: &Path, tests: impl IntoIterator<Item = &'a String>) -> Command {
@@ -229,4 +304,70 @@ fn side_by_side<I: Sync, T: Send>(
     });
     progress.clear();
     results.into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MISTAKES: [&str; 3] = ["src/redis.rs:1", "src/redis.rs:2", "src/redis.rs:3"];
+
+    /// Its program is the shell, so the name of each test is that of a script.
+    fn suite(dir: &Path, scripts: &[(&str, &str)]) -> Suite {
+        let test = |(name, script): &(&str, &str)| {
+            let reach = format!(
+                "reach() {{ echo src/redis.rs:$1 >> ${{{REACHED}:-/dev/null}}; [ \"${ACTIVE}\" != src/redis.rs:1 ]; }}"
+            );
+            fs::write(dir.join(name), format!("{reach}\n{script}")).unwrap();
+            let (program, names) = ("sh".into(), vec![name.to_string()]);
+            Test {
+                program,
+                names,
+                ..Test::default()
+            }
+        };
+        let (directory, waiting) = (dir.to_owned(), scripts.iter().map(test).collect());
+        Suite {
+            directory,
+            waiting,
+            ..Suite::default()
+        }
+    }
+
+    #[test]
+    fn a_mistake_is_missed_only_when_every_test_that_reaches_it_has_passed() {
+        let dir = tempfile::tempdir().unwrap();
+        let scripts = [
+            ("redis::near", "reach 1; reach 2"),
+            ("far", "reach 2"),
+            ("broken", "reach 3; false"),
+        ];
+        let mut suite = suite(dir.path(), &scripts);
+        for (reach, noticed, missed) in [
+            (Reach::Own, false, false),
+            (Reach::Namesakes, true, false),
+            (Reach::All, true, true),
+        ] {
+            suite.widen(reach, &MISTAKES).unwrap();
+            assert!(!suite.has_missed(MISTAKES[1]));
+            assert_eq!(
+                suite.run_all(&MISTAKES, TEST_TIMEOUT).unwrap(),
+                [noticed, false, false]
+            );
+            assert_eq!(
+                MISTAKES.map(|mistake| suite.has_missed(mistake)),
+                [false, missed, false]
+            );
+        }
+    }
+
+    #[test]
+    fn a_test_that_the_budget_ends_has_neither_noticed_nor_missed() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut suite = suite(dir.path(), &[("slow", "reach 1 || sleep 9")]);
+        suite.widen(Reach::All, &MISTAKES).unwrap();
+        suite.deadline = Some(Instant::now() + Duration::from_millis(50));
+        assert_eq!(suite.run_all(&MISTAKES[..1], TEST_TIMEOUT).unwrap(), [false]);
+        assert!(!suite.has_missed(MISTAKES[0]));
+    }
 }
