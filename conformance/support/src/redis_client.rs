@@ -7,6 +7,18 @@ use tokio::net::TcpStream;
 
 pub struct RedisClient<S = TcpStream>(BufReader<S>);
 
+/// The server takes no quotes in a typed line, so a command with some goes as a list of its words.
+fn request(command: &str) -> String {
+    if !command.contains('"') {
+        return format!("{command}\r\n");
+    }
+    let parts = command.split('"').enumerate();
+    let words = parts.flat_map(|(place, part)| part.split(move |sign| sign == ' ' && place % 2 == 0));
+    let words = words.filter(|word| !word.is_empty());
+    let words = Vec::from_iter(words.map(|word| format!("${}\r\n{word}\r\n", word.len())));
+    format!("*{}\r\n{}", words.len(), words.concat())
+}
+
 impl RedisClient {
     /// Connects as soon as somebody listens.
     pub async fn connect(address: SocketAddr) -> RedisClient {
@@ -26,16 +38,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> RedisClient<S> {
 
     /// Sends a command, and returns its answer.
     pub async fn ask(&mut self, command: &str) -> String {
-        self.0
-            .write_all(format!("{command}\r\n").as_bytes())
-            .await
-            .unwrap();
+        self.0.write_all(request(command).as_bytes()).await.unwrap();
         self.answer().await
     }
 
     /// Sends commands together, and returns their answers.
     pub async fn ask_together(&mut self, commands: &[String]) -> Vec<String> {
-        let lines = commands.join("\r\n") + "\r\n";
+        let lines = String::from_iter(commands.iter().map(|command| request(command)));
         self.0.write_all(lines.as_bytes()).await.unwrap();
         let mut answers = Vec::new();
         for _ in commands {
