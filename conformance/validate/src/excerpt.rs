@@ -178,3 +178,46 @@ pub fn excerpt(dir: &Path, at: Option<Place>, steps: usize) -> anyhow::Result<Tr
     let wrong = wrong.map(|wrong| format!("Event {event} of {} is wrong: {}", wrong.node, wrong.error));
     Ok(TraceSteps::of_recording(title, &members, &kept.kept, wrong))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_place_names_an_event_of_any_node_of_one_node_or_of_one_file() {
+        for (place, is_meant) in [
+            ("7", true),
+            ("8", false),
+            ("n12:7", true),
+            ("n1:7", false),
+            ("n12-02:7", true),
+            ("n12-01:7", false),
+        ] {
+            let parsed: Place = place.parse().unwrap();
+            assert_eq!(parsed.is(Path::new("run/n12-02.events"), 7), is_meant, "{place}");
+        }
+    }
+
+    #[test]
+    fn the_last_steps_of_one_partition_are_kept_until_the_event_has_passed() {
+        let (until, keeps) = ("5".parse().ok(), Some((Partition(3), 1)));
+        let mut watch = Watch {
+            until,
+            keeps,
+            ..Watch::default()
+        };
+        let step = |(event, partition)| {
+            watch.sees(Path::new("n0"), event);
+            watch.is_about(Partition(partition));
+            let is_kept = watch.counts(Partition(partition));
+            watch.has_passed(Path::new("n0"), event);
+            is_kept.then_some(event)
+        };
+        let kept = [3, 4, 4, 3, 3, PARTITIONS, 3, 4]
+            .into_iter()
+            .enumerate()
+            .filter_map(step);
+        assert_eq!(Vec::from_iter(kept), [3, 4]);
+        assert_eq!(watch.partition, Some(Partition(3)));
+    }
+}

@@ -155,3 +155,23 @@ impl History {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_goes_back_only_after_one_that_was_far_ahead() {
+        let far = LOG_TIME_AHEAD_MAX_MS;
+        for (back_ms, holds) in [(0, true), (1, false), (far, false), (far + 1, true)] {
+            let (mut history, mut checks) = (History::default(), CheckCounts::default());
+            (history.oracle, history.latest_ms) = (None, 9 * far);
+            let (id, time_ms, keys_max) = ("e1:1".parse().unwrap(), 9 * far - back_ms, 1);
+            let entry = Entry {
+                id,
+                payload: Payload::Expire { time_ms, keys_max },
+            };
+            assert_eq!(history.append(&entry, &mut checks).is_ok(), holds, "{back_ms}");
+        }
+    }
+}

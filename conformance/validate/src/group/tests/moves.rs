@@ -126,3 +126,58 @@ fn the_old_group_commits_without_the_new_one() {
         "{error}"
     );
 }
+
+/// A node that was added begins without its partitions when it has lost its disk. A founder never does.
+#[test]
+fn only_a_partition_that_came_later_may_be_missing_after_a_restart() {
+    let founder = Disk::new(1, &[1, 1], 2);
+    let learner = founder.clone().with(Membership::Learner { rebuild_id: 7 });
+    let empty = Disk::new(0, &[], 0);
+    for (disk, is_added, may_be_missing) in [
+        (&founder, false, false),
+        (&empty, false, false),
+        (&learner, false, true),
+        (&empty, true, true),
+    ] {
+        let mut group = Group::default();
+        match is_added {
+            true => group.add(&disk.recorded(0)).unwrap(),
+            false => drop(group.restart(&disk.recorded(0), false).unwrap()),
+        }
+        group.process_ended(NodeId(0), false);
+        assert_eq!(
+            group.all_done(NodeId(0)).is_ok(),
+            may_be_missing,
+            "{:?}",
+            disk.hard
+        );
+    }
+    assert!(
+        Group::default().add(&founder.recorded(0)).is_err(),
+        "it comes with nothing"
+    );
+}
+
+#[test]
+fn a_node_that_never_had_the_partition_has_no_copy_even_if_its_disk_has_gone_back() {
+    let mut group = started([&Disk::new(1, &[1, 1], 2); REPLICAS]);
+    group.process_ended(NodeId(3), true);
+    assert!(!group.replicas.has_copy(NodeId(3), id("e1:2")));
+}
+
+#[test]
+fn two_lives_begin_with_the_same_id() {
+    let learner = |rebuild_id| Disk::new(1, &[1, 1], 2).with(Membership::Learner { rebuild_id });
+    let mut group = started([&learner(7); REPLICAS]);
+    for (rebuild_id, expected) in [(8, None), (8, None), (9, None), (8, Some(LifeIdsUnique))] {
+        assert_eq!(
+            broken(
+                &mut group,
+                learner(rebuild_id).replayed(0),
+                &Input::Synced(0),
+                &[]
+            ),
+            expected
+        );
+    }
+}
