@@ -58,3 +58,35 @@ impl Clock {
         own_ms.wrapping_sub(agreed_ms).cast_signed()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn each_node_has_one_vote_and_its_last_answer_counts() {
+        const DAY_MS: i64 = 86_400_000;
+        let clock = Clock::default();
+        let days = |ms: i64| (ms + DAY_MS / 2).div_euclid(DAY_MS);
+        let ahead = |ms: u64| days(ms as i64 - unix_ms() as i64);
+        tokio::time::advance(std::time::Duration::from_millis(70)).await;
+        assert_eq!(clock.steady_ms(), 70);
+        for (node, shows, earliest, latest, error) in [
+            (1, 3, 0, 3, 0),
+            (1, 3, 0, 3, 0),
+            (2, 3, 3, 3, -3),
+            (1, 0, 0, 0, 0),
+        ] {
+            clock.hear(NodeId(node), 70, unix_ms() + shows * DAY_MS as u64);
+            let now = clock.now();
+            assert_eq!(
+                [
+                    ahead(now.earliest_ms),
+                    ahead(now.latest_ms),
+                    days(clock.error_ms())
+                ],
+                [earliest, latest, error]
+            );
+        }
+    }
+}

@@ -183,3 +183,80 @@ impl Health {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::peer_connection::PeerConnection;
+    use katakv_common::wire::greeting::UPGRADES;
+    use tokio::time::advance;
+
+    const PEERS: [NodeId; 2] = [NodeId(1), NodeId(2)];
+
+    /// Its peers are connected, and have said nothing.
+    fn health() -> Health {
+        let peers = PEERS.map(|peer| Arc::new(PeerConnection::connected(peer, false)));
+        peers.iter().for_each(|peer| peer.agreed(UPGRADES));
+        let health = Health::new(Peers::from_iter(peers), Arc::default());
+        health.watch(Arc::default(), Arc::default());
+        health
+    }
+
+    impl Health {
+        /// A write begins, of the log (0) or of the store (1), and the node examines itself after `time`.
+        pub(crate) async fn hang(&self, part: usize, time: Duration) {
+            self.stopwatches.get().unwrap()[part].hang();
+            advance(time).await;
+            (0..2).for_each(|_| self.examine());
+        }
+
+        fn hears(&self, peer: NodeId, of: &Health) {
+            self.peers.get(peer).unwrap().answered(of.answer(self.question()));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_disk_that_hangs_makes_a_node_sick_and_after_ten_seconds_not_alive() {
+        for (part, is_full, seconds, ailment) in [
+            (0, false, 0, None),
+            (0, false, 9, Some(Ailment::LogHangs)),
+            (0, false, 10, Some(Ailment::LogHangs)),
+            (1, false, 9, None),
+            (1, true, 2, Some(Ailment::StoreHangs)),
+            (1, false, 10, Some(Ailment::StoreHangs)),
+        ] {
+            let health = health();
+            health.set_store_is_full(is_full);
+            health.hang(part, Duration::from_secs(seconds)).await;
+            assert_eq!(health.ailment(), ailment, "{part} for {seconds} s");
+            assert_eq!(health.log_hangs(), ailment == Some(Ailment::LogHangs));
+            assert_eq!(health.has_hung_for_long(), seconds == 10);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn nobody_is_sick_if_all_disks_hang() {
+        let (own, other) = (health(), health());
+        own.hang(0, Duration::ZERO).await;
+        other.hang(0, Duration::from_secs(20)).await;
+        PEERS.into_iter().for_each(|peer| own.hears(peer, &other));
+        own.hang(0, Duration::ZERO).await;
+        assert!(own.ailment().is_none() && !own.has_hung_for_long());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn work_is_left_only_to_a_peer_that_has_lately_said_that_it_is_fit() {
+        let (sick, fit) = (health(), health());
+        sick.hang(0, Duration::from_secs(1)).await;
+        let found = || (sick.leaves_work_to(PEERS), sick.may_have_fit_peer(&PEERS));
+        sick.hears(PEERS[0], &sick);
+        assert_eq!(sick.of(PEERS[0]), PeerHealth::Sick(Ailment::LogHangs));
+        assert_eq!(found(), (false, false));
+        sick.hears(PEERS[1], &fit);
+        assert_eq!(found(), (true, true));
+        fit.hears(PEERS[1], &fit);
+        assert!(!fit.leaves_work_to(PEERS));
+        advance(bounds::HEALTH_KNOWN_FOR).await;
+        assert_eq!(found(), (false, true));
+    }
+}

@@ -108,3 +108,37 @@ impl Upgrade {
         Upgrade::new("/dev/null".into(), Identity([0; 16]), UpgradeState::at(version))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_common::wire::greeting::FIRST;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_promise_is_known_only_when_it_is_on_the_disk_and_keeps_the_first_release_out() {
+        let (dir, first) = (tempfile::tempdir().unwrap(), UpgradeState::at(FIRST));
+        let upgrade = Upgrade::new(dir.path().to_owned(), Identity([0; 16]), first);
+        let promise = |state: UpgradeState| state.promise(SPOKEN.newest);
+        let states = || [upgrade.state(), version_file::read(dir.path()).unwrap()];
+        assert!(upgrade.change(promise).await.is_err(), "there is no log to fence");
+        assert_eq!(states(), [first; 2]);
+
+        std::fs::create_dir(dir.path().join("wal")).unwrap();
+        upgrade.change(promise).await.unwrap();
+        assert_eq!(states(), [promise(first); 2]);
+        assert!(dir.path().join("wal/wal-00000000.seg").exists());
+
+        let ends = async |version| {
+            tokio::time::timeout(ASK_PAUSE_MAX, upgrade.outgrows(version))
+                .await
+                .is_ok()
+        };
+        assert!(!ends(FIRST).await && upgrade.greeting().speaks.oldest == FIRST);
+        let adopt = upgrade.change(|state| state.adopt(SPOKEN.newest));
+        let began = tokio::time::Instant::now();
+        tokio::join!(biased; ends(FIRST), adopt).1.unwrap();
+        assert!(began.elapsed() < ASK_PAUSE_MAX, "who waits is woken");
+        assert!(ends(FIRST).await && !ends(SPOKEN.newest).await);
+        assert_eq!(upgrade.greeting().speaks.oldest, SPOKEN.newest);
+    }
+}

@@ -158,4 +158,19 @@ mod tests {
             assert_eq!(String::from_utf8(bytes).unwrap(), expected);
         }
     }
+
+    impl Answer {
+        /// In the first version of the protocol, with spaces in place of its line ends.
+        pub(crate) fn as_sent(&self) -> String {
+            let (mut parts, mut sent) = (self.parts(), Vec::new());
+            while parts.encode_next(Protocol::Resp2, &mut sent) {}
+            String::from_utf8_lossy(&sent).trim_end().replace("\r\n", " ")
+        }
+    }
+
+    #[test]
+    fn an_answer_takes_the_memory_of_all_its_parts() {
+        let list = Answer::List(vec![Answer::text("abc"), Answer::Line("de".into()), Answer::Null]);
+        assert_eq!(list.bytes(), 4 * size_of::<Answer>() + 5);
+    }
 }

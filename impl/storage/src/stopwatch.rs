@@ -33,6 +33,13 @@ impl Stopwatch {
         self.0.lock().began.get_or_insert_with(Instant::now);
     }
 
+    /// A write begins that never ends.
+    #[cfg(feature = "test-support")]
+    #[doc(hidden)]
+    pub fn hang(&self) {
+        self.start();
+    }
+
     /// It has ended. Returns how long it took.
     pub(crate) fn stop(&self) -> Duration {
         let (state, now) = (&mut *self.0.lock(), Instant::now());

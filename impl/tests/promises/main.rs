@@ -5,6 +5,7 @@
 
 mod layout;
 mod probes;
+mod processes;
 mod recover;
 mod redis;
 mod transfer;

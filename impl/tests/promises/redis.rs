@@ -6,10 +6,10 @@ use katakv::router::{ConnectionBounds, Router, RouterConfig};
 use katakv::security::SecuritySettings;
 use katakv_core::{EntryId, Epoch, Index, NodeId, Reply, RequestBody};
 use katakv_test_support::TEST_TIMEOUT;
-use katakv_test_support::fake_node::{FakeNode, Reaction};
+use katakv_test_support::fake_node::{FakeNode, Reaction, value, written};
 use katakv_test_support::nodes::{Nodes, Process};
 use katakv_test_support::redis_client::RedisClient;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::sync::Mutex;
@@ -68,7 +68,12 @@ async fn read_three(later: u64, changed: Option<usize>, missing: Option<usize>) 
             at: id(if is_first { 5 } else { later }),
         })
     });
-    let (node, redis) = (node.await, unused_address());
+    ask_through_router(&node.await, &commands).await
+}
+
+/// The answers to a pipeline.
+async fn ask_through_router(node: &FakeNode, commands: &[String]) -> Vec<String> {
+    let redis = unused_address();
     let config = RouterConfig {
         listen: vec![unused_address().into()],
         redis: Some(redis.into()),
@@ -85,7 +90,7 @@ async fn read_three(later: u64, changed: Option<usize>, missing: Option<usize>) 
     let mut client = RedisClient::connect(redis).await;
     // A new connection takes few commands at a time.
     converse(&mut client, &[("PING", "PONG"); 2]).await;
-    let answers = client.ask_together(&commands).await;
+    let answers = client.ask_together(commands).await;
     router.abort();
     answers
 }
@@ -234,5 +239,64 @@ async fn info_shows_this_process_and_whether_the_leaders_serve() {
         .await;
         nodes.kill(NodeId(1));
         nodes.kill(NodeId(2));
+    }
+}
+
+#[tokio::test]
+async fn a_scan_begins_where_the_leader_is_unless_the_connection_reads_under_its_session() {
+    for (setting, command, is_current) in [
+        ("READWRITE", "DBSIZE", true),
+        ("READWRITE", "KEYS *", true),
+        ("READWRITE", "SCAN 0", true),
+        ("READONLY", "DBSIZE", false),
+        ("READONLY", "FLUSHDB", true),
+    ] {
+        let node = FakeNode::start(0, |request, _| {
+            Reaction::Reply(match request {
+                RequestBody::Scan { seen, .. } => Reply::Page {
+                    page: Default::default(),
+                    at: *seen,
+                },
+                RequestBody::LinearizableRead { .. } => value(1, 9),
+                _ => value(1, 2),
+            })
+        })
+        .await;
+        ask_through_router(&node, &[setting, command].map(String::from)).await;
+        let scans = node.requests().into_iter().filter_map(|request| match request {
+            RequestBody::Scan { seen, .. } => Some(seen.index == Index(9)),
+            _ => None,
+        });
+        assert_eq!(
+            BTreeSet::from_iter(scans),
+            [is_current].into(),
+            "{setting}, {command}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn only_a_script_or_a_write_needs_all_that_it_has_read_to_be_of_one_moment() {
+    for (command, answer, conditions) in [
+        ("MGET {a}1 {a}2", "[v v]", None),
+        ("EVAL \"return redis.call('get', KEYS[1])\" 1 a", "v", None),
+        (
+            "EVAL \"return redis.call('mget', KEYS[1], '{a}2')\" 1 a",
+            "[v v]",
+            Some(2),
+        ),
+        ("RENAMENX {a}1 {a}2", "0", Some(2)),
+    ] {
+        let node = FakeNode::start(0, |request, _| {
+            Reaction::Reply(request.write_level().map_or(value(1, 5), |_| written(1, 6)))
+        })
+        .await;
+        assert_eq!(ask_through_router(&node, &[command.into()]).await, [answer]);
+        let last = node.requests().pop().unwrap();
+        assert_eq!(
+            last.transaction().map(|it| it.conditions.len()),
+            conditions,
+            "{command}"
+        );
     }
 }

@@ -266,3 +266,87 @@ impl KnownLayout {
         });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn address(node: u16) -> Address {
+        format!("db:{}", node + 1).parse().unwrap()
+    }
+
+    fn founded() -> KnownLayout {
+        let (addresses, placement) = ((0..3).map(address).collect(), Placement::THREE_NODES);
+        KnownLayout::new(&Nodes { addresses, placement })
+    }
+
+    /// Its list has four nodes, of which n1 is removed.
+    fn group(at: u64, replicas: [u8; REPLICAS], version: u64) -> Group {
+        let listed = |node| ListedNode {
+            address: (node != 1).then(|| address(node)),
+            redis: (node == 3).then(|| address(at as u16)),
+        };
+        let nodes = (0..4).map(listed).collect();
+        let note = katakv_codec::encode(&NodeList { version, nodes }).into();
+        let (at, members) = (Index(at), Members::new(replicas.map(NodeId)));
+        Group { at, members, note }
+    }
+
+    #[test]
+    fn only_later_and_valid_members_are_taken() {
+        let (known, partition) = (founded(), Partition(3));
+        for (at, replicas, is_taken) in [
+            (5, [0, 1, 3], true),
+            (4, [0, 1, 2], false),
+            (5, [0, 1, 2], false),
+            (6, [0, 1, 1], false),
+            (6, [0, 1, 255], false),
+            (6, [0, 1, 4], true),
+        ] {
+            let mut copy = known.now().clone();
+            known.committed(partition, &group(at, replicas, 1));
+            assert_eq!(copy.merge(&known.now()), is_taken, "{at} {replicas:?}");
+            assert_eq!(known.now().holders(partition) == replicas.map(NodeId), is_taken);
+        }
+        let layout = known.now();
+        assert!(!layout.is_as_founded(partition) && layout.is_as_founded(LISTING));
+        assert!(layout.holds(NodeId(4), partition) && !layout.holds(NodeId(2), partition));
+        assert_eq!(
+            (layout.nodes().count(), layout.placement().nodes().count()),
+            (3, 5)
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn who_waits_hears_of_new_members_and_of_a_new_list() {
+        let known = founded();
+        for (at, list) in [(5, 0), (5, 1)] {
+            let news = async {
+                known.until(|layout| layout.version() == at + list).await;
+                assert_eq!(known.now().version(), at + list);
+            };
+            let commit = async { known.committed(LISTING, &group(at, [0, 2, 3], list)) };
+            let both = async { tokio::join!(biased; news, commit) };
+            tokio::time::timeout(std::time::Duration::from_secs(1), both)
+                .await
+                .unwrap();
+        }
+    }
+
+    #[test]
+    fn a_removed_node_stays_so_and_its_id_is_not_given_again() {
+        let known = founded();
+        Partition::all().for_each(|partition| known.committed(partition, &group(5, [0, 2, 3], 2)));
+        for (at, not_later) in [(6, 1), (7, 2)] {
+            known.committed(LISTING, &group(at, [0, 2, 3], not_later));
+            assert_eq!(known.now().redis_address(NodeId(3)), Some(&address(5)));
+        }
+        let mut merged = founded().now().clone();
+        merged.merge(&known.now());
+        for mut layout in [Layout::of(&merged.to_nodes()), merged] {
+            let removed = [0, 1, 3, 4].map(|node| layout.is_removed(NodeId(node)));
+            assert_eq!(removed, [false, true, false, false]);
+            assert_eq!([2, 1, 1].map(|at| layout.imagine_node(address(at)).0), [2, 4, 4]);
+        }
+    }
+}

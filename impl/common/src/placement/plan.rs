@@ -230,4 +230,31 @@ mod tests {
         assert_eq!(*one.now(), *other.now());
         assert_eq!((one.now().moves().count(), one.now().version()), (2, 4));
     }
+
+    #[test]
+    fn a_move_is_left_to_do_or_finished_or_impossible() {
+        let layout = layout(5);
+        begin_move(&layout, 7, 0, 4);
+        for (partition, from, to, expected) in [
+            (1, 0, 3, "Ok(1)"),
+            (1, 3, 0, "Ok(0)"),
+            (1, 0, 1, "n1 holds p1 already"),
+            (1, 3, 4, "n3 does not hold p1"),
+            (1, 0, 5, "no node n5"),
+            (7, 0, 4, "Ok(1)"),
+            (7, 1, 4, "on its way"),
+            (7, 0, 3, "on its way"),
+        ] {
+            let (partition, from, to) = (Partition(partition), NodeId(from), NodeId(to));
+            let plan = Plan::to_move(&layout.now(), PlannedMove { partition, from, to });
+            let found = format!("{:?}", plan.map(|plan| plan.moves.len()));
+            assert!(found.contains(expected), "{expected}: {found}");
+        }
+    }
+
+    #[test]
+    fn balancing_moves_no_partition_twice_before_each_has_moved() {
+        let moves = Plan::to_balance(&layout(5).now()).moves;
+        assert!(Partition::all().all(|partition| moves[..10].iter().any(|one| one.partition == partition)));
+    }
 }

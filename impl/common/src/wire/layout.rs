@@ -71,3 +71,14 @@ impl LayoutChange {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_names_a_partition_that_exists() {
+        let of = |partition| LayoutChange::Undo(Partition(partition)).partition().ok();
+        assert_eq!([of(9), of(10)], [Some(Partition(9)), None]);
+    }
+}

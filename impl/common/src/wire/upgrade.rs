@@ -194,3 +194,36 @@ impl ClusterVersions {
         nodes.iter().map(one).collect::<Vec<_>>().join(", and for ")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::greeting::{FIRST, SPOKEN};
+
+    #[test]
+    fn an_upgrade_waits_for_old_and_silent_nodes_and_not_for_removed_ones() {
+        let (cluster, node, newest) = (ClusterId(1), NodeId(0), SPOKEN.newest);
+        let new = |state| Ok(NodeVersions::own(cluster, node, state, None, Default::default()));
+        let (ready, done) = (new(UpgradeState::at(FIRST)), new(UpgradeState::at(newest)));
+        let promised = new(UpgradeState::at(FIRST).promise(newest));
+        let (old, away) = (Ok(NodeVersions::silent(cluster, node)), Err("refused".to_owned()));
+        let operator = || Some(UpgradeStep::Operator(newest));
+        for (nodes, removed, step) in [
+            ([&away; 3], None, None),
+            ([&old; 3], None, Some(UpgradeStep::Done(FIRST))),
+            (
+                [&old, &ready, &away],
+                None,
+                Some(UpgradeStep::Nodes(newest, vec![NodeId(0), NodeId(2)])),
+            ),
+            ([&ready, &ready, &away], Some(NodeId(2)), operator()),
+            ([&done, &promised, &done], None, operator()),
+            ([&done, &done, &away], None, Some(UpgradeStep::Done(newest))),
+        ] {
+            let versions = ClusterVersions::of(nodes.map(Clone::clone).into(), Vec::from_iter(removed));
+            assert_eq!(versions.next_step(), step, "{versions:?}");
+        }
+        let text = ClusterVersions::of(vec![away, old], Vec::new()).describe(&[NodeId(1)]);
+        assert_eq!(text, "n1, which runs 0.1.0 (version 12)");
+    }
+}

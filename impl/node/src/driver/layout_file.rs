@@ -46,3 +46,27 @@ pub fn write(dir: &Path, initialized_under: Placement, layout: Layout) -> io::Re
     .map_err(io::Error::other)?;
     directory::replace_file(&dir.join(FILE), [COMMENT, &text].concat().as_bytes())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_damaged_or_unreadable_file_is_not_taken_for_a_missing_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let (dir, file) = (dir.path(), dir.path().join(FILE));
+        assert!(matches!(read(dir), Ok(None)));
+        let layout = Layout::of(&[std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3].into());
+        let placement = Placement::spread(5).unwrap();
+        write(dir, placement, layout.clone()).unwrap();
+        let saved = read(dir).unwrap().unwrap();
+        assert_eq!((saved.initialized_under, saved.layout), (placement, layout));
+        for damaged in [&b""[..], b"layout = 1", b"\xff"] {
+            std::fs::write(&file, damaged).unwrap();
+            assert!(matches!(read(dir), Err(OpenError::MissingPart { .. })));
+        }
+        std::fs::remove_file(&file).unwrap();
+        std::fs::create_dir(&file).unwrap();
+        assert!(!matches!(read(dir).unwrap_err(), OpenError::MissingPart { .. }));
+    }
+}

@@ -47,3 +47,31 @@ pub fn write(dir: &Path, identity: Identity, state: UpgradeState) -> Result<(), 
     let (file, text) = (dir.join(FILE), toml::to_string(&state).expect("numbers are TOML"));
     directory::replace_file(&file, [COMMENT, &text].concat().as_bytes()).map_err(WalError::io("write", &file))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_that_is_unknown_or_unreadable_is_not_taken_for_the_first() {
+        let dir = tempfile::tempdir().unwrap();
+        assert_eq!(read(dir.path()).unwrap(), UpgradeState::at(FIRST));
+        let (first, newest) = (FIRST.0, SPOKEN.newest.0);
+        for (promised, active, opens) in [
+            (newest, first, true),
+            (newest, newest, true),
+            (first, first - 1, false),
+            (newest + 1, first, false),
+            (first, newest + 1, false),
+        ] {
+            std::fs::write(
+                dir.path().join(FILE),
+                format!("promised = {promised}\nactive = {active}"),
+            )
+            .unwrap();
+            assert_eq!(read(dir.path()).is_ok(), opens, "{promised} {active}");
+        }
+        std::fs::write(dir.path().join(FILE), "").unwrap();
+        assert!(read(dir.path()).is_err());
+    }
+}

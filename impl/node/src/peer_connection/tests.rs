@@ -55,3 +55,26 @@ fn messages_to_a_peer_that_does_not_keep_up_are_dropped() {
     send(3);
     assert_eq!(connection.take_messages().len(), 3, "there is room again");
 }
+
+#[test]
+fn a_peer_gets_only_the_frames_that_its_version_knows() {
+    let layout = Layout::of(&[std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3].into());
+    let (origin, has_changed) = (katakv_core::Origin::Joining, false);
+    let introduction = Introduction { origin, has_changed };
+    for (version, expected) in [
+        (FIRST, [false; 3]),
+        (UPGRADES, [true, true, false]),
+        (FOUNDINGS, [true; 3]),
+    ] {
+        let connection = PeerConnection::connected(NodeId(1), false);
+        connection.agreed(version);
+        let has_sent = || !mem::take(&mut connection.queue.lock().frames).is_empty();
+        connection.ask(HealthQuestion { asked_ms: 0 });
+        let is_asked = has_sent();
+        connection.tell(&layout);
+        connection.introduce(&introduction);
+        let is_introduced = connection.queue.lock().introduction.is_some();
+        assert_eq!([is_asked, has_sent(), is_introduced], expected, "{version}");
+        assert_ne!(connection.cannot_introduce(), is_introduced);
+    }
+}

@@ -178,3 +178,71 @@ fn note(mut list: NodeList) -> Result<Option<Regroup>, String> {
         note => Ok(Some(Regroup::Note(note.into()))),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_common::placement::Nodes;
+
+    fn at(port: u16) -> ListedNode {
+        let address = Some(std::net::SocketAddr::from(([127, 0, 0, 1], port)).into());
+        ListedNode { address, redis: None }
+    }
+
+    fn list(running: usize, removed: usize) -> NodeList {
+        let nodes = (1..=running as u16)
+            .map(at)
+            .chain(vec![ListedNode::default(); removed])
+            .collect();
+        NodeList { version: 4, nodes }
+    }
+
+    fn outcome(wish: Result<Option<Regroup>, String>) -> String {
+        let Ok(Some(Regroup::Note(note))) = wish else {
+            return format!("{wish:?}");
+        };
+        let NodeList { version, nodes } = katakv_codec::decode(&note).unwrap();
+        assert_eq!(version, 5);
+        let running = nodes.iter().filter(|node| node.address.is_some());
+        format!("{} of {} ids", running.count(), nodes.len())
+    }
+
+    #[test]
+    fn a_node_is_listed_once_under_a_new_id_and_within_the_limits() {
+        for (list, port, expected) in [
+            (list(3, 1), 900, "4 of 5 ids"),
+            (list(3, 1), 2, "Ok(None)"),
+            (list(3, 0), 0, "with a port"),
+            (list(NODES_MAX - 1, 1), 900, " ids"),
+            (list(NODES_MAX, 0), 900, "Remove one first"),
+            (list(3, IDS_MAX - 4), 900, "4 of 255 ids"),
+            (list(3, IDS_MAX - 3), 900, "have been used"),
+        ] {
+            let found = outcome(with_node(list, at(port)));
+            assert!(found.contains(expected), "{expected}: {found}");
+        }
+        assert!(outcome(note(list(Group::NOTE_BYTES_MAX / 4, 0))).contains("too long"));
+    }
+
+    #[test]
+    fn only_a_node_that_holds_nothing_is_removed_and_the_others_keep_their_ids() {
+        let layout = KnownLayout::new(&Nodes::from([std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3]));
+        let (from, to, is_joint) = (NodeId(0), NodeId(4), false);
+        let members = layout
+            .now()
+            .members(Partition(7))
+            .with_move(Some(katakv_core::Move { from, to, is_joint }));
+        let (at, note) = (Index(2), Default::default());
+        layout.committed(Partition(7), &Group { at, members, note });
+        for (node, expected) in [
+            (2, "holds p0"),
+            (3, "4 of 6 ids"),
+            (4, "holds p7"),
+            (5, "Ok(None)"),
+            (6, "no node n6"),
+        ] {
+            let found = outcome(without_node(list(5, 1), NodeId(node), &layout.now()));
+            assert!(found.contains(expected), "{expected}: {found}");
+        }
+    }
+}

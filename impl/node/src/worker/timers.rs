@@ -157,4 +157,13 @@ mod tests {
             assert_eq!(timers.next(), Some(now + ms(150)));
         }
     }
+
+    #[test]
+    fn a_sick_node_campaigns_three_timeouts_later() {
+        let (timing, now) = (Timing::default(), Instant::now());
+        let mut timers = Timers::new(timing, (now, Duration::ZERO));
+        timers.arm(Partition(4), Timer::Election, Pace::Sick, now);
+        let usual = timers.next().unwrap() - (now + 3 * timing.election_max);
+        assert!((timing.election_min..=timing.election_max).contains(&usual));
+    }
 }

@@ -206,3 +206,53 @@ fn nodes(shards: &[Shard], own: &str) -> String {
     };
     servers(shards).into_values().map(line).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The master b and the replica d are down.
+    fn example() -> Vec<Shard> {
+        let server = |id: char| Server {
+            id: id.into(),
+            host: "h".into(),
+            port: 7,
+            is_up: "ac".contains(id),
+        };
+        let shard = |(slots, ids): (_, &str)| Shard {
+            slots,
+            servers: ids.chars().map(server).collect(),
+        };
+        [(0..5, "acd"), (5..7, "b"), (7..9, "a")].map(shard).into()
+    }
+
+    #[test]
+    fn each_server_is_listed_once_with_its_role_its_health_and_its_slots() {
+        let lines = [
+            "a h:7@0 master - 0 0 0 connected 0-4 7-8\n",
+            "b h:7@0 master,fail - 0 0 0 disconnected 5-6\n",
+            "c h:7@0 myself,slave a 0 0 0 connected\n",
+            "d h:7@0 slave,fail a 0 0 0 disconnected\n",
+        ];
+        assert_eq!(nodes(&example(), "c"), lines.concat());
+        let values = |answer: Answer| {
+            Vec::from_iter(
+                answer
+                    .as_sent()
+                    .split(' ')
+                    .filter(|word| !word.starts_with(['*', '$'])),
+            )
+            .join(" ")
+        };
+        let listed = example().into_iter().map(slots).map(values);
+        assert_eq!(
+            Vec::from_iter(listed),
+            [":0 :4 h :7 a h :7 c", ":5 :6 h :7 b", ":7 :8 h :7 a"]
+        );
+        assert_eq!(
+            values(by_master(example())).replace(" port :7 ip h endpoint h role", ""),
+            "slots :0 :4 :7 :8 nodes id a master health online id c replica health online id d replica health fail \
+             slots :5 :6 nodes id b master health fail"
+        );
+    }
+}

@@ -34,3 +34,16 @@ fn notify_address(socket: &OsStr) -> io::Result<SocketAddr> {
     }
     SocketAddr::from_pathname(socket)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn systemd_may_name_an_abstract_socket() {
+        use std::os::linux::net::SocketAddrExt;
+        let address = notify_address("@name".as_ref()).unwrap();
+        assert_eq!(address.as_abstract_name(), Some(&b"name"[..]));
+    }
+}

@@ -71,3 +71,18 @@ pub(crate) fn find(
             .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_option_names_whom_to_ask_and_is_repeated_in_advice() {
+        let given = JoinArg {
+            join: vec!["db:1".parse().unwrap()],
+        };
+        assert_eq!(given.addresses(None), Some(&given.join[..]));
+        assert_eq!(given.repeated(), " --join db:1");
+        assert_eq!(JoinArg::default().addresses(None), None);
+    }
+}

@@ -47,3 +47,26 @@ pub(crate) fn bytes<const MAX: u64>(text: &str) -> Result<u32, String> {
 pub(crate) fn mib(text: &str) -> Result<u32, String> {
     within(typed::size_in(1 << 20, text)?, 0..=u32::MAX.into())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_is_in_the_unit_of_its_option_and_within_its_range() {
+        let found = [
+            ms("1.5s"),
+            days("48h"),
+            mib("2GiB"),
+            mib("3"),
+            bytes::<1024>("1KiB"),
+            seconds::<1, 99>("1m").map(u32::from),
+        ];
+        assert_eq!(found, [1500, 2, 2048, 3, 1024, 60].map(Ok));
+        assert!(
+            [ms("50days"), days("0"), bytes::<1023>("1KiB")]
+                .iter()
+                .all(Result::is_err)
+        );
+    }
+}

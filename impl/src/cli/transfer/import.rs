@@ -103,3 +103,19 @@ fn parse(line: &str) -> Result<Record, String> {
     let record = Record::from_line(line)?;
     record.beyond_limits(unix_ms()).map_or(Ok(record), Err)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_read_in_parts_of_about_a_megabyte() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let line = format!("{{\"key\":\"k\",\"value\":\"{}\"}}\n\n", "v".repeat(400 << 10));
+        std::fs::write(&file, line.repeat(5)).unwrap();
+        let (sender, mut parts) = channel(99);
+        read(file.path(), &sender).unwrap();
+        let lengths = std::iter::from_fn(|| Some(parts.try_recv().ok()?.len()));
+        assert_eq!(Vec::from_iter(lengths), [3, 2]);
+    }
+}

@@ -146,4 +146,29 @@ mod tests {
             assert!(error.contains(why), "{line}: {error}");
         }
     }
+
+    #[test]
+    fn a_record_may_reach_each_limit() {
+        let beyond = |key, value, ms| {
+            let (key, value) = (
+                vec![0; KEY_BYTES_MAX + key].into(),
+                vec![0; VALUE_BYTES_MAX + value].into(),
+            );
+            let expires_ms = Some(7 + TTL_MS_MAX + ms);
+            Record {
+                key,
+                value,
+                expires_ms,
+            }
+            .beyond_limits(7)
+        };
+        assert_eq!(beyond(0, 0, 0), None);
+        for (found, why) in [
+            (beyond(1, 0, 0), "its key"),
+            (beyond(0, 1, 0), "its value"),
+            (beyond(0, 0, 1), "than 3660 days"),
+        ] {
+            assert!(found.unwrap().contains(why), "{why}");
+        }
+    }
 }

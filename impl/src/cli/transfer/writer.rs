@@ -108,3 +108,34 @@ async fn write(client: &Client, records: Vec<Record>) -> Result<usize, Error> {
     }
     Ok(written)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// All have expired, so no node is asked.
+    #[tokio::test]
+    async fn records_wait_only_up_to_a_number_and_a_size() {
+        for (value_bytes, count) in [(0, 10_000), ((1 << 20) - 3, 16)] {
+            let nodes = [std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3];
+            let mut writer = Writer::new(Client::with_nodes(nodes, Default::default()));
+            let (key, value, expires_ms) = ("key".into(), vec![0; value_bytes].into(), Some(1));
+            for record in vec![
+                Record {
+                    key,
+                    value,
+                    expires_ms
+                };
+                count
+            ] {
+                assert_eq!(writer.expired, 0);
+                writer.add(record).await.unwrap();
+            }
+            let summary = writer.summary();
+            assert!(
+                summary.starts_with("imported 0 keys") && summary.contains(&format!("left out {count} ")),
+                "{summary}"
+            );
+        }
+    }
+}

@@ -28,3 +28,28 @@ pub fn row_of_format_3(key: &[u8], row: &[u8]) -> Result<Option<Bytes>, StoreErr
     row[..number_bytes].chunks_mut(8).for_each(<[u8]>::reverse);
     Ok(Some(row.into()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_change_their_order_and_a_row_of_another_length_is_damage() {
+        for (kind, row, expected) in [
+            (
+                VALUE,
+                "12345678abcdefghvalue",
+                Some(Some("87654321hgfedcbavalue")),
+            ),
+            (VALUE, "12345678abcdefgh", Some(Some("87654321hgfedcba"))),
+            (VALUE, "12345678abcdefg", None),
+            (DEADLINE, "12345678", Some(Some("87654321"))),
+            (CLOCK, "12345678", Some(Some("87654321"))),
+            (CLOCK, "123456789", None),
+            (CLIENT, "1", Some(None)),
+        ] {
+            let expected = expected.map(|row| row.map(Bytes::from));
+            assert_eq!(row_of_format_3(&[kind], row.as_bytes()).ok(), expected, "{row}");
+        }
+    }
+}

@@ -61,3 +61,27 @@ impl Cluster {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_that_sends_readers_away_is_avoided_until_it_answers_or_for_a_while() {
+        let nodes = [std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3];
+        let cluster = Cluster::new(nodes, Default::default());
+        let refuses = |node, why| {
+            cluster
+                .avoided
+                .note(NodeId(node), Some(&AttemptError::Refused(why)))
+        };
+        let avoided = || [0, 1, 2].map(|node| cluster.standing(NodeId(node)) > Standing::Good);
+        refuses(0, Refusal::Busy);
+        refuses(1, Refusal::Busy);
+        refuses(2, Refusal::NotServing);
+        cluster.avoided.note(NodeId(1), None);
+        assert_eq!(avoided(), [true, false, false]);
+        tokio::time::advance(PAUSE).await;
+        assert_eq!(avoided(), [false; 3]);
+    }
+}

@@ -142,3 +142,6 @@ impl Cluster {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -133,3 +133,22 @@ fn only_the_certificates_of_servers_name_hosts() {
         assert_eq!(hosts.any(|host| host == "localhost"), is_server, "{name}");
     }
 }
+
+#[test]
+fn all_certificates_are_renewed_at_once_and_have_what_strict_verification_needs() {
+    let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let issuers = dirs.map(|dir| {
+        issue(dir.path(), &wanted(&[])).unwrap();
+        assert_eq!(issue(dir.path(), &wanted(&["*"])).unwrap().len(), 8);
+        let der = CertificateDer::from_pem_file(dir.path().join("node0").join(CERTIFICATE)).unwrap();
+        // The extensions 2.5.29.*: the id of its key, its usage, and the id of the authority's key.
+        for extension in [14, 15, 35] {
+            assert!(
+                der.windows(5).any(|oid| oid == [6, 3, 85, 29, extension]),
+                "{extension}"
+            );
+        }
+        webpki::EndEntityCert::try_from(&der).unwrap().issuer().to_vec()
+    });
+    assert_ne!(issuers[0], issuers[1]);
+}

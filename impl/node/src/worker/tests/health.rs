@@ -55,3 +55,124 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
     advance(bounds::CURRENT_FOR).await;
     assert!(single.is_read_refused(P, ONLY_IF_CURRENT | 200) && !single.is_read_refused(P, 200));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_whose_log_hangs_steps_down_unless_nobody_else_is_fit() {
+    for has_followers in [true, false] {
+        let mut single = SingleWorker::leading().await;
+        for follower in single
+            .worker
+            .peer_connections
+            .all()
+            .iter()
+            .filter(|_| !has_followers)
+        {
+            follower.set_connected(false);
+        }
+        single.worker.health.hang(0, Duration::from_secs(1)).await;
+        single.iterate([]);
+        assert_eq!(single.worker.driver.node(P).leader().is_none(), has_followers);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operator_cannot_give_a_partition_to_a_sick_node() {
+    let (mut single, to) = (SingleWorker::leading().await, FOLLOWERS[0]);
+    let sick = single.worker.peer_connections.get(to).unwrap();
+    sick.has_low_disk
+        .store(true, std::sync::atomic::Ordering::Relaxed);
+    let (event, mut answer) = client(ClientRequest::TransferLeadership { partition: P, to });
+    single.iterate([event]);
+    assert!(format!("{:?}", answer()).contains("n1 is sick"));
+    assert_eq!(single.worker.driver.node(P).transfer_target(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn between_two_clocks_that_disagree_a_key_ends_late_and_never_early() {
+    const DAY_MS: u64 = 86_400_000;
+    let now_ms = katakv_platform::unix_ms();
+    let mut single = SingleWorker::leading().await;
+    let clock = Arc::clone(&single.worker.health.clock);
+    let shows = |peer, unix_ms| clock.hear(peer, clock.steady_ms(), unix_ms);
+    shows(FOLLOWERS[0], now_ms - 9 * DAY_MS);
+    let (key, value, ttl_ms, since_ms) = (key(P), "v".into(), DAY_MS, 0);
+    single
+        .write(Op::PutWithTtl {
+            key,
+            value,
+            ttl_ms,
+            since_ms,
+        })
+        .await;
+    for (peer, is_kept) in FOLLOWERS.into_iter().zip([true, false]) {
+        shows(peer, now_ms + 9 * DAY_MS);
+        single.iterate([]);
+        single.acknowledge(P, &FOLLOWERS).await;
+        assert_eq!(single.worker.driver.node(P).next_expiry().is_some(), is_kept);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_partition_that_meets_another_history_neither_leads_nor_follows_nor_answers() {
+    let (mut single, other) = (SingleWorker::leading().await, Partition(4));
+    let standing = Arc::clone(&single.worker.health.standing);
+    standing.contradict(FOLLOWERS[0], P);
+    standing.contradict(FOLLOWERS[0], other);
+    assert!(
+        standing
+            .stopped()
+            .unwrap()
+            .contains("p3, p4 and keeps its data, because n1")
+    );
+    let (event, mut answer) = request(P, read(P, EntryId::ZERO));
+    single.iterate([event]);
+    assert_eq!(
+        reply(&mut answer),
+        Some(Refusal::NotLeader { leader: None }.into())
+    );
+    assert_eq!(single.worker.driver.node(P).leader(), None);
+    single.sent();
+    single.worker.fire(P, Timer::Election).unwrap();
+    single.append(other, vec![put(other, 1)]).await;
+    assert!(single.sent().is_empty());
+    assert_eq!(single.worker.driver.node(other).log().last(), EntryId::ZERO);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_another_founding() {
+    use katakv_core::{Founding, Origin};
+    let single = SingleWorker::leading().await;
+    let (standing, [one, other]) = (&single.worker.health.standing, FOLLOWERS);
+    for peer in single.worker.peer_connections.all() {
+        peer.agreed(katakv_common::wire::greeting::FOUNDINGS);
+    }
+    let founded = |directory| {
+        let new = Origin::New {
+            directory,
+            placement: 7,
+        };
+        let mut founding = Founding::new(one, new.clone(), [other], false);
+        founding.hear(other, Some(new), false);
+        Some(founding.origin().clone())
+    };
+    assert!(!standing.admits(one) && standing.waits().unwrap().contains("when n1, n2 can be reached"));
+    standing.hear(one, founded(1), true).await.unwrap();
+    let stored = crate::driver::founding_file::open(single._data_dir.path(), &single.worker.driver);
+    assert!(matches!(
+        stored,
+        Ok(Origin::Known(_, katakv_core::Arrival::Successor))
+    ));
+    assert!(standing.is_successor() && !standing.lets_new_replicas_go_on());
+    for (directory, is_stranger) in [(2, true), (1, false)] {
+        standing.hear(other, founded(directory), true).await.unwrap();
+        assert_eq!(
+            [
+                standing.is_stranger(other),
+                !standing.admits(other),
+                standing.stops(P)
+            ],
+            [is_stranger; 3]
+        );
+        assert!(standing.admits(one) && !standing.is_stranger(one));
+    }
+}

@@ -5,6 +5,7 @@ mod health;
 mod idle;
 mod leadership;
 mod maintenance;
+mod moves;
 mod requests;
 
 use super::start::{WorkerContext, open};

@@ -196,4 +196,25 @@ mod tests {
         places.sort_unstable();
         assert!(places.into_iter().eq(0..20_000));
     }
+
+    #[test]
+    fn the_answers_of_the_parts_are_put_together_unless_one_has_failed() {
+        let list = |numbers: &[i64]| Answer::List(numbers.iter().copied().map(Answer::Integer).collect());
+        let failed = Answer::Failed(Failure::syntax());
+        for (combine, one, other, whole) in [
+            (
+                Combine::Sum,
+                Answer::Integer(2),
+                Answer::Integer(1),
+                Answer::Integer(3),
+            ),
+            (Combine::List, list(&[7, 9]), list(&[8]), list(&[7, 8, 9])),
+            (Combine::Ok, Answer::OK, failed.clone(), failed),
+        ] {
+            assert_eq!(
+                Answer::from(combine.all(vec![(one, vec![0, 2]), (other, vec![1])])),
+                whole
+            );
+        }
+    }
 }

@@ -110,3 +110,53 @@ fn after_set(mut set: &[u8]) -> &[u8] {
     }
     set
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_script_gets_twenty_million_instructions_and_one_second() {
+        let (counted, timed) = (Bounds::new(), Bounds::new());
+        assert!(counted.check(20_000_000).is_ok() && counted.check(1).is_err());
+        for is_in_time in [true, false] {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            assert_eq!(timed.check(0).is_ok(), is_in_time);
+        }
+    }
+
+    #[test]
+    fn the_parts_of_a_pattern_that_have_a_choice_are_counted() {
+        for (pattern, count) in [
+            ("abc", 0),
+            ("a*b+c?d-e", 4),
+            ("(a*)", 0),
+            ("a-", 1),
+            ("%*a", 0),
+            ("%b**(a)%1", 2),
+            ("[]*%]+]-a", 1),
+            ("[^]*]a", 0),
+            ("[a*b", 0),
+        ] {
+            assert_eq!(choices(pattern.as_bytes()), count, "{pattern}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_search_is_refused_by_its_steps_and_by_the_length_of_its_pattern() {
+        let long = "a".repeat(513);
+        for (bytes, pattern, has_anchors, is_allowed) in [
+            (1e8 - 1.0, "a*a*a*bc", None, true),
+            (1e8, "a*a*a*bc", None, false),
+            (14_000.0, "a*bcdefg", Some(true), true),
+            (14_200.0, "a*bcdefg", Some(true), false),
+            (14_200.0, "^a*bcdef", Some(true), true),
+            (14_200.0, "^a*bcdef", Some(false), false),
+            (1.0, &long[1..], Some(true), true),
+            (1.0, &long, Some(true), false),
+        ] {
+            let checked = Bounds::new().check_search(bytes, pattern.as_bytes(), has_anchors);
+            assert_eq!(checked.is_ok(), is_allowed, "{pattern} in {bytes}");
+        }
+    }
+}

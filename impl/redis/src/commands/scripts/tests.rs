@@ -13,12 +13,7 @@ fn run(source: &str) -> (String, Transaction) {
             Stop::Failed(failure) => Answer::Failed(failure),
             Stop::Missing(keys) => Answer::Line(format!("needs {}", keys[0])),
         });
-        let (mut parts, mut sent) = (answer.parts(), Vec::new());
-        while parts.encode_next(Default::default(), &mut sent) {}
-        (
-            String::from_utf8_lossy(&sent).trim_end().replace("\r\n", " "),
-            view.into_transaction(),
-        )
+        (answer.as_sent(), view.into_transaction())
     };
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(Scripts::default().apart(run)).unwrap()
@@ -152,4 +147,94 @@ fn the_oldest_scripts_make_room() {
         .collect();
     assert!(scripts.get(names[0].as_bytes()).is_none());
     assert!(scripts.get(names[19].to_uppercase().as_bytes()).is_some());
+}
+
+#[test]
+fn a_known_script_takes_its_room_once_and_only_as_many_leave_as_have_to() {
+    let scripts = Scripts::default();
+    // Four of them fill the room exactly.
+    let keep = |byte| scripts.keep(&vec![byte; (4 << 20) - 200].into());
+    let names = [0, 1, 2, 3, 3, 4].map(keep);
+    let known = || {
+        names
+            .iter()
+            .filter(|name| scripts.get(name.as_bytes()).is_some())
+            .count()
+    };
+    assert_eq!(known(), 5);
+    scripts.resolve(&mut ["eval", ""].map(Bytes::from));
+    assert_eq!(known(), 4);
+    let mut words = ["evalsha", &cache::sha1(b"")].map(Bytes::from);
+    scripts.resolve(&mut words);
+    assert_eq!(words, ["EVAL", ""].map(Bytes::from));
+}
+
+#[test]
+fn a_script_that_is_ended_leaves_the_changes_of_earlier_commands() {
+    let known = BTreeMap::new();
+    let mut view = View::new(&known, false, 0);
+    view.delete(&"k".into());
+    let source = b"redis.call('set', 'k', 1) return ('x'):rep(2^30)";
+    assert!(interpreter::run(&mut view, source, &[], &[]).is_err());
+    assert_eq!(
+        view.into_transaction().ops,
+        [katakv_core::Op::Delete { key: "k".into() }]
+    );
+}
+
+#[test]
+fn a_key_is_set_or_removed_only_if_its_value_compares_as_wanted() {
+    for (command, expected) in [
+        ("set k b ifeq a", "$1 b"),
+        ("set k b ifeq c", "$1 a"),
+        ("set k b ifne a", "$1 a"),
+        ("set k b ifne c", "$1 b"),
+        ("set k b nx", "$1 a"),
+        ("set k b xx keepttl", "$1 b"),
+        ("set k b ifeq a nx", "-ERR syntax error"),
+        ("set k b ifeq a xx", "-ERR syntax error"),
+        ("set k b xx ifeq a", "-ERR syntax error"),
+        ("set k b ifeq a ifne c", "-ERR syntax error"),
+        ("delex k", "$-1"),
+        ("delex k ifeq a", "$-1"),
+        ("delex k ifeq c", "$1 a"),
+        ("delex k ifne a", "$1 a"),
+        ("delex k ifne c", "$-1"),
+        ("delex k ifgt c", "-ERR syntax error"),
+    ] {
+        let words = command.replace(' ', "', '");
+        let source =
+            format!("redis.call('set', 'k', 'a') redis.call('{words}') return redis.call('get', 'k')");
+        assert_eq!(run(&source).0, expected, "{command}");
+    }
+}
+
+/// The clock stands still, so time ends none of them.
+#[tokio::test(start_paused = true)]
+async fn each_bound_of_a_size_is_where_it_is_said_to_be() {
+    let known = BTreeMap::from([("k".into(), Known::Read(None))]);
+    let command = katakv_net::bounds::CLIENT_FRAME_BYTES_MAX - "time".len();
+    for (source, most) in [
+        ("redis.call('time', ('x'):rep(N))", command),
+        ("return ('x'):rep(N)", (4 << 20) - size_of::<Answer>()),
+        ("local t = 1 for _ = 1, N do t = {t} end return t", 32),
+        ("for _ = 1, N do redis.call('set', 'k', 1) end", 1000),
+        ("for _ = 1, N do redis.call('set', 'k', ('x'):rep(4e5)) end", 2),
+        (
+            "for _ = 1, N do redis.call('set', 'k', ('x'):rep(4e5), 'keepttl') end",
+            2,
+        ),
+    ] {
+        let fits = |size: usize| {
+            let source = source.replace('N', &size.to_string());
+            interpreter::run(&mut View::new(&known, false, 0), source.as_bytes(), &[], &[]).is_ok()
+        };
+        assert_eq!([fits(most), fits(most + 1)], [true, false], "{source}");
+    }
+}
+
+#[tokio::test]
+async fn a_script_does_not_hold_up_the_thread_of_its_server() {
+    let own = || std::thread::current().id();
+    assert_ne!(Scripts::default().apart(own).await.unwrap(), own());
 }

@@ -95,3 +95,37 @@ fn translate(backup: &Path, key: &[u8], row: &[u8]) -> Option<Item> {
     let item = |row: Bytes| (key.into(), row);
     row.map(|row| row.map(item)).transpose()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_partition_gets_its_keys_the_latest_clock_and_an_epoch_after_all_former_ones() {
+        let item = |key: &[u8], row: &[u8]| (Bytes::from(key), Bytes::from(row));
+        let [large, small] = [item(b"\0{a}1", &[0; PAGE_BYTES]), item(b"\0{a}2", &[0; 16])];
+        let (client, deadline) = (item(b"\x01c", b""), item(b"\x02{a}1", &[1; 8]));
+        let [late, early] = [9, 7].map(|time| item(b"\x03", &[time; 8]));
+        for (newest, first) in [(5, 1000), (1000, 1001)] {
+            let parent = tempfile::tempdir().unwrap();
+            let dir = parent.path().join("backup");
+            let former = [[&small, &client, &late], [&large, &deadline, &early]];
+            let former = former.map(|items| items.into_iter().cloned().map(Ok));
+            let manifest = repartition(ClusterId(1), Epoch(newest), former, &dir).unwrap();
+            assert!(manifest.partitions.iter().all(|of| of.last.epoch == Epoch(first)));
+            let pages = |key| {
+                let (mut file, _) = Reader::open(&dir, Partition::of_key(key)).unwrap();
+                let pages = iter::from_fn(|| file.page().unwrap());
+                Vec::from_iter(pages.map(|page| Vec::from_iter(page.iter().map(|(key, row)| item(key, row)))))
+            };
+            assert!(
+                pages(b"a")
+                    == [
+                        vec![large.clone()],
+                        [&small, &deadline, &late].map(Clone::clone).into()
+                    ]
+            );
+            assert_eq!(pages(b"b"), [[late.clone()]]);
+        }
+    }
+}

@@ -194,4 +194,36 @@ mod tests {
                 .is_err()
         );
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_with_a_full_disk_is_alive_and_not_ready_and_only_those_who_share_with_it_are_needed() {
+        use katakv_node::{disk_space::DiskSpace, peer_connection::PeerConnection};
+        let peers = [(1, false), (2, true)]
+            .map(|(peer, is_low)| Arc::new(PeerConnection::connected(NodeId(peer), is_low)));
+        let disk_space = Arc::<DiskSpace>::default();
+        disk_space.set_free(1000, 1600);
+        let health = Arc::new(Health::new(peers.into_iter().collect(), disk_space));
+        let (inbox, metrics) = (Inbox::new(1).0, Arc::default());
+        let probe = NodeProbe {
+            inbox,
+            metrics,
+            health,
+        };
+        let examining = Arc::clone(&probe.health).run(Arc::clone(&probe.metrics));
+        timeout(std::time::Duration::from_millis(500), examining)
+            .await
+            .unwrap_err();
+        assert_eq!(
+            probe.why_not_ready().await.unwrap(),
+            "this node is sick: its disk is nearly full"
+        );
+        assert_eq!(probe.why_not_alive(), None);
+
+        let layout = Layout::of(&[std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3].into());
+        assert_eq!(
+            probe.unfit_peer(NodeId(0), &layout).unwrap(),
+            "n2 is sick: its disk is nearly full"
+        );
+        assert_eq!(probe.unfit_peer(NodeId(3), &layout), None);
+    }
 }

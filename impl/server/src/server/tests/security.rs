@@ -261,3 +261,30 @@ async fn only_an_admin_finishes_an_upgrade() {
     assert!(cluster.data_dir.path().join("0/version").exists());
     cluster.stop_all().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them_after_the_upgrade() {
+    use katakv_common::placement::Nodes;
+    let cluster = start().await;
+    let find = async |id| {
+        let credentials = Credentials::open(dir(&cluster, "read")).ok();
+        Nodes::find(&[cluster.addrs[2].into()], Some(id), credentials, options()).await
+    };
+    assert_eq!(
+        find(CLUSTER).await.unwrap().addresses,
+        Nodes::from(cluster.addrs).addresses
+    );
+    assert!(find(client::ClusterId(1)).await.is_err());
+
+    let change = async |name| {
+        client(&cluster, name)
+            .change_layout(client::LayoutChange::Undo(Partition(3)))
+            .await
+    };
+    assert_eq!(
+        change("write").await,
+        Err(Error::PermissionDenied { needed: Role::Admin })
+    );
+    assert!(matches!(change("admin").await, Err(Error::Invalid(why)) if why.contains("upgrade finish")));
+    cluster.stop_all().await;
+}

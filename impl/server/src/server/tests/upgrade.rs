@@ -250,3 +250,37 @@ fn what_version_14_adds_keeps_its_bytes() {
     frame::encode(&mut bytes, &Message::VoteFor { epoch, last });
     assert_eq!(bytes, [5, 0, 0, 0, 12, 17, 3, 2, 5]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_promises_only_what_it_speaks_and_uses_only_what_it_has_promised() {
+    use katakv_common::connection::endpoint::Endpoint;
+    use katakv_common::wire::UpgradeRequest::{Promise, Use};
+    let (cluster, first) = (Cluster::start().await, UpgradeState::at(FIRST));
+    cluster.put("k", "v", AckLevel::All).await;
+    let node = Endpoint::new(cluster.addrs[0].into(), None);
+    for (request, state) in [
+        (Use(NEWEST), first),
+        (Promise(WireVersion(NEWEST.0 + 1)), first),
+        (Promise(NEWEST), first.promise(NEWEST)),
+        (Use(NEWEST), UpgradeState::at(NEWEST)),
+    ] {
+        let ask = || node.ask_about_upgrades((Some(CLUSTER), None), request.clone(), options().timeout);
+        guarded(async { while ask().await.is_err() {} }).await;
+        assert_eq!(states(&cluster)[0], state, "{request:?}");
+    }
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_node_that_leaves_may_be_away_when_the_layout_first_changes() {
+    let mut cluster = Cluster::start().await;
+    cluster.put("k", "v", AckLevel::All).await;
+    cluster.stop(2).await;
+    let client = Client::with_nodes(cluster.addrs, options());
+    assert!(client.allow_layout_changes(Some(NodeId(1))).await.is_err());
+    assert_eq!(states(&cluster), [UpgradeState::at(FIRST); 3]);
+    guarded(async { while client.allow_layout_changes(Some(NodeId(2))).await.is_err() {} }).await;
+    assert_eq!(states(&cluster), [NEWEST, NEWEST, FIRST].map(UpgradeState::at));
+    assert!(client.finish_upgrade().await.is_err(), "n2 does not use it");
+    cluster.stop_all().await;
+}

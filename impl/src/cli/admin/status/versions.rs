@@ -83,3 +83,45 @@ pub(super) fn add_json(status: &mut Value, versions: Option<&ClusterVersions>) {
     });
     status["upgrade"] = step.into();
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_common::wire::ClusterId;
+    use katakv_common::wire::greeting::{FIRST, SPOKEN};
+    use katakv_core::{NodeId, UpgradeState};
+
+    #[test]
+    fn it_names_who_is_sick_who_is_waited_for_and_who_cannot_go_back() {
+        let node = |id, state, ailment| {
+            Ok(NodeVersions::own(
+                ClusterId(1),
+                NodeId(id),
+                state,
+                ailment,
+                Default::default(),
+            ))
+        };
+        let (first, newest) = (UpgradeState::at(FIRST), SPOKEN.newest);
+        let nodes = vec![
+            Err("away".into()),
+            node(1, first.promise(newest), None),
+            node(2, first, Some(Ailment::LogHangs)),
+        ];
+        for (removed, whom, name) in [
+            (None, "waits for n0", "n0"),
+            (Some(NodeId(0)), "upgrade finish", "operator"),
+        ] {
+            let versions = ClusterVersions::of(nodes.clone(), Vec::from_iter(removed));
+            let (text, mut status) = (table(&versions), json!({"nodes": [{}, {}, {}]}));
+            for part in ["sick: n2", whom, "cannot go back any more: n1\nuntil then"] {
+                assert!(text.contains(part), "{text}");
+            }
+            add_json(&mut status, Some(&versions));
+            assert_eq!(status["upgrade"]["waits_for"], json!([name]));
+            assert_eq!(status["nodes"][2]["ailment"], "log_hangs");
+            let version = &status["nodes"][1]["version"];
+            assert_eq!([&version["promised"], &version["active"]], [newest.0, FIRST.0]);
+        }
+    }
+}

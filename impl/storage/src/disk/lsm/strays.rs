@@ -30,3 +30,29 @@ pub(super) fn set_aside(dir: &Path) -> io::Result<()> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_no_table_is_kept_aside_and_replaces_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name);
+        let files = [
+            ("tables/7", "tables/7"),
+            ("tables/07", "strays/07"),
+            ("tables/8/9", "strays/8/9"),
+            ("strays/notes", "strays/notes"),
+            ("tables/notes", "strays/notes~"),
+        ];
+        for (before, _) in files {
+            fs::create_dir_all(path(before).parent().unwrap()).unwrap();
+            fs::write(path(before), before).unwrap();
+        }
+        set_aside(dir.path()).unwrap();
+        for (before, after) in files {
+            assert_eq!(fs::read_to_string(path(after)).unwrap(), before);
+        }
+    }
+}

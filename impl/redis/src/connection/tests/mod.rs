@@ -1,3 +1,5 @@
+mod commands;
+
 use super::*;
 use crate::RedisNodes;
 use katakv_client::client::{ClientOptions, Cluster};

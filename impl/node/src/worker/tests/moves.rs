@@ -1,0 +1,124 @@
+//! A leader whose partition moves.
+
+use super::*;
+use katakv_common::wire::{LayoutChange, UpgradeReply};
+use std::num::NonZeroU64;
+
+const NEWCOMER: NodeId = NodeId(3);
+
+fn a_move(partition: Partition) -> LayoutChange {
+    let (from, to, bytes_per_second) = (NodeId(2), NEWCOMER, NonZeroU64::new(1000));
+    LayoutChange::Move {
+        partition,
+        from,
+        to,
+        bytes_per_second,
+    }
+}
+
+/// The log has a barrier, a write, and the beginning of the move, which is not committed.
+async fn moving() -> SingleWorker {
+    let mut single =
+        SingleWorker::leading_with(|config| config.nodes.addresses.extend_from_within(..1)).await;
+    single.worker.allow_moves().unwrap();
+    single.write(put(P, 1)).await;
+    assert_eq!(single.worker.change_layout(P, a_move(P)).unwrap(), Ok(()));
+    single.iterate([]);
+    single
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_leader_begins_a_move_and_the_layout_shows_it_once_it_is_committed() {
+    let (mut single, other) = (moving().await, Partition(4));
+    let is_shown = |single: &SingleWorker| single.worker.moves.layout.now().holds(NEWCOMER, P);
+    assert!(!is_shown(&single));
+    let misplaced = [(3, P), (7, P), (1, other), (3, other)]
+        .map(|(peer, of)| single.worker.is_misplaced(NodeId(peer), of));
+    assert_eq!(misplaced, [false, false, false, true]);
+    single.acknowledge(P, &FOLLOWERS).await;
+    assert!(is_shown(&single) && !single.worker.has_left(P));
+
+    single.append(other, vec![put(other, 1)]).await;
+    let elsewhere = UpgradeReply::Refused(Refusal::NotLeader {
+        leader: Some(FOLLOWERS[0]),
+    });
+    assert_eq!(
+        single.worker.change_layout(other, a_move(other)).unwrap(),
+        Err(elsewhere)
+    );
+    assert_eq!(
+        single.worker.change_layout(P, LayoutChange::Undo(P)).unwrap(),
+        Ok(())
+    );
+    single.iterate([]);
+    single.acknowledge(P, &FOLLOWERS).await;
+    assert!(!is_shown(&single));
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_the_partition_had_goes_to_the_newcomer_at_its_rate_and_in_order() {
+    let mut single = moving().await;
+    let (driver, held) = (&single.worker.driver, &mut single.worker.moves.held);
+    let entry = |index| {
+        let (epoch, payload) = (Epoch(1), Payload::Op(put(P, 500)));
+        let [prev, id] = [index - 1, index].map(|index| EntryId::new(epoch, Index(index)));
+        let (commit, durable, entries) = (Index::ZERO, Index::ZERO, vec![Entry { id, payload }].into());
+        PeerFrame::new(
+            P,
+            Message::Append {
+                epoch,
+                prev,
+                commit,
+                entries,
+                durable,
+            },
+        )
+    };
+    for (to, index, waits) in [
+        (FOLLOWERS[0], 1, false),
+        (NEWCOMER, 3, false),
+        (NEWCOMER, 1, true),
+        (NEWCOMER, 2, true),
+        (NEWCOMER, 3, true),
+        (FOLLOWERS[0], 1, false),
+    ] {
+        assert_eq!(
+            held.hold_limited(driver, to, vec![entry(index)]).is_empty(),
+            waits,
+            "{index} to {to}"
+        );
+    }
+    let newcomer = Arc::new(PeerConnection::connected(NEWCOMER, false));
+    let peers = crate::peers::Peers::from_iter([Arc::clone(&newcomer)]);
+    for index in 1..=3 {
+        tokio::time::sleep_until(held.next_deadline().unwrap()).await;
+        held.send(driver, &peers);
+        assert_eq!(newcomer.take_messages(), [entry(index)]);
+    }
+    assert_eq!(held.next_deadline(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_partition_is_taken_up_only_when_the_layout_brings_it_and_shown_until_that_is_undone() {
+    let mut single = SingleWorker::leading_with(|config| {
+        config.nodes.addresses.extend_from_within(..1);
+        let mut replicas = vec![vec![0, 1, 2]; PARTITIONS.into()];
+        replicas[4][0] = NEWCOMER.0;
+        config.nodes.placement = katakv_common::placement::Placement::new(4, Some(&replicas)).unwrap();
+    })
+    .await;
+    let (worker, other) = (&mut single.worker, Partition(4));
+    assert!(!worker.take_up(other).unwrap());
+    let (from, to, is_joint) = (NodeId(1), NodeId(0), false);
+    for (at, moving) in [(2, Some(katakv_core::Move { from, to, is_joint })), (3, None)] {
+        let members = worker.moves.layout.now().members(other).with_move(moving);
+        let (at, note) = (Index(at), Default::default());
+        worker
+            .moves
+            .layout
+            .committed(other, &katakv_core::Group { at, members, note });
+        assert!(worker.take_up(other).unwrap() && !worker.is_misplaced(NodeId(7), other));
+        assert!(!worker.driver.node(other).membership().is_voter());
+        assert_eq!(worker.has_left(other), moving.is_none());
+    }
+}

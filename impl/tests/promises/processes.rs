@@ -1,0 +1,70 @@
+//! What a server does about signals, its environment, and a disk that was lost.
+
+use crate::{settled, until, unused_address};
+use katakv::wire::PartitionStatus;
+use katakv_core::{Membership, NodeId};
+use katakv_server::child::Child;
+use katakv_test_support::cli::{Cli, katakv, words};
+use katakv_test_support::nodes::signal;
+use katakv_test_support::redis_client::RedisClient;
+use std::fs;
+
+#[tokio::test]
+async fn a_server_goes_on_after_the_signals_of_log_rotation_and_stops_in_good_order_after_others() {
+    for stop in ["-TERM", "-INT", "-QUIT"] {
+        let (log, redis) = (tempfile::NamedTempFile::new().unwrap(), unused_address());
+        let others =
+            ["listen", "node", "node", "node"].map(|option| format!(" --{option} {}", unused_address()));
+        let command = format!("router --exit-with-parent --redis {redis}{}", others.concat());
+        let mut router = Child::start(katakv(&words(&command)), log.path()).unwrap();
+        let mut client = RedisClient::connect(redis).await;
+        for (before, ignored) in ["-HUP", "-USR1", "-USR2", "-XFSZ"].into_iter().enumerate() {
+            assert_eq!(client.ask("PING").await, "PONG");
+            signal(ignored, router.pid());
+            until("it has said so", async || {
+                assert_eq!(router.ended(), None, "{ignored}");
+                fs::read_to_string(&log)
+                    .unwrap()
+                    .matches("ignoring a signal")
+                    .count()
+                    > before
+            })
+            .await;
+        }
+        drop(client);
+        signal(stop, router.pid());
+        until("it has ended", async || router.ended().is_some()).await;
+        assert!(router.ended().unwrap().success(), "{stop}");
+    }
+}
+
+#[test]
+fn a_collector_that_cannot_be_used_is_reported_unless_spans_are_off() {
+    let nobody = unused_address();
+    for (disabled, is_reported) in [("", true), ("TRUE", false)] {
+        let mut get = katakv(&words(&format!("get k --router {nobody} --timeout-ms 1")));
+        get.env("OTEL_EXPORTER_OTLP_ENDPOINT", format!("http://{nobody}"));
+        get.env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", format!("https://{nobody}"));
+        let said =
+            String::from_utf8(get.env("OTEL_SDK_DISABLED", disabled).output().unwrap().stderr).unwrap();
+        assert_eq!(said.contains("no spans are reported"), is_reported, "{said}");
+    }
+}
+
+#[tokio::test]
+async fn init_on_a_lost_disk_makes_a_node_that_is_rebuilt() {
+    let (mut nodes, lost) = (settled().await, NodeId(1));
+    nodes.cli().write("put k kept --level all").await;
+    nodes.kill(lost);
+    fs::remove_dir_all(nodes.data(lost)).unwrap();
+    Cli::new("").run(&nodes.command("init", lost), 0).await;
+    nodes.restart(lost);
+    nodes.wait_for_voter(lost).await;
+    let is_rebuilt = |of: &PartitionStatus| matches!(of.membership, Membership::Rebuilt { .. });
+    nodes
+        .wait_for(lost, |all| {
+            assert!(all.iter().all(is_rebuilt), "{all:?}");
+            true
+        })
+        .await;
+}
