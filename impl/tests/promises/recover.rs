@@ -120,4 +120,12 @@ async fn what_cannot_be_recovered_is_refused_and_leaves_nothing() {
     assert!(!backup.exists());
     let printed = recover(&[dir.path().join("twin")], &backup, 0).await.stdout;
     assert_eq!(printed.matches("EMPTY").count(), 10, "{printed}");
+
+    // What the log has dropped is in the store alone, so that is read, too.
+    let [own, other] = ["twin/store", "stranger/store"].map(|store| dir.path().join(store));
+    std::fs::remove_dir_all(&own).unwrap();
+    std::fs::rename(other, own).unwrap();
+    let command = format!("recover {0}/twin --to {0}/mixed", dir.path().display());
+    assert_ne!(Cli::new("").output(&command).await.code, Some(0));
+    assert!(files(&dir.path().join("mixed")).is_empty());
 }

@@ -38,8 +38,8 @@ async fn converse(client: &mut RedisClient, conversation: &[(&str, &str)]) {
 
 /// What a pipeline reads of three keys in three partitions. Each value says which read of its key it is from, counted from 0.
 /// Each log stands at 5 for the first read, and then at `later`. The keys have the version 1, except that `changed` has the
-/// version 7 after its first read, and `missing` has none in it.
-async fn read_three(later: u64, changed: Option<usize>, missing: Option<usize>) -> Vec<String> {
+/// version 7 after its first read, and `missing` has none in so many reads.
+async fn read_three(later: u64, changed: Option<usize>, missing: Option<(usize, u64)>) -> Vec<String> {
     let (keys, reads) = (
         [1, 2, 3].map(|partition| format!("{{{}}}key", key_in(partition))),
         Mutex::new(BTreeMap::new()),
@@ -60,7 +60,8 @@ async fn read_three(later: u64, changed: Option<usize>, missing: Option<usize>) 
             EntryId::new(Epoch(1), Index(index))
         });
         let version = Some(id(if !is_first && place == changed { 7 } else { 1 }));
-        let version = version.filter(|_| !is_first || place != missing);
+        let version =
+            version.filter(|_| missing.is_none_or(|(key, reads)| place != Some(key) || before >= reads));
         Reaction::Reply(Reply::Value {
             value: version.map(|_| before.to_string().as_str().into()),
             version,
@@ -103,9 +104,9 @@ async fn a_pipeline_keeps_its_answers_only_up_to_the_first_that_has_changed() {
         (9, Some(0), None, 3),
         (9, Some(1), None, 1),
         (9, Some(2), None, 2),
-        (9, None, Some(1), 1),
-        (9, None, Some(2), 2),
-        (5, None, Some(1), 3),
+        (9, None, Some((1, 1)), 1),
+        (9, None, Some((2, 1)), 2),
+        (5, None, Some((1, 1)), 3),
     ] {
         let answers = read_three(later, changed, missing).await;
         let are_first = Vec::from_iter(answers.iter().map(|answer| answer == "0" || answer == "nil"));
@@ -115,6 +116,11 @@ async fn a_pipeline_keeps_its_answers_only_up_to_the_first_that_has_changed() {
             "{later} {changed:?} {missing:?}: {answers:?}"
         );
     }
+    let answers = read_three(9, None, Some((1, u64::MAX))).await;
+    assert_ne!(
+        answers[2], "0",
+        "a key that is missing twice may have been there in between"
+    );
 }
 
 #[tokio::test]
@@ -183,6 +189,14 @@ async fn each_setting_does_what_it_says() {
         ("INCR bar", "QUEUED"),
         ("MGET bar foo", "QUEUED"),
         ("EXEC", "[OK 2 ERR value is not an integer or out of range [x 2]]"),
+        ("MULTI", "OK"),
+        ("MGET foo bar", "QUEUED"),
+        ("EVAL return(7) 1 foo", "QUEUED"),
+        ("EXEC", "[[2 x] 7]"),
+        ("MULTI", "OK"),
+        ("DEL foo bar", "QUEUED"),
+        ("EVAL return(7) 0", "QUEUED"),
+        ("EXEC", "CROSSSLOT"),
         ("WATCH foo", "OK"),
         ("MULTI", "OK"),
         ("SET foo 9", "QUEUED"),

@@ -2,7 +2,7 @@
 
 use crate::settled;
 use katakv_core::{AckLevel, EntryId, Epoch, Index, Reply, RequestBody, ScanPage};
-use katakv_test_support::cli::Cli;
+use katakv_test_support::cli::{Cli, katakv, words};
 use katakv_test_support::fake_node::{FakeNode, Reaction, value, written};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -177,6 +177,16 @@ async fn the_strings_of_redis_are_copied_and_the_rest_is_counted() {
         refused.contains(&address.to_string()) && !refused.contains("mistyped"),
         "{refused}"
     );
+    for (user, is_refused) in [("", true), (":secret@", false)] {
+        let options = format!(
+            "--from-redis redis://{user}{address} --config {}",
+            nodes.file().display()
+        );
+        let mut import = katakv(&words(&format!("import {options}")));
+        let output = tokio::task::spawn_blocking(move || import.env("REDISCLI_AUTH", "mistyped").output());
+        let said = String::from_utf8(output.await.unwrap().unwrap().stderr).unwrap();
+        assert_eq!(said.contains("Redis at"), is_refused, "{said}");
+    }
     let output = nodes.cli().write(&import("secret")).await;
     for part in [
         "imported 3 keys",
