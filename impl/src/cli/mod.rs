@@ -68,7 +68,7 @@ Exit codes:
   2  wrong usage
   3  not found: the key has no value
   4  LOST: a failover truncated a write that the session has seen, or that `fate` or `await-level` asked about
-  5  unavailable: no node answered in time; a write was not applied
+  5  unavailable: no node took the request in time; a write was not applied
   6  outcome unknown: the write may have been applied or not; or it has not reached the awaited level yet
   7  damaged: a disk or a backup did not pass its check, or a node's data directory is a copy
   8  conflict: a condition of `cas` or `batch` did not hold; nothing was changed
