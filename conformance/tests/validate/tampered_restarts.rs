@@ -129,3 +129,24 @@ fn a_node_restarts_with_a_partition_that_it_never_had() {
         error.to_string().contains("has never had")
     });
 }
+
+#[test]
+fn a_node_restarts_with_one_partition_rebuilt_and_the_others_whole() {
+    let mut event_logs = event_logs();
+    let position = find(&event_logs, is_restarted_voter).unwrap();
+    let Event::Recovered { replica, .. } = &mut events(&mut event_logs, position)[position.2] else {
+        unreachable!("it was looked for");
+    };
+    let (records, log) = ([katakv_core::rebuild(7)], MemLog::default());
+    **replica = katakv_core::recover(
+        *replica.config(),
+        records,
+        log,
+        MemStore::default(),
+        &mut Vec::new(),
+    )
+    .unwrap();
+    rejected(&event_logs, position, |error| {
+        error.to_string().contains("but not in another")
+    });
+}

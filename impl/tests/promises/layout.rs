@@ -258,3 +258,28 @@ async fn status_says_what_an_upgrade_waits_for_until_it_is_finished() {
     assert_eq!(upgrade(&nodes).await, json!({"version": newest, "waits_for": []}));
     assert_eq!(status(&nodes).await["nodes"][2]["version"]["promised"], newest);
 }
+
+#[tokio::test]
+async fn a_node_that_was_away_during_its_removal_hears_of_it_and_stops() {
+    let (mut nodes, new) = (settled().await, unused_address());
+    let cli = nodes.cli();
+    cli.run(&format!("node add {new}"), 0).await;
+    let added = start(&nodes, 3).await;
+    until("n3 has kept the layout", async || {
+        nodes.data(NodeId(3)).join("layout").exists()
+    })
+    .await;
+    until("n3 answers", async || {
+        cli.output("move p3 --from 1 --to 3 --dry-run").await.code == Some(0)
+    })
+    .await;
+    drop(added);
+    cli.run("node remove 3", 0).await.prints("n3 is removed");
+    let back = Cli::new("").output(&nodes.command("serve", NodeId(3))).await;
+    back.notes("was removed");
+
+    let client = katakv::client::Cluster::new(nodes.placed(), Default::default());
+    assert!(client.refresh_layout().await.unwrap().is_removed(NodeId(3)));
+    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    assert!(client.refresh_layout().await.is_err(), "nobody has answered");
+}

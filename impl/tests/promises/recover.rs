@@ -1,6 +1,6 @@
 //! `recover`: from the disks that are left to a new cluster.
 
-use crate::{FOUNDERS, key_in, settled};
+use crate::{FOUNDERS, key_in, settled, until};
 use katakv::client::{ClusterId, Session};
 use katakv_core::NodeId;
 use katakv_test_support::cli::{Cli, Output};
@@ -128,4 +128,32 @@ async fn what_cannot_be_recovered_is_refused_and_leaves_nothing() {
     let command = format!("recover {0}/twin --to {0}/mixed", dir.path().display());
     assert_ne!(Cli::new("").output(&command).await.code, Some(0));
     assert!(files(&dir.path().join("mixed")).is_empty());
+}
+
+/// A log that has dropped its first segments has no record of the partitions that are elsewhere.
+#[tokio::test]
+async fn a_disk_with_some_of_the_partitions_is_recovered_after_a_checkpoint() {
+    let (mut nodes, dir) = (Nodes::<5>::start_all().await, tempfile::tempdir().unwrap());
+    let (node, key) = (NodeId(0), key_in(0));
+    let config = std::fs::read_to_string(nodes.file()).unwrap();
+    let small = "[wal]\nsegment_bytes = 10485760\ncheckpoint_bytes = 16777216\n";
+    std::fs::write(nodes.file(), format!("{config}\n{small}")).unwrap();
+    nodes.wait_for_voter(node).await;
+    nodes.restart_with(node, "");
+    nodes.wait_for_voter(node).await;
+    let first = nodes.data(node).join("wal/wal-00000001.seg");
+    assert!(first.exists());
+    until("the log is purged", async || {
+        nodes.put(&key, &"v".repeat(1 << 20)).await;
+        !first.exists()
+    })
+    .await;
+    nodes.cli().write(&format!("put {key} last --level all")).await;
+    nodes.kill(node);
+    let printed = recover(&[nodes.data(node)], dir.path(), 0).await.stdout;
+    assert_eq!(printed.matches("EMPTY").count(), 4, "{printed}");
+    assert_eq!(
+        restored(dir.path(), &[&key]).await,
+        [(Some("last".into()), false)]
+    );
 }

@@ -385,3 +385,63 @@ fn a_store_comes_back_with_other_content() {
         assert_eq!(found.is_ok(), is_same, "{found:?}");
     }
 }
+
+#[test]
+fn a_dismissed_replica_comes_back_without_its_data() {
+    let disk = voted(3, &[1, 1, 3, 3], 4);
+    let (from, members) = (NodeId(1), Members::new([1, 2, 3].map(NodeId)));
+    let message = Message::Dismissed {
+        epoch: Epoch(3),
+        at: id("e3:4"),
+        members,
+    };
+    let (dismissal, mut effects) = (Input::Receive { from, message }, Vec::new());
+    let mut node = disk.recorded(0);
+    step(&Sound, &mut node, dismissal.clone(), &mut effects);
+    let records = effects.into_iter().filter_map(|effect| match effect {
+        Effect::Persist(record) => Some(record),
+        _ => None,
+    });
+    let (log, store) = (MemLog::default(), MemStore::default());
+    let vacant = katakv_core::recover(*node.config(), records, log, store, &mut Vec::new()).unwrap();
+
+    for is_synced in [false, true] {
+        let mut group = started([&disk; REPLICAS]);
+        take(&mut group, dismissal.clone());
+        if is_synced {
+            take(&mut group, Input::Synced(1));
+            assert_eq!(group.replica(NodeId(0)).unwrap().node.applied(), EntryId::ZERO);
+        }
+        let found = restart(&mut group, &vacant, false);
+        assert!(matches!(found, Ok(Restart::WithDisk { .. })), "{found:?}");
+    }
+    // Only a gap can hide the dismissal.
+    let unrecorded = |gap| restart(&mut started([&disk; REPLICAS]), &vacant, gap);
+    assert_eq!(unrecorded(true), Ok(Restart::FirstRecorded));
+    assert!(unrecorded(false).is_err());
+}
+
+#[test]
+fn founders_must_agree_on_the_members_but_a_learner_need_not() {
+    for (membership, is_accepted) in [
+        (Membership::Original, false),
+        (Membership::Learner { rebuild_id: 7 }, true),
+    ] {
+        let mut group = started([&voted(3, &[1, 1], 2); REPLICAS]);
+        let hard = Some(Disk::new(3, &[], 0).with(membership).hard);
+        let config = Config::new(NodeId(3), [0, 1, 3].map(NodeId), Limits::default());
+        let (records, log) = (
+            [Record {
+                hard,
+                ..Record::default()
+            }],
+            MemLog::default(),
+        );
+        let other = katakv_core::recover(config, records, log, MemStore::default(), &mut Vec::new()).unwrap();
+        assert_eq!(
+            group.restart(&other, false).is_ok(),
+            is_accepted,
+            "{membership:?}"
+        );
+    }
+}
