@@ -32,7 +32,7 @@ pub fn mix(is_long: bool, data_dir: &Path, report: &mut Report) -> anyhow::Resul
         mutant: None,
     };
     let mut progress = Progress::new();
-    let mut mixed = plan.run(|line| progress.show(|| line))?;
+    let mut mixed = plan.run(&mut |line| progress.show(|| line))?;
     progress.clear();
     let text = show::text(&mixed);
     report.texts.push(("Features together".to_owned(), text.clone()));

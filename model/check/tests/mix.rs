@@ -22,7 +22,7 @@ const WALKS: Plan = Plan {
 };
 
 fn run(plan: Plan) -> Mixed {
-    plan.run(|_| {}).expect("it has something to search")
+    plan.run(&mut |_| {}).expect("it has something to search")
 }
 
 /// The exit code of `katakv-model mix`, and what it prints.
@@ -122,7 +122,7 @@ fn only_pairs_can_hold() {
 fn mutants_are_caught_without_their_scopes() {
     let names = ["commit-on-one-copy", "life-id-from-logs", "never-steps-down"];
     let chosen = names.map(|name| mutants::find(name).expect("it is a mutant"));
-    let hunts = blind::hunt(&Plan { scopes: 200, ..WALKS }, &chosen, |_| {});
+    let hunts = blind::hunt(&Plan { scopes: 200, ..WALKS }, &chosen, &mut |_| {});
     let by_witness = hunts
         .iter()
         .map(|hunt| Some(hunt.caught_by.as_ref()?.starts_with("never seen")));

@@ -81,7 +81,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     write_samples(&[])?;
     interrupt::ends_early();
     let mut progress = Progress::new();
-    let show_progress = |line| progress.show(|| line);
+    let show_progress = &mut |line| progress.show(|| line);
     let (verdict, text, json) = if let Some(names) = &args.mutants {
         let chosen = match names.is_empty() {
             true => Vec::from_iter(mutants::ALL),

@@ -26,7 +26,7 @@ pub struct Hunt {
 }
 
 /// Gives each of `mutants` the same scopes, one after the other, until it is caught or the time of `plan` is over.
-pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], mut progress: impl FnMut(String)) -> Vec<Hunt> {
+pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], progress: &mut dyn FnMut(String)) -> Vec<Hunt> {
     let started = Instant::now();
     let has_time = || !left(plan.time, started).is_zero();
     let mut hunts = Vec::from_iter(mutants.iter().map(|mutant| Hunt {
@@ -55,7 +55,7 @@ pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], mut progress: impl FnMut(S
                 states_max: PAIR_STATES_MAX,
                 ..*plan
             };
-            let mut mixed = plan.walk(number, has_time);
+            let mut mixed = plan.walk(number, &has_time);
             if let Some(pair) = pair.filter(|_| mixed.findings.is_empty()) {
                 mixed.add(plan.exhaust(pair, left(plan.time, started)));
             }

@@ -137,7 +137,7 @@ impl Plan {
     ///
     /// # Errors
     /// If its share has nothing to search.
-    pub fn run(&self, progress: impl FnMut(String) + Send) -> anyhow::Result<Mixed> {
+    pub fn run(&self, progress: &mut (dyn FnMut(String) + Send)) -> anyhow::Result<Mixed> {
         let progress = Mutex::new(progress);
         let progress = |line| progress.lock().expect("showing progress does not panic")(line);
         let (started, mut mixed) = (Instant::now(), Mixed::default());
@@ -156,7 +156,7 @@ impl Plan {
             let walked = side_by_side(&numbers, self.threads, |_, number| {
                 let seconds = started.elapsed().as_secs();
                 progress(format!("walks through scope {}, after {seconds} s", number + 1));
-                has_time().then(|| self.walk(*number, has_time))
+                has_time().then(|| self.walk(*number, &has_time))
             });
             walked.into_iter().for_each(|scope| mixed.add(scope));
         }
@@ -207,7 +207,7 @@ impl Plan {
     }
 
     /// Draws the scope with this number, and walks through it. The triples take turns.
-    fn walk(&self, number: usize, has_time: impl Fn() -> bool) -> Mixed {
+    fn walk(&self, number: usize, has_time: &dyn Fn() -> bool) -> Mixed {
         let mut triples = Features::combinations(3);
         let (number, count) = (self.shard.first_walk(number as u64), triples.len() as u64);
         triples.sort_by_cached_key(|triple| Dice::new([self.seed, number / count, triple.0.into()]).word());
@@ -215,7 +215,7 @@ impl Plan {
         let scope = draw::large(triples[(number % count) as usize], &mut dice);
         let steps = STEPS << number.trailing_ones().min(DOUBLINGS);
         let system = self.system(scope).with_all_witnesses();
-        let walked = walks::walk(&system, &mut dice, |taken| taken < steps && has_time());
+        let walked = walks::walk(&system, &mut dice, &|taken| taken < steps && has_time());
         Mixed {
             pairs: Vec::new(),
             scopes: 1,

@@ -84,7 +84,7 @@ impl Archive {
 }
 
 /// Walks until a property is violated, or `goes_on` is false of the number of steps.
-pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: impl Fn(usize) -> bool) -> Walked {
+pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> bool) -> Walked {
     let start = End {
         state: system.initial(),
         step: None,
