@@ -68,8 +68,8 @@ fn chooser<'a>(changes: impl Iterator<Item = &'a str>) -> String {
     );
     let read = format!("std::env::var({ACTIVE:?}).unwrap_or_default()");
     format!(
-        "static ACTIVE: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {{ {note} {read} }}); \
-         match ACTIVE.as_str() {{\n"
+        "static __MISTAKE: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {{ {note} {read} }}); \
+         match __MISTAKE.as_str() {{\n"
     )
 }
 
