@@ -264,19 +264,17 @@ async fn a_node_that_was_away_during_its_removal_hears_of_it_and_stops() {
     let (mut nodes, new) = (settled().await, unused_address());
     let cli = nodes.cli();
     cli.run(&format!("node add {new}"), 0).await;
-    let added = start(&nodes, 3).await;
-    until("n3 has kept the layout", async || {
-        nodes.data(NodeId(3)).join("layout").exists()
-    })
-    .await;
-    until("n3 answers", async || {
-        cli.output("move p3 --from 1 --to 3 --dry-run").await.code == Some(0)
-    })
-    .await;
+    Cli::new("").run(&nodes.command("init", NodeId(3)), 0).await;
+    let kept = || std::fs::read(nodes.data(NodeId(3)).join("layout")).unwrap();
+    let (at_first, serve) = (kept(), nodes.command("serve", NodeId(3)));
+    let added = Process::start(&serve);
+    until("a peer has told n3 the layout", async || kept() != at_first).await;
     drop(added);
     cli.run("node remove 3", 0).await.prints("n3 is removed");
-    let back = Cli::new("").output(&nodes.command("serve", NodeId(3))).await;
-    back.notes("was removed");
+    until("n3 has stopped", async || {
+        Cli::new("").output(&serve).await.stderr.contains("was removed")
+    })
+    .await;
 
     let client = katakv::client::Cluster::new(nodes.placed(), Default::default());
     assert!(client.refresh_layout().await.unwrap().is_removed(NodeId(3)));
