@@ -271,10 +271,14 @@ async fn a_node_that_was_away_during_its_removal_hears_of_it_and_stops() {
     until("a peer has told n3 the layout", async || kept() != at_first).await;
     drop(added);
     cli.run("node remove 3", 0).await.prints("n3 is removed");
-    until("n3 has stopped", async || {
-        Cli::new("").output(&serve).await.stderr.contains("was removed")
-    })
-    .await;
+    let log = nodes.log("back");
+    let _back = Process::start_logging(&serve, std::fs::File::create(&log).unwrap());
+    let says_so = async || {
+        std::fs::read_to_string(&log)
+            .unwrap()
+            .contains("was removed from its cluster, and stops")
+    };
+    until("n3 stops", says_so).await;
 
     let client = katakv::client::Cluster::new(nodes.placed(), Default::default());
     assert!(client.refresh_layout().await.unwrap().is_removed(NodeId(3)));
