@@ -67,7 +67,7 @@ fn the_code_takes_every_action() {
         "restored",
     ] {
         let system = System::new(scopes::find(scope).unwrap(), &Sound).with_refinement();
-        let has_departed = |state: &State| state.replicas.iter().any(|replica| replica.departure().is_some());
+        let has_departed = |state: &State| state.all().any(|replica| replica.departure().is_some());
         assert!(
             shortest::search(&system, 50_000, has_departed).found.is_none(),
             "{scope}"
@@ -154,4 +154,21 @@ fn a_change_that_breaks_no_other_property_fails_the_check_at_its_first_step() {
         (&[refinement::NAME][..], 0)
     );
     assert_eq!(report.counterexample.unwrap().steps.len(), 1);
+}
+
+#[test]
+fn a_wrong_step_of_an_added_node_is_reported_too() {
+    let scope = scopes::find("move-joint with disks=Deferred").unwrap();
+    let rules = mutants::find("append-acknowledged-before-sync").unwrap().rules;
+    let mut state = System::new(scope, &Sound).initial();
+    let (system, mut actions) = (System::new(scope, rules).with_refinement(), Vec::new());
+    let newcomer = state.newcomer.as_ref().unwrap().node().id();
+    while state.replica(newcomer).departure().is_none() {
+        actions.clear();
+        system.enabled(&state, &mut actions);
+        actions.retain(|action| action.node() == newcomer);
+        state = system.drain_step_among(&state, &actions).unwrap().1.state;
+    }
+    let violated = katakv_model::properties::violated(&system, &state);
+    assert!(katakv_model::properties::names(violated).contains(&refinement::NAME));
 }

@@ -14,7 +14,6 @@ pub const PROPERTY: Property = Property {
 
 fn why(_: &System, state: &State) -> Option<String> {
     state
-        .replicas
-        .iter()
+        .all()
         .find_map(|replica| replica.departure().map(str::to_owned))
 }
