@@ -1,4 +1,4 @@
-use super::queries::{MemNode, nodes};
+use super::queries::{MemNode, last_committed_group, nodes};
 use super::steps::StepProperty;
 use crate::system::step::Step;
 use katakv_core::{EntryId, Log, Message, Role};
@@ -57,14 +57,11 @@ fn disturbs(step: &Step<'_>) -> bool {
 
 /// A voter is dismissed, although the last committed group has it, and its own log shows that.
 fn leaves_unasked(step: &Step<'_>) -> bool {
-    let Some((from, to, Message::Dismissed { at, members, .. })) = step.delivered() else {
+    let Some((_, to, Message::Dismissed { .. })) = step.delivered() else {
         return false;
     };
     let own = step.before.replica(to).node();
-    let committed = nodes(step.before).filter_map(MemNode::committed_group);
-    // Perhaps only the sender knew that its group is committed, and has restarted since.
-    let forgotten = (step.before.replica(from).node().commit() < at.index).then_some((at.index, *members));
-    let last = (committed.map(|group| (group.at, group.members)).chain(forgotten)).max_by_key(|(at, _)| *at);
+    let last = last_committed_group(step.before);
     let is_member = last.is_none_or(|(at, members)| members.counts(to) && own.log().last().index >= at);
     step.becomes_learner() && is_member
 }

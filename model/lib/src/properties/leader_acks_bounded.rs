@@ -1,4 +1,4 @@
-use super::queries::{holds_write, leader_acks};
+use super::queries::{holds_write, is_recovering, leader_acks};
 use super::{Property, State, System};
 use crate::world::ledger::Ack;
 use katakv_core::REPLICAS;
@@ -6,8 +6,8 @@ use katakv_core::REPLICAS;
 pub(super) const PROPERTY: Property = Property {
     name: "leader acknowledgements bounded",
     description: "Of the writes that one leader has acknowledged at level leader, at most `leader_acks_max` \
-        are not yet on a majority of synced disks. A failover loses no more than those. A disk that has lost \
-        records may have had any of them.",
+        are not yet on a majority of synced disks. A failover loses no more than those. A disk that is being \
+        rebuilt, or has gone back, may have had any of them.",
     source: "the meaning of the levels",
     why,
 };
@@ -16,7 +16,9 @@ fn why(system: &System, state: &State) -> Option<String> {
     let bound = system.scope.limits.leader_acks_max;
     let is_at_risk = |ack: &&Ack| {
         let had_it = state.all().filter(|replica| {
-            state.ledger.has_lost_disk(replica.node().id())
+            let id = replica.node().id();
+            is_recovering(state, id)
+                || state.ledger.has_gone_back(id)
                 || holds_write(system, state, replica.disk().log(), ack)
         });
         had_it.count() <= REPLICAS / 2

@@ -38,20 +38,18 @@ pub(super) fn pairs(state: &State) -> impl Iterator<Item = (&MemNode, &MemNode)>
     nodes(state).enumerate().flat_map(with_later)
 }
 
-/// The members of the last group that any replica knows to be committed.
+/// The last group that any replica has committed, with the index of its entry. All may have restarted, and not know it any more.
+pub(super) fn last_committed_group(state: &State) -> Option<(Index, Members)> {
+    state.all().filter_map(|replica| replica.has_committed()).max()
+}
+
 pub(super) fn last_committed_members(state: &State) -> Members {
-    let groups = nodes(state).filter_map(MemNode::committed_group);
-    groups
-        .max_by_key(|group| group.at)
-        .map_or(Members::new(MEMBERS), |group| group.members)
+    last_committed_group(state).map_or(Members::new(MEMBERS), |(_, members)| members)
 }
 
 /// Whether `node` is in the last committed group, or in a later one of any log.
 pub fn is_member(state: &State, node: NodeId) -> bool {
-    let committed = nodes(state)
-        .filter_map(MemNode::committed_group)
-        .map(|group| group.at)
-        .max();
+    let committed = last_committed_group(state).map(|(at, _)| at);
     let mut later = nodes(state)
         .filter_map(MemNode::group)
         .filter(|group| Some(group.at) > committed);

@@ -7,8 +7,8 @@ use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::nodes::MEMBERS;
 use crate::world::protocol::Protocol;
 use katakv_core::{
-    Base, Config, Effect, EntryId, Epoch, Input, MemLog, MemStore, Membership, Message, Node, NodeId,
-    Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
+    Base, Config, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership, Message, Node,
+    NodeId, Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
@@ -44,6 +44,8 @@ struct Past {
     /// Only kept where disks go back.
     has_crashed: bool,
     names_votes: bool,
+    /// The last group that it knew to be committed before a restart, until it knows that again.
+    forgotten: Option<(Index, Members)>,
 }
 
 /// What can happen to a replica.
@@ -155,6 +157,12 @@ impl Replica {
             if !self.past.has_gone_back && self.past.lives.last() == Some(&rebuild_id))
     }
 
+    /// The last group that it knows to be committed, or knew before a restart, with the index of its entry.
+    pub(crate) fn has_committed(&self) -> Option<(Index, Members)> {
+        let known = self.node.committed_group().map(|group| (group.at, group.members));
+        known.max(self.past.forgotten)
+    }
+
     /// Whether it has ever crashed, in a scope where disks go back.
     pub(crate) fn has_crashed(&self) -> bool {
         self.past.has_crashed
@@ -217,6 +225,8 @@ impl Replica {
             Event::Loss { loss, rebuild_id } => next.lose(rules, *loss, *rebuild_id, &mut effects),
             Event::Tick => next.clock_ms += 1,
         }
+        let known = next.node.committed_group().map(|group| group.at);
+        next.past.forgotten.take_if(|(at, _)| Some(*at) <= known);
         for effect in &effects {
             match effect {
                 Effect::Persist(record) => next.disk.append(record.clone()),
@@ -279,6 +289,7 @@ impl Replica {
         start_id: Option<u64>,
         effects: &mut Vec<Effect>,
     ) {
+        self.past.forgotten = self.has_committed();
         match found.finish(*self.node.config(), store, effects) {
             Ok(node) => self.node = node,
             // It would stay down. The finding is reported, so its old state is as good as any.
