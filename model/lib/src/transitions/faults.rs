@@ -7,7 +7,7 @@ use crate::world::losses::Loss;
 use crate::world::nodes::NEWCOMER;
 use crate::world::replica::Replica;
 use crate::world::state::State;
-use katakv_core::{EntryId, Epoch, HardState, Index, Mishap, NodeId, Store, Timer, survives};
+use katakv_core::{EntryId, Epoch, HardState, Index, Log, Mishap, NodeId, Store, Timer, survives};
 
 const ONE_DISK: &str =
     "no disk is lost or goes back until the replica that lost the last one is a voter again";
@@ -115,12 +115,18 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
 }
 
 /// Whether the peers of `node` have kept running since it wrote its last `records`, as far as that matters: none has ever
-/// crashed, or one remembers something of these.
+/// crashed, or one remembers a lost entry, or else a lost vote of its last epoch. A later epoch excuses a vote, so a
+/// remembered vote is no stand-in for a forgotten acknowledgement.
 fn had_its_peers(state: &State, node: NodeId, records: u8) -> bool {
     let mut crashed = state.all().filter(|peer| peer.has_crashed());
     crashed.all(|peer| survives((node, Mishap::OldDisk), (peer.node().id(), Mishap::Restart)))
         || state.replica(node).disk().before(records).is_some_and(|earlier| {
             let (hard, log) = earlier.state();
-            lacks_promise(state, node, hard, log)
+            let disk = state.replica(node).disk();
+            let vote = match log.last() == disk.log().last() {
+                true => hard.vote.filter(|_| hard.epoch == disk.hard().epoch),
+                false => disk.hard().vote,
+            };
+            lacks_promise(state, node, HardState { vote, ..disk.hard() }, log)
         })
 }
