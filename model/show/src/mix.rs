@@ -34,9 +34,10 @@ pub fn text(mixed: &Mixed) -> String {
         }
     }
     if mixed.scopes > 0 {
-        let [steps, scopes] = [mixed.steps, mixed.scopes].map(grouped);
+        let [steps, scopes, unrefined] = [mixed.steps, mixed.scopes, mixed.unrefined].map(grouped);
         text += &format!(
-            "The walks took {steps} steps in {scopes} scopes. They find mistakes, and prove nothing.\n"
+            "The walks took {steps} steps in {scopes} scopes. They find mistakes, and prove nothing.\n\
+             In {unrefined} of these scopes some step was not checked against the proof.\n"
         );
         let triples = mixed.missing_triples().into_iter();
         text += &some(
@@ -108,6 +109,7 @@ pub fn json(mixed: &Mixed) -> Value {
         "pairs": Vec::from_iter(pairs),
         "scopes": mixed.scopes,
         "steps": mixed.steps,
+        "unrefined_scopes": mixed.unrefined,
         "triples": Features::combinations(3).len(),
         "missing_triples": Vec::from_iter(mixed.missing_triples().into_iter().map(Features::names)),
         "missing_witnesses": mixed.missing_witnesses(),

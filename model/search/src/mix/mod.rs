@@ -29,6 +29,7 @@ use katakv_model_lib::mutants::Mutant;
 use katakv_model_lib::process::interrupt;
 use katakv_model_lib::properties::{self, witnesses};
 use katakv_model_lib::{Action, Scope, System, Trace};
+use katakv_model_proof::refinement;
 use katakv_model_proof::threads::side_by_side;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -83,6 +84,8 @@ pub struct Mixed {
     pub scopes: usize,
     /// How many steps the walks took.
     pub steps: usize,
+    /// How many of the walked scopes had a step that the proof does not cover.
+    pub unrefined: usize,
     /// One for each property that is violated.
     pub findings: Vec<Finding>,
     /// A path with many features through each of the first scopes.
@@ -121,6 +124,7 @@ impl Mixed {
         self.pairs.extend(other.pairs);
         self.scopes += other.scopes;
         self.steps += other.steps;
+        self.unrefined += other.unrefined;
         self.samples.extend(other.samples);
         self.samples.truncate(BATCH);
         self.together.extend(other.together);
@@ -220,6 +224,7 @@ impl Plan {
             pairs: Vec::new(),
             scopes: 1,
             steps: walked.steps,
+            unrefined: (self.mutant.is_some() || !system.observed.vouches_for(refinement::NAME)).into(),
             findings: Vec::from_iter(
                 (walked.violated != 0).then(|| self.finding(&scope, walked.path.clone())),
             ),

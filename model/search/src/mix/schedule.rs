@@ -29,7 +29,8 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    pub(super) fn new(mut dice: Dice, state: &State) -> Schedule {
+    /// Most walks hold back the delivery of a message that has `outlived` its receiver.
+    pub(super) fn new(mut dice: Dice, state: &State, outlived: Option<&Action>) -> Schedule {
         let nodes = Vec::from_iter(state.all().map(|replica| replica.node()));
         let leaders = nodes.iter().filter(|node| node.leader() == Some(node.id()));
         let leader = leaders
@@ -38,9 +39,12 @@ impl Schedule {
         let sides = [0, 0, leader, 1 << dice.one_of(&nodes).id().0, dice.word()];
         let mut in_flight = state.network.envelopes();
         let late = in_flight.nth(dice.below(in_flight.len() * 3 / 2 + 1));
+        let outlived = outlived
+            .filter(|_| dice.below(4) > 0)
+            .map(|late| (kind(late), late.node()));
         Schedule {
             side: dice.one_of(&sides),
-            late: late.map(|envelope| (kind_of_message(&envelope.msg), envelope.to)),
+            late: outlived.or(late.map(|envelope| (kind_of_message(&envelope.msg), envelope.to))),
             kicks: dice.one_of(&[0, 1, 1, 2]),
             seed: dice.word(),
             held: dice.one_of(&[0.0, 0.0, 0.05, 0.15]),

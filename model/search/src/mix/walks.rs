@@ -15,6 +15,8 @@ use std::mem::discriminant;
 
 /// The longest path.
 const DEPTH_MAX: usize = 1_000;
+/// How many times as often a walk begins where a message has outlived its receiver.
+const OUTLIVED_WEIGHT: usize = 16;
 
 /// What the walks through one scope have seen.
 #[derive(Default)]
@@ -36,6 +38,8 @@ struct End {
     step: Option<usize>,
     depth: usize,
     features: Features,
+    /// The delivery of a message that decides something, and was sent to an earlier life of its receiver.
+    outlived: Option<Action>,
 }
 
 impl End {
@@ -72,11 +76,14 @@ impl Archive {
         }
     }
 
-    /// The rarest of a few. Now and then none.
+    /// The rarest of a few, and rather one with a message to an earlier life. Now and then none.
     fn draw(&mut self, dice: &mut Dice) -> Option<&End> {
         let few = dice.below(5).min(self.situations.len());
         let drawn = (0..few).map(|_| dice.below(self.situations.len()));
-        let place = drawn.min_by_key(|place| self.situations[*place].0)?;
+        let place = drawn.min_by_key(|place| {
+            let (seen, end) = &self.situations[*place];
+            seen / end.outlived.as_ref().map_or(1, |_| OUTLIVED_WEIGHT)
+        })?;
         let (seen, end) = &mut self.situations[place];
         *seen += 1;
         Some(end)
@@ -90,6 +97,7 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
         step: None,
         depth: 0,
         features: Features::default(),
+        outlived: None,
     };
     let mut walked = Walked {
         violated: properties::observe(system, &start.state),
@@ -103,7 +111,7 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
     while walked.violated == 0 && goes_on(taken.len().max(walks)) {
         walks += 1;
         let mut end = archive.draw(dice).unwrap_or(&start).clone();
-        let mut schedule = Schedule::new(Dice::new([dice.word()]), &end.state);
+        let mut schedule = Schedule::new(Dice::new([dice.word()]), &end.state, end.outlived.as_ref());
         let depth_max = DEPTH_MAX.min(end.depth + dice.one_of(&[8, 8, 16, 16, 16, 32, 32, 64, 128]));
         while walked.violated == 0
             && end.depth < depth_max
@@ -116,17 +124,29 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
             };
             witnesses::observe_step(system, &step);
             let (features, node) = (end.features.after(&step), action.node());
+            let outlived = end
+                .outlived
+                .take()
+                .filter(|late| *late != action)
+                .or_else(|| outlived(&step));
             taken.push((end.step, action));
             end = End {
                 state: transition.state,
                 step: Some(taken.len() - 1),
                 depth: end.depth + 1,
                 features,
+                outlived,
             };
             walked.violated = properties::observe(system, &end.state);
             archive.add(features.0.into(), &end);
             match end.state.find(node) {
-                Some(replica) => archive.add(situation(&end.state, replica), &end),
+                Some(replica) => archive.add(
+                    digest(&(
+                        situation(&end.state, replica),
+                        end.outlived.as_ref().map(|late| late.node() == node),
+                    )),
+                    &end,
+                ),
                 None => archive.add(digest(&end.state.client), &end),
             }
         }
@@ -171,18 +191,34 @@ fn situation(state: &State, replica: &Replica) -> u64 {
         }),
         others().filter(|other| other.serving()).count(),
     );
-    // These decide something, however late they come.
     let coming = state
         .network
         .envelopes()
         .filter(|envelope| envelope.to == node.id());
-    let coming = coming.fold(0u8, |kinds, envelope| match &envelope.msg {
-        Msg::Peer(Message::Vote { epoch } | Message::VoteFor { epoch, .. }) if *epoch >= node.epoch() => {
-            kinds | 1
-        }
-        Msg::Peer(Message::Dismissed { .. }) => kinds | 2,
-        Msg::Peer(Message::Snapshot { .. }) => kinds | 4,
-        _ => kinds,
-    });
+    let coming = coming.fold(0, |kinds, envelope| kinds | decisive(&envelope.msg, replica));
     digest(&(own, among_others, coming))
+}
+
+/// A bit for each kind of message that decides something at `receiver`, however late it comes. 0 for the others.
+fn decisive(msg: &Msg, receiver: &Replica) -> u8 {
+    match msg {
+        Msg::Peer(Message::Vote { epoch } | Message::VoteFor { epoch, .. }) => {
+            (*epoch >= receiver.node().epoch()).into()
+        }
+        Msg::Peer(Message::Dismissed { .. }) => 2,
+        Msg::Peer(Message::Snapshot { .. }) => 4,
+        _ => 0,
+    }
+}
+
+/// The delivery of such a message, if its receiver ends a life in `step`.
+fn outlived(step: &Step<'_>) -> Option<Action> {
+    let is_voter = |replica: &Replica| replica.node().membership().is_voter();
+    let (before, _) = step
+        .replica()
+        .filter(|(before, after)| is_voter(before) && !is_voter(after))?;
+    let mut in_flight = step.transition.state.network.envelopes();
+    let late = in_flight.find(|late| late.to == before.node().id() && decisive(&late.msg, before) != 0)?;
+    let (from, to, msg) = (late.from, late.to, late.msg.clone());
+    Some(Action::Deliver { from, to, msg })
 }
