@@ -44,7 +44,7 @@
 //! | `requests.rs` | client requests: which are answered at once, which become entries |
 //! | `validate.rs` | which messages no well-behaved peer sends |
 //! | `vocabulary/` | ids, entries, messages, records, requests, effects, limits |
-//! | `election/` | pre-vote, votes, leadership transfer, publishing the result |
+//! | `election/` | pre-vote, votes, leadership transfer, adaptive timeouts, publishing the result |
 //! | `replication/` | the leader's and the follower's side, commitment, snapshots |
 //! | `life/` | whether a replica may count: after a restart, a lost disk, a move, and at the founding |
 //! | `moves/` | replacing one replica by another |
@@ -53,6 +53,7 @@
 //! | `state_machine/` | applying entries, idempotent writes, TTLs, the store |
 //! | `reads/` | session reads, linearizable reads, stale reads, the fate of a write |
 //! | `health.rs`, `clocks.rs` | when a node is too sick to lead, and which time counts if clocks disagree |
+//! | `node_list/`, `upgrade.rs` | which nodes a cluster has, and which version they use |
 //! | `rules.rs` | the decisions that a mutant of the checker can break |
 //! | `coverage.rs` | the branches that the checker counts |
 //!
@@ -94,6 +95,8 @@ mod health;
 mod life;
 mod moves;
 mod node;
+#[doc(hidden)]
+pub mod node_list;
 mod reads;
 mod replication;
 mod requests;
@@ -113,6 +116,8 @@ pub use crate::durability::recover::{Recovery, recover};
 pub use crate::durability::recover_error::RecoverError;
 #[doc(hidden)]
 pub use crate::durability::salvage::{Salvage, Survivor, salvage};
+#[doc(hidden)]
+pub use crate::election::delays::Delays;
 pub use crate::election::directory::{Directory, Elected};
 pub use crate::election::transfer::Transfer;
 pub use crate::health::Ailment;

@@ -2,7 +2,7 @@
 //! own count is not used.
 
 use super::node::place;
-use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Timer};
+use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Regroup, Timer};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::{Action, Scope, Start};
 
@@ -40,6 +40,10 @@ impl Budget {
                 Timer::Election => (&mut left.pre_votes, asks.into()),
             },
             Action::Transfer { .. } | Action::StepDown { .. } => (&mut left.transfers, 1),
+            Action::Regroup {
+                wish: Regroup::AskIfDismissed(_),
+                ..
+            } => (&mut left.pre_votes, 1),
             Action::Compact { .. } => (&mut left.compactions, 1),
             Action::Lose { .. } => (&mut left.losses.0, 1),
             Action::Tick { node } => {

@@ -135,6 +135,10 @@ impl EnabledSteps {
                     node,
                     wish: Regroup::Begun,
                 } => nodes[place(*node)].replica().is_new(),
+                Action::Regroup {
+                    node,
+                    wish: Regroup::AskIfDismissed(_),
+                } => nodes[place(*node)].replica().leader().is_none(),
                 Action::Regroup { node, .. } => nodes[place(*node)].replica().leader() == Some(*node),
                 action => real_steps.contains(action),
             };

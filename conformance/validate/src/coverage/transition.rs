@@ -110,7 +110,9 @@ impl Cause {
             Input::Compact { .. } => EdgeClass::Compaction,
             Input::Transfer { .. } | Input::StepDown => EdgeClass::Transfer,
             Input::Clock { .. } => EdgeClass::Time,
-            Input::Regroup(Regroup::Move { .. } | Regroup::Undo) => EdgeClass::Move,
+            Input::Regroup(Regroup::Move { .. } | Regroup::Undo | Regroup::AskIfDismissed(_)) => {
+                EdgeClass::Move
+            }
             // The others come with a start, or change no member.
             Input::Regroup(_) => EdgeClass::NoOp,
         };

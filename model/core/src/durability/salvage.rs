@@ -2,9 +2,12 @@
 //!
 //! It is the log that would win an election among them: the one whose last entry is of the latest epoch, and of those the
 //! longest. Length alone says nothing, because a deposed leader may have appended much that nobody else has.
+//!
+//! A replica that was replaced while it was away takes itself for a voter, and lacks later writes at every level. That is found out
+//! only if one of the disks knows of the move.
 
 use crate::moves::peers::Moves;
-use crate::{AckLevel, EntryId, HardState, Log, Members, NodeId, REPLICAS};
+use crate::{AckLevel, EntryId, HardState, Index, Log, Members, NodeId, REPLICAS};
 
 /// What is on the disk of a stopped replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +21,8 @@ pub struct Survivor {
     pub last: EntryId,
     /// The members by its log, if they have ever changed.
     pub members: Option<Members>,
+    /// The latest committed members of which its node has heard, with the index of their entry.
+    pub heard: Option<(Index, Members)>,
 }
 
 /// The log to keep.
@@ -40,29 +45,33 @@ impl Survivor {
             is_voter: hard.membership.is_voter(),
             last,
             members: moves.group_at(last.index).map(|group| group.members),
+            heard: None,
         }
     }
 }
 
 /// The log to keep of one partition. `None` if none of the `survivors` has an entry.
 pub fn salvage(survivors: &[Survivor]) -> Option<Salvage> {
+    let heard = survivors.iter().filter_map(|survivor| survivor.heard).max();
     // Without an entry it may be no replica at all, or a lost disk that was taken for a new one.
     let survivors = survivors.iter().filter(|survivor| survivor.last != EntryId::ZERO);
     let winner = (survivors.clone()).max_by_key(|survivor| (survivor.is_voter, survivor.last))?;
     let voters = survivors.filter(|survivor| survivor.is_voter);
-    // A replica that was replaced while it was away takes itself for a voter. Only the winner's own group could have elected it.
-    let is_majority = match winner.members {
-        Some(members) => members.quorum(|member| voters.clone().any(|voter| voter.node == member)),
-        None => voters.count() > REPLICAS / 2,
+    let later = heard.filter(|(at, _)| *at > winner.last.index);
+    let (is_majority, stays) = match later.map(|(_, members)| members).or(winner.members) {
+        // A move may have been finished or undone since.
+        Some(members) => (
+            members.quorum(|member| voters.clone().any(|voter| voter.node == member)),
+            members.replicas.contains(&winner.node) && members.finished().contains(winner.node),
+        ),
+        None => (voters.count() > REPLICAS / 2, true),
     };
-    let level = if is_majority {
-        AckLevel::Quorum
-    } else {
-        AckLevel::All
-    };
+    let level = is_majority
+        .then_some(AckLevel::Quorum)
+        .or(stays.then_some(AckLevel::All));
     Some(Salvage {
         node: winner.node,
-        has_writes_at: winner.is_voter.then_some(level),
+        has_writes_at: level.filter(|_| winner.is_voter),
     })
 }
 
@@ -77,6 +86,7 @@ mod tests {
             is_voter: true,
             last: EntryId::new(Epoch(epoch), Index(index)),
             members: None,
+            heard: None,
         }
     }
 
@@ -91,6 +101,15 @@ mod tests {
             members,
             ..voter(node, epoch, index)
         };
+        let told = |at, survivor| Survivor {
+            heard: members.map(|members| (Index(at), members)),
+            ..survivor
+        };
+        let (from, to, is_joint) = (NodeId(1), NodeId(4), true);
+        let joint = |node| Survivor {
+            members: members.map(|members| members.with_move(Some(crate::Move { from, to, is_joint }))),
+            ..voter(node, 1, 5)
+        };
         let (quorum, all) = (Some(AckLevel::Quorum), Some(AckLevel::All));
         for (survivors, expected) in [
             (&[voter(0, 2, 3), voter(1, 1, 9)][..], Some((0, quorum))),
@@ -104,6 +123,12 @@ mod tests {
             (&[voter(0, 0, 0), voter(1, 1, 1)], Some((1, all))),
             (&[voter(0, 1, 1), moved(1, 1, 5)], Some((1, all))),
             (&[moved(3, 1, 4), moved(1, 1, 5)], Some((1, quorum))),
+            (&[voter(0, 1, 4), told(5, learner(3, 0, 0))], Some((0, None))),
+            (&[told(5, voter(0, 1, 5))], Some((0, all))),
+            (&[voter(0, 1, 3), told(5, voter(1, 1, 4))], Some((1, all))),
+            (&[joint(1)], Some((1, None))),
+            (&[joint(2)], Some((2, all))),
+            (&[joint(4)], Some((4, None))),
             (&[voter(0, 0, 0)], None),
         ] {
             let found = salvage(survivors).map(|found| (found.node.0, found.has_writes_at));

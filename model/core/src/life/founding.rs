@@ -241,6 +241,14 @@ impl Founding {
         self.contradicted.insert(partition, peer);
     }
 
+    /// `peer` was removed from the cluster. A new node still waits for it, or it would found another cluster with fewer peers.
+    pub fn forget(&mut self, peer: NodeId) {
+        if self.arrival().is_some() {
+            self.heard.remove(&peer);
+            self.contradicted.retain(|_, by| *by != peer);
+        }
+    }
+
     /// A peer that has another history of `partition`. While there is one, the replica does nothing, and so keeps its data.
     pub fn stopped_by(&self, partition: Partition) -> Option<NodeId> {
         (self.strangers().next()).or(self.contradicted.get(&partition).copied())

@@ -56,6 +56,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.persist_base(nothing(None));
     }
 
+    /// The question is a pre-vote. That promises nothing, so a replica in doubt may ask, too.
+    pub(crate) fn ask_if_dismissed(&mut self, member: NodeId) {
+        if self.node.listens_to(member) && !self.node.is_vacant() {
+            let (epoch, last) = (self.node.epoch(), self.node.log.last());
+            self.send(member, Message::PreVote { epoch, last });
+        }
+    }
+
     /// Answers a message of a replica that this one knows to be dismissed. Returns whether it is one.
     pub(crate) fn answers_outsider(&mut self, from: NodeId, message: &Message) -> bool {
         let members = self.node.members();

@@ -48,6 +48,11 @@ pub enum Regroup {
     NameVotes,
     /// The cluster had begun without this disk. If the replica is still [new](Node::is_new), it becomes a learner.
     Begun,
+    /// The caller has heard that this node is a member, and the replica is none. It asks there: all its own peers may have left.
+    AskIfDismissed(NodeId),
+    /// In place of a heartbeat timeout, while the followers' disks or links are slow. The leader sends heartbeats, and counts them
+    /// neither for check-quorum nor for a transfer.
+    UncountedHeartbeat,
 }
 
 impl<L, S> Node<L, S> {
@@ -66,6 +71,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             Regroup::Seed(random) => self.node.lives.next_id = Some(random),
             Regroup::NameVotes => self.node.lives.names_votes = true,
             Regroup::Begun => self.on_begun(),
+            Regroup::AskIfDismissed(member) => self.ask_if_dismissed(member),
+            Regroup::UncountedHeartbeat if self.node.leads() => self.send_heartbeats(),
             _ if !self.may_regroup() => {}
             Regroup::Move { from, to } => {
                 let is_joint = false;
@@ -142,6 +149,8 @@ impl fmt::Display for Regroup {
             Regroup::Seed(_) => f.write_str("take a random number"),
             Regroup::NameVotes => f.write_str("name the log in each vote"),
             Regroup::Begun => f.write_str("believe that the cluster has begun"),
+            Regroup::AskIfDismissed(member) => write!(f, "ask {member} if it is dismissed"),
+            Regroup::UncountedHeartbeat => f.write_str("send heartbeats, and not count them"),
             Regroup::Undo => f.write_str("undo the move"),
             Regroup::Note(note) => write!(f, "keep a note of {} bytes", note.len()),
         }

@@ -32,6 +32,10 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             return self.follow(None);
         }
         self.wait_for_target();
+        self.send_heartbeats();
+    }
+
+    pub(crate) fn send_heartbeats(&mut self) {
         for peer in self.node.peers() {
             // The probe or its answer may be lost. To ask for the place alone is enough: if it matches, the
             // entries follow. A follower that is down is not sent them again and again.

@@ -227,6 +227,10 @@ pub enum Command {
 
     /// A replica is told that its cluster has begun without its disk.
     Begun(Name),
+    /// A replica asks another node whether it is still a member: `ask n2 n3`.
+    Ask(Name, Name),
+    /// A leader sends heartbeats that do not count as missed.
+    Uncounted(Name),
 
     /// Asks a leader for a move: `move n0 from=n2 to=n3`.
     Move {

@@ -21,6 +21,19 @@ impl System {
         if replica.node().is_new() && state.all().any(|other| other.node().committed_group().is_some()) {
             ask(Regroup::Begun);
         }
+        // With four nodes, one of its own peers is always still a member.
+        let is_adrift =
+            self.scope.nodes > 4 && replica.node().leader().is_none() && !replica.node().is_vacant();
+        if is_adrift && ledger.pre_votes < self.scope.pre_votes {
+            let others = state
+                .all()
+                .map(|other| other.node())
+                .filter(|other| !other.is_vacant());
+            let strangers = others
+                .map(|other| other.id())
+                .filter(|id| *id != node && !members.contains(*id));
+            strangers.map(Regroup::AskIfDismissed).for_each(&mut ask);
+        }
         match members.moving {
             _ if !matches!(replica.node().role(), Role::Leader(_)) => {}
             None if ledger.moves < self.scope.moves => {

@@ -97,6 +97,10 @@ impl System {
             Action::Regroup {
                 wish: Regroup::Undo, ..
             } => ledger.undos += u8::from(regroups),
+            Action::Regroup {
+                wish: Regroup::AskIfDismissed(_),
+                ..
+            } => ledger.pre_votes += 1,
             Action::Regroup { .. } => ledger.moves += u8::from(regroups),
             Action::Crash { .. } => ledger.crashes += 1,
             Action::Lose { loss, .. } => ledger.lose_disk(node, *loss),

@@ -167,3 +167,23 @@ fn a_contradiction_stops_one_partition_until_that_peer_speaks_again() {
     tell(&new(1, 21), &mut n0);
     assert_eq!(n0.stopped_by(P), None);
 }
+
+#[test]
+fn a_removed_peer_stops_nothing_any_more_and_lets_no_new_node_found_a_cluster() {
+    let (peers, directory, placement) = ([1, 2].map(NodeId), 1, 0);
+    for (origin, left) in [
+        (Origin::unnamed(), &peers[1..]),
+        (Origin::New { directory, placement }, &peers),
+    ] {
+        let mut founding = Founding::new(NodeId(0), origin, peers, false);
+        peers
+            .into_iter()
+            .for_each(|peer| founding.contradict(peer, Partition(peer.0)));
+        founding.forget(peers[0]);
+        assert_eq!(Vec::from_iter(founding.silent()), left);
+        assert_eq!(
+            Vec::from_iter(Partition::all().filter_map(|of| founding.stopped_by(of))),
+            left
+        );
+    }
+}

@@ -1,0 +1,140 @@
+//! Timeouts that adapt to slow disks and links.
+//!
+//! A vote and an acknowledgement wait for a sync. If that takes longer than the timeouts, each candidate gives up before its votes
+//! arrive, and each transfer before its target is ready. So the timeouts grow with what the *fastest quorum* needs. One slow
+//! replica of three changes nothing. Heartbeats wait for no disk, so a dead leader is noticed as soon as on fast disks.
+//!
+//! Safety depends on none of this: a timer may fire at any moment, or never.
+
+use crate::{Members, Node, NodeId, Role, WriteTimes};
+use std::cmp::Reverse;
+
+/// A longer sync or round trip counts as this long, so that no timeout is endless.
+const DELAY_MAX: u64 = 5_000_000;
+
+/// What holds up the answers of a replica, or of a quorum. All times are in microseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Delays {
+    /// How long a sync of the log takes.
+    pub sync: u64,
+    /// How long a message and its answer take.
+    pub round_trip: u64,
+}
+
+impl Delays {
+    /// Of a peer that reports these times of its `log`. Its longest sync may be long past, so that counts only as far as its
+    /// typical ones, or the latest one here, are slow too.
+    pub fn of_peer(log: WriteTimes, round_trip: u64, own_sync: u64) -> Delays {
+        let typical_us = log.typical_us.map_or(log.longest_us, |(_, slow)| slow);
+        let sync = log.waiting_us.max(log.longest_us.min(typical_us.max(own_sync)));
+        Delays { sync, round_trip }
+    }
+
+    /// Of the fastest quorum. A member that does not answer has none. Without a quorum there is nothing to wait for.
+    pub fn of_quorum(members: Members, of: impl Fn(NodeId) -> Option<Delays>) -> Delays {
+        let quorum = |part: fn(Delays) -> u64| {
+            let slowest = members.quorum(|member| of(member).map(part).map(Reverse));
+            slowest.unwrap_or_default().0.min(DELAY_MAX)
+        };
+        Delays {
+            sync: quorum(|delays| delays.sync),
+            round_trip: quorum(|delays| delays.round_trip),
+        }
+    }
+
+    /// For check-quorum and for a transfer, a leader counts at most one heartbeat in this time.
+    pub fn of_heartbeat(self) -> u64 {
+        self.sync.max(self.round_trip)
+    }
+
+    /// The shortest election timeout of a replica. If it [awaits votes](Node::awaits_votes), it names its latest sync. The
+    /// candidate syncs its vote and then the voter does, each perhaps after a sync that had begun before.
+    pub fn of_election(self, own_sync: Option<u64>) -> u64 {
+        let sync = own_sync.map(|own| own.min(DELAY_MAX).max(self.sync));
+        sync.unwrap_or_default() * 4 + self.round_trip * 2
+    }
+}
+
+impl<L, S> Node<L, S> {
+    /// Whether an election may be under way in its epoch, which its next timeout would end.
+    #[doc(hidden)]
+    pub fn awaits_votes(&self) -> bool {
+        match self.role {
+            Role::Candidate { .. } => true,
+            // With its own vote it has stepped down, or given up.
+            Role::Follower { leader: None } => !self.is_recalling() && self.hard.vote != Some(self.id()),
+            _ => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Config, Limits, MemLog, MemStore, recover};
+
+    const MS: u64 = 1000;
+
+    #[test]
+    fn timeouts_follow_the_fastest_quorum_that_answers() {
+        // Syncs of the three, where 0 is no answer. Then: a heartbeat, an election with a leader, and one of a candidate.
+        for (syncs, expected) in [
+            ([1, 900, 3], [10, 20, 420]),
+            ([1, 900, 0], [900, 20, 3620]),
+            ([900, 0, 0], [0, 0, 400]),
+            ([9000; 3], [5000, 20, 20_020]),
+        ] {
+            let quorum = Delays::of_quorum(Members::new([0, 1, 2].map(NodeId)), |member| {
+                let (sync, round_trip) = (MS * syncs[usize::from(member.0)], MS * 10);
+                (sync > 0).then_some(Delays { sync, round_trip })
+            });
+            let found = [
+                quorum.of_heartbeat(),
+                quorum.of_election(None),
+                quorum.of_election(Some(MS * 100)),
+            ];
+            assert_eq!(found, expected.map(|ms| MS * ms), "{syncs:?}");
+        }
+    }
+
+    #[test]
+    fn a_peers_long_sync_counts_while_it_lasts_or_others_are_slow_too() {
+        for (waiting_us, typical_us, own, expected) in [
+            (0, Some((1000, 2000)), 1, 2),
+            (7000, Some((1000, 2000)), 1, 7),
+            (0, Some((1000, 2000)), 20, 9),
+            (0, None, 1, 9),
+        ] {
+            let log = WriteTimes {
+                waiting_us,
+                longest_us: 9000,
+                typical_us,
+            };
+            assert_eq!(Delays::of_peer(log, MS, MS * own).sync, MS * expected);
+        }
+    }
+
+    #[test]
+    fn only_candidates_and_their_voters_wait_for_disks() {
+        let follower = |leader| Role::Follower { leader };
+        for (role, vote, limits, waits) in [
+            (Role::Candidate { votes: Vec::new() }, 0, Limits::default(), true),
+            (follower(None), 1, Limits::default(), true),
+            (follower(None), 0, Limits::default(), false),
+            (follower(None), 1, Limits::of_server(), false),
+            (follower(Some(NodeId(1))), 1, Limits::default(), false),
+        ] {
+            let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), limits);
+            let mut node = recover(
+                config,
+                [],
+                MemLog::default(),
+                MemStore::default(),
+                &mut Vec::new(),
+            )
+            .unwrap();
+            (node.role, node.hard.vote) = (role, Some(NodeId(vote)));
+            assert_eq!(node.awaits_votes(), waits, "{:?}", node.role);
+        }
+    }
+}

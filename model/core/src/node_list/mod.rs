@@ -1,0 +1,255 @@
+//! The list of a cluster's nodes, and the rules by which it changes. One partition keeps it in its log.
+//!
+//! **No node is removed while it holds a replica.** The list and the members of a partition are in different logs, and each leader
+//! may know only an old state of the other one. So a removal has three steps, each of them a committed entry:
+//!
+//! ```text
+//!   the list marks n3 as leaving  -->  each partition notes the mark  -->  the list removes n3, if no partition has it
+//! ```
+//!
+//! A partition that has noted the mark begins no move to n3. So if it lacks n3 at that entry or a later one, it lacks it for good.
+//! A mark may be taken back, and so a note counts only for the version of the marks that it has copied.
+
+use crate::{Members, NodeId, PARTITIONS, Partition, REPLICAS, bounded_list};
+use serde::{Deserialize, Deserializer, Serialize};
+use std::collections::BTreeSet;
+
+/// How many nodes a cluster has at most. With more, some would hold nothing.
+pub const NODES_MAX: usize = REPLICAS * PARTITIONS as usize;
+/// How many ids it can give. An id is never given twice.
+pub const IDS_MAX: usize = u8::MAX as usize;
+/// How many former addresses are remembered.
+const FORMER_MAX: usize = 64;
+
+/// Every node that a cluster has or had, by id. `A` is an address.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(bound(deserialize = "A: Deserialize<'de>"))]
+pub struct NodeList<A> {
+    /// How often it was changed. At 0 it is that of a configuration.
+    pub version: u64,
+    /// By id.
+    #[serde(deserialize_with = "short_list")]
+    pub nodes: Vec<ListedNode<A>>,
+    /// Programs before version 14 have no room for these, so they are encoded apart.
+    #[serde(skip)]
+    pub remarks: Remarks<A>,
+}
+
+/// A node in a [`NodeList`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ListedNode<A> {
+    /// Where others reach it. A node that was removed has none.
+    pub address: Option<A>,
+    /// Where clients of Redis Cluster reach it, unless the configuration says that.
+    pub redis: Option<A>,
+}
+
+/// What a list has from version 14 on.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(bound(deserialize = "A: Deserialize<'de>"))]
+pub struct Remarks<A> {
+    /// Who is leaving, or has left.
+    pub marks: Marks,
+    /// The addresses that operators have replaced, oldest first. A configuration that still has one is out of date.
+    #[serde(deserialize_with = "short_list")]
+    pub former: Vec<(NodeId, A)>,
+}
+
+/// The nodes to which nothing may move.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Marks {
+    /// How often they have changed.
+    pub version: u64,
+    /// Those that are leaving, or have left.
+    pub nodes: BTreeSet<NodeId>,
+}
+
+/// What is known of a partition: its committed members, and the version of the marks that it had noted by then.
+pub type Noted = (Members, u64);
+
+impl<A> Default for Remarks<A> {
+    fn default() -> Remarks<A> {
+        let (marks, former) = Default::default();
+        Remarks { marks, former }
+    }
+}
+
+fn short_list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Vec<T>, D::Error> {
+    bounded_list(from, IDS_MAX)
+}
+
+impl Marks {
+    /// Whether a leader whose log has these marks has to note those that it has `heard` of.
+    pub fn is_behind(&self, heard: &Marks) -> bool {
+        self.version < heard.version
+    }
+
+    /// Whether that leader may begin a move to `node`. A new leader may have heard less than its log says.
+    pub fn admit(&self, heard: &Marks, node: NodeId) -> bool {
+        let latest = if self.is_behind(heard) { heard } else { self };
+        !latest.nodes.contains(&node)
+    }
+
+    fn set(&mut self, node: NodeId, is_marked: bool) {
+        let has_changed = match is_marked {
+            true => self.nodes.insert(node),
+            false => self.nodes.remove(&node),
+        };
+        self.version = self.version.saturating_add(has_changed.into());
+    }
+}
+
+/// Each change may be repeated, and fails with the reason for an operator. Make it through [`NodeList::next`].
+impl<A: Clone + PartialEq> NodeList<A> {
+    /// The next version, if `change` changes anything.
+    pub fn next(&self, change: impl FnOnce(&mut Self) -> Result<(), String>) -> Result<Option<Self>, String> {
+        let mut next = self.clone();
+        change(&mut next)?;
+        let version = self.version.saturating_add(1);
+        Ok((next != *self).then_some(NodeList { version, ..next }))
+    }
+
+    /// Takes a copy that is later, or has the remarks that this one has lost on its way. Returns whether it has.
+    pub fn merge(&mut self, other: &Self) -> bool {
+        let rank = |list: &Self| (list.version, list.remarks != Remarks::default());
+        let is_news = rank(other) > rank(self);
+        if is_news {
+            self.clone_from(other);
+        }
+        is_news
+    }
+
+    /// The nodes that are not removed, in order, with their addresses.
+    pub fn present(&self) -> impl Iterator<Item = (NodeId, &A)> {
+        let all = (0..u8::MAX).map(NodeId).zip(&self.nodes);
+        all.filter_map(|(id, node)| Some((id, node.address.as_ref()?)))
+    }
+
+    /// The node that has this address.
+    pub fn node_at(&self, address: &A) -> Option<NodeId> {
+        self.present()
+            .find_map(|(id, own)| (own == address).then_some(id))
+    }
+
+    /// Whether an operator has replaced this address of `node`.
+    pub fn is_former(&self, node: NodeId, address: &A) -> bool {
+        self.remarks.former.contains(&(node, address.clone()))
+    }
+
+    /// Gives the next id to a node at `address`. If one is there already, it stays, even if it was leaving.
+    pub fn add(&mut self, address: A, redis: Option<A>) -> Result<(), String> {
+        if let Some(node) = self.node_at(&address) {
+            self.remarks.marks.set(node, false);
+            return self.readdress(node, address, redis);
+        } else if self.present().count() >= NODES_MAX {
+            return Err(format!(
+                "a cluster has at most {NODES_MAX} nodes. Remove one first"
+            ));
+        } else if self.nodes.len() >= IDS_MAX {
+            return Err(format!(
+                "all {IDS_MAX} ids have been used. Restore a backup into a new cluster"
+            ));
+        }
+        let address = Some(address);
+        self.nodes.push(ListedNode { address, redis });
+        Ok(())
+    }
+
+    /// An operator gives `node` other addresses. Without `redis`, that one stays.
+    pub fn readdress(&mut self, node: NodeId, address: A, redis: Option<A>) -> Result<(), String> {
+        let listed = self.listed(node)?;
+        listed.redis = redis.or(listed.redis.take());
+        let before = listed.address.clone();
+        let former = &mut self.remarks.former;
+        former.extend(before.map(|before| (node, before)));
+        former.retain(|(of, former)| (*of, former) != (node, &address));
+        former.drain(..former.len().saturating_sub(FORMER_MAX));
+        self.correct(vec![(node, address)])
+    }
+
+    /// These nodes were found at other addresses, perhaps at each other's. That never undoes what an operator has said.
+    pub fn correct(&mut self, found: Vec<(NodeId, A)>) -> Result<(), String> {
+        for (node, address) in &found {
+            if !self.is_former(*node, address) {
+                self.listed(*node)?.address = Some(address.clone());
+            }
+        }
+        for (node, address) in &found {
+            if let Some((other, _)) = self
+                .present()
+                .find(|(other, own)| other != node && *own == address)
+            {
+                return Err(format!(
+                    "{other} has that address. Give it another one first, or remove it"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Marks `node` as leaving.
+    pub fn mark(&mut self, node: NodeId) -> Result<(), String> {
+        if self.is_removed(node) {
+            return Ok(());
+        }
+        self.listed(node)?;
+        self.remarks.marks.set(node, true);
+        let staying = self
+            .present()
+            .filter(|(id, _)| !self.remarks.marks.nodes.contains(id));
+        match staying.count() {
+            REPLICAS.. => Ok(()),
+            _ => Err(format!(
+                "fewer than {REPLICAS} nodes would stay without {node}. Add one first"
+            )),
+        }
+    }
+
+    /// Marks `node`, and removes it once all `partitions` have noted that. None of them may have it.
+    pub fn remove(&mut self, node: NodeId, partitions: &[Noted]) -> Result<(), String> {
+        holds_nothing(node, partitions)?;
+        self.mark(node)?;
+        match partitions
+            .iter()
+            .all(|(_, noted)| *noted == self.remarks.marks.version)
+        {
+            true => self.remove_unmarked(node, partitions),
+            false => Ok(()),
+        }
+    }
+
+    /// The rule before version 14, which has no marks: a move to `node` that `partitions` do not show yet strands a replica.
+    pub fn remove_unmarked(&mut self, node: NodeId, partitions: &[Noted]) -> Result<(), String> {
+        holds_nothing(node, partitions)?;
+        if !self.is_removed(node) {
+            let listed = self.listed(node)?;
+            (listed.address, listed.redis) = (None, None);
+            self.remarks.former.retain(|(of, _)| *of != node);
+        }
+        Ok(())
+    }
+
+    /// Whether `node` was in the cluster, and is not any more.
+    pub fn is_removed(&self, node: NodeId) -> bool {
+        let listed = self.nodes.get(usize::from(node.0));
+        listed.is_some_and(|listed| listed.address.is_none())
+    }
+
+    fn listed(&mut self, node: NodeId) -> Result<&mut ListedNode<A>, String> {
+        let listed = self.nodes.get_mut(usize::from(node.0));
+        (listed.filter(|listed| listed.address.is_some())).ok_or(format!("there is no node {node}"))
+    }
+}
+
+fn holds_nothing(node: NodeId, partitions: &[Noted]) -> Result<(), String> {
+    match Partition::all()
+        .zip(partitions)
+        .find(|(_, (members, _))| members.contains(node))
+    {
+        Some((held, _)) => Err(format!("{node} still holds {held}. Run the command again")),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests;
