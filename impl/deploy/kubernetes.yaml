@@ -6,8 +6,11 @@ metadata:
   name: katakv
 data:
   cluster.toml: |
-    cluster = "0000000000000001"
+    # Give each new cluster an id of its own, as from `openssl rand -hex 8`. A cluster that has data keeps its id.
+    cluster = "6b38735f6b617461"
     nodes = ["katakv-0.katakv:7101", "katakv-1.katakv:7101", "katakv-2.katakv:7101"]
+    # Any node of today, once those are gone.
+    join = ["katakv:7101"]
 
     [node]
     listen = ["0.0.0.0:7101"]

@@ -22,7 +22,26 @@ impl Default for Clock {
     }
 }
 
+/// While it is kept, the clock of a node counts.
+#[derive(Debug)]
+pub struct Vote<'a>(&'a Clock, NodeId);
+
+impl Drop for Vote<'_> {
+    fn drop(&mut self) {
+        let (nodes, readings) = &mut *self.0.others.write();
+        if let Some(place) = nodes.iter().position(|other| *other == self.1) {
+            nodes.remove(place);
+            readings.remove(place);
+        }
+    }
+}
+
 impl Clock {
+    /// For the task that asks `node` for the time, and ends when that node is removed.
+    pub fn vote_of(&self, node: NodeId) -> Vote<'_> {
+        Vote(self, node)
+    }
+
     /// A clock that nobody sets, in milliseconds.
     pub fn steady_ms(&self) -> u64 {
         self.started.elapsed().as_millis() as u64

@@ -15,7 +15,8 @@ mod address;
 pub mod clock;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod connection;
-mod find;
+#[doc(hidden)]
+pub mod find;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod former;
 pub mod options;

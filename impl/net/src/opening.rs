@@ -4,10 +4,13 @@ use super::bounds;
 use super::exchange::{READ_BYTES, Reader};
 use super::handle::ConnectionHandle;
 use crate::error::ConnectionError;
+use katakv_common::placement::WholeLayout;
 use katakv_common::security::{Credentials, Holder};
 use katakv_common::stream::{self, Socket, WriteHalf};
 use katakv_common::wire::frame::{self, FrameError};
-use katakv_common::wire::greeting::{FIRST, Greeting, OPENING_BYTES_MAX, REQUEST_BYTES_MAX, UPGRADES};
+use katakv_common::wire::greeting::{
+    FIRST, FOUNDINGS, Greeting, OPENING_BYTES_MAX, REQUEST_BYTES_MAX, UPGRADES,
+};
 use katakv_common::wire::{Hello, UpgradeFrame, UpgradeReply};
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::time::timeout;
@@ -94,13 +97,19 @@ async fn read(
 
 /// Sends the reply to a request about upgrades, unless the connection is closed for the sake of others before.
 pub async fn answer(
-    mut writer: WriteHalf,
+    (mut writer, other): (WriteHalf, Greeting),
     connection: &ConnectionHandle,
     reply: impl Future<Output = UpgradeReply>,
 ) -> Result<(), ConnectionError> {
     let send = async {
         let mut bytes = Vec::new();
-        frame::encode_as(UPGRADES, &mut bytes, &reply.await);
+        let reply = match reply.await {
+            UpgradeReply::Layout(cluster, layout) if other.speaks.newest >= FOUNDINGS => {
+                UpgradeReply::WholeLayout(cluster, WholeLayout::of(&layout))
+            }
+            reply => reply,
+        };
+        frame::encode_as(UPGRADES, &mut bytes, &reply);
         let written = timeout(bounds::WRITE_TIMEOUT, writer.write_all(&bytes)).await;
         Ok(written.map_err(|_| ConnectionError::WriteTimeout)??)
     };

@@ -163,7 +163,7 @@ impl ServerConfig {
     }
 
     /// What the node knows of its cluster when it starts. If its directory says under which placement it was initialized, that
-    /// replaces the one in `nodes`, and addresses that `nodes` lacks are added.
+    /// replaces the one in `nodes`, and so do the addresses that `nodes` lacks, or that an operator has replaced.
     ///
     /// # Errors
     /// The file `layout` cannot be read.
@@ -172,17 +172,16 @@ impl ServerConfig {
         let Some(Saved {
             initialized_under,
             layout,
+            ..
         }) = layout_file::read(&self.data)?
         else {
             return Ok(Layout::of(&self.nodes));
         };
-        let saved = layout.to_nodes().addresses.into_iter().zip(0..);
+        let saved = layout.to_nodes().addresses.into_iter().zip(0..=u8::MAX);
         let address = |(saved, id): (Address, u8)| {
-            let configured = self
-                .nodes
-                .addresses
-                .get(usize::from(id))
-                .filter(|_| !layout.is_removed(NodeId(id)));
+            let configured = self.nodes.addresses.get(usize::from(id)).filter(|address| {
+                !layout.is_removed(NodeId(id)) && !layout.list().is_former(NodeId(id), address)
+            });
             configured.cloned().unwrap_or(saved)
         };
         self.nodes = Nodes {

@@ -18,6 +18,7 @@ use katakv_net::error::ConnectionError;
 use katakv_platform as platform;
 use katakv_platform::wait::{self, seldom};
 use rand::Rng;
+use std::collections::BTreeMap;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
@@ -29,10 +30,10 @@ use tokio::time::{Instant, sleep, timeout};
 /// How much memory a buffer keeps between two writes.
 const BUFFER_KEPT_BYTES: usize = 1 << 20;
 
-/// Connects and sends for ever. After a failure it connects again, after longer and longer pauses.
+/// Connects and sends for ever. It tries all `addresses` that the peer may have, and then again after longer and longer pauses.
 pub async fn run(
     connection: Arc<PeerConnection>,
-    addr: Address,
+    addresses: impl Fn() -> Vec<Address>,
     (cluster, own): (ClusterId, NodeId),
     credentials: Option<Credentials>,
     (upgrade, health, layout): (Arc<Upgrade>, Arc<Health>, KnownLayout),
@@ -44,35 +45,45 @@ pub async fn run(
         from: own,
         to: connection.peer,
     };
-    let lookup = Lookup::default();
+    let _vote = health.clock.vote_of(connection.peer);
+    let (mut lookups, mut accepted_at) = (BTreeMap::<Address, Lookup>::new(), None);
     let mut pause = bounds::RECONNECT_DELAY_MIN;
     loop {
-        let connect = || Socket::connect(&addr, &lookup, bounds::CONNECT_TIMEOUT);
-        match connect().await {
-            Ok(socket) => {
-                tracing::info!(peer = %connection.peer, %addr, "connected");
-                let started = Instant::now();
-                connection.set_connected(true);
-                inbox.connected(connection.peer);
-                let ended = serve(
-                    &connection,
-                    open(socket, connect, security.as_ref(), &upgrade),
-                    (&upgrade, &health, &layout),
-                    &hello,
-                )
-                .await;
-                connection.set_connected(false);
-                let reason = ended.err().map(tracing::field::display);
-                tracing::info!(peer = %connection.peer, %addr, reason, "disconnected");
-                if was_accepted(started.elapsed()) {
-                    pause = bounds::RECONNECT_DELAY_MIN;
+        let mut addresses = addresses();
+        addresses.sort_by_key(|addr| Some(addr) != accepted_at.as_ref());
+        lookups.retain(|addr, _| addresses.contains(addr));
+        for addr in addresses {
+            let lookup = &*lookups.entry(addr.clone()).or_default();
+            let connect = || Socket::connect(&addr, lookup, bounds::CONNECT_TIMEOUT);
+            match connect().await {
+                Ok(socket) => {
+                    tracing::info!(peer = %connection.peer, %addr, "connected");
+                    let started = Instant::now();
+                    connection.set_connected(true);
+                    inbox.connected(connection.peer);
+                    let ended = serve(
+                        &connection,
+                        open(socket, connect, security.as_ref(), &upgrade),
+                        (&upgrade, &health, &layout),
+                        &hello,
+                    )
+                    .await;
+                    connection.set_connected(false);
+                    let reason = ended.err().map(tracing::field::display);
+                    tracing::info!(peer = %connection.peer, %addr, reason, "disconnected");
+                    if was_accepted(started.elapsed()) {
+                        (pause, accepted_at) = (bounds::RECONNECT_DELAY_MIN, Some(addr));
+                        break;
+                    }
                 }
+                // Once, and not at first: the peer may be starting, too.
+                Err(error)
+                    if pause < bounds::RECONNECT_DELAY_MAX && pause * 2 >= bounds::RECONNECT_DELAY_MAX =>
+                {
+                    tracing::warn!(peer = %connection.peer, %addr, %error, "cannot connect, and keeps trying");
+                }
+                Err(_) => {}
             }
-            // Once, and not at first: the peer may be starting, too.
-            Err(error) if pause < bounds::RECONNECT_DELAY_MAX && pause * 2 >= bounds::RECONNECT_DELAY_MAX => {
-                tracing::warn!(peer = %connection.peer, %addr, %error, "cannot connect, and keeps trying");
-            }
-            Err(_) => {}
         }
         let jittered = pause.mul_f64(platform::rng().random_range(0.5..1.0));
         wait_for_peer(&connection, jittered).await;
@@ -137,6 +148,8 @@ async fn read(
             health
                 .clock
                 .hear(connection.peer, answer.question.asked_ms, answer.unix_ms);
+            let round_trip_ms = health.clock.steady_ms().saturating_sub(answer.question.asked_ms);
+            connection.round_trip_ms.store(round_trip_ms, Ordering::Relaxed);
             connection.answered(answer);
         }
     }

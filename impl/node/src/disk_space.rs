@@ -111,6 +111,8 @@ impl DiskSpace {
             _ => false,
         };
         match (self.free_quarters(), message) {
+            // One small record, and the replica gives all its space back.
+            (_, Message::Dismissed { .. }) => false,
             (0, _) => !(makes_no_record && message.epoch() <= own),
             (1, Message::Append { entries, .. }) => entries
                 .iter()

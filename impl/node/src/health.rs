@@ -9,7 +9,7 @@ use super::peers::Peers;
 use super::standing::Standing;
 use katakv_common::clock::Clock;
 use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
-use katakv_core::{Ailment, Diagnosis, NodeId, Vitals};
+use katakv_core::{Ailment, Delays, Diagnosis, Node, NodeId, Timer, Vitals};
 use katakv_platform::{self as platform, Mechanism};
 use katakv_storage::stopwatch::Stopwatch;
 use parking_lot::Mutex;
@@ -20,6 +20,10 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 /// From how wrong on a clock is reported.
 const CLOCK_ERROR_MAX_MS: u64 = 1000;
+
+/// From how slow on a quorum is reported, and how often.
+const SLOW_US: u64 = 100_000;
+const SLOW_REPORTED_EVERY: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub struct Health {
@@ -34,6 +38,8 @@ pub struct Health {
     /// How many keys with a TTL each partition has here.
     pub(crate) ttl_keys: [AtomicU32; katakv_core::PARTITIONS as usize],
     diagnosis: Mutex<Diagnosis>,
+    /// When it has last warned of slow disks or links.
+    warned: Mutex<Option<Instant>>,
 }
 
 impl Health {
@@ -100,6 +106,45 @@ impl Health {
     /// Whether this node is sick, and another one of these replicas can do its work.
     pub(crate) fn leaves_work_to(&self, replicas: impl IntoIterator<Item = NodeId>) -> bool {
         self.ailment().is_some() && self.has_fit_peer(replicas)
+    }
+
+    /// How long the timer of `replica` has to run at least, with the disks and links that its members have now.
+    pub(crate) fn time_needed<L, S>(&self, replica: &Node<L, S>, timer: Timer) -> Duration {
+        let sync = self
+            .stopwatches
+            .get()
+            .map_or(0, |[log, _]| log.latest().as_micros() as u64);
+        let quorum = Delays::of_quorum(replica.members(), |member| {
+            if member == replica.id() {
+                return Some(Delays { sync, round_trip: 0 });
+            }
+            let peer = self.peers.get(member)?;
+            let round_trip = peer.round_trip_ms.load(Ordering::Relaxed).saturating_mul(1000);
+            Some(Delays::of_peer(peer.last_answer()?.vitals.log, round_trip, sync))
+        });
+        self.warn_if_slow(quorum);
+        Duration::from_micros(match timer {
+            Timer::Heartbeat => quorum.of_heartbeat(),
+            Timer::Election => quorum.of_election(replica.awaits_votes().then_some(sync)),
+        })
+    }
+
+    fn warn_if_slow(&self, Delays { sync, round_trip }: Delays) {
+        let cause = match (sync, round_trip) {
+            (SLOW_US.., _) => "disks",
+            (_, SLOW_US..) => "links",
+            _ => return,
+        };
+        let mut warned = self.warned.lock();
+        if warned.is_none_or(|warned| warned.elapsed() >= SLOW_REPORTED_EVERY) {
+            *warned = Some(Instant::now());
+            let [sync, round_trip] = [sync, round_trip].map(Duration::from_micros);
+            tracing::warn!(
+                ?sync,
+                ?round_trip,
+                "the {cause} of a majority are slow: writes and elections take longer"
+            );
+        }
     }
 
     fn vitals(&self) -> Vitals {

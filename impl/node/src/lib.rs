@@ -8,13 +8,14 @@
 //! - `snapshots` sends and receives snapshots page by page.
 //! - `event_log` records what the node does, and `recording` begins that; `metrics`, `worker_progress` and `gather` are for operators.
 //! - `health` knows whether this node and its peers can do their duty.
-//! - `peers` follows the layout of the cluster, and `rates` limits how fast a partition moves.
+//! - `peers` follows the layout of the cluster, `addresses` finds peers that have other ones, and `rates` limits how fast a partition moves.
 //! - `standing` knows how its cluster was founded, and stops partitions that meet another history.
 //! - `upgrade` has the version that the node uses.
 //! - `config`, `timing`, `bounds` and `disk_space` are its limits, `error` says why it ends.
 
 #![allow(missing_docs, reason = "for the other crates of the store alone")]
 
+pub mod addresses;
 pub mod bounds;
 pub mod config;
 pub mod dial;

@@ -210,6 +210,14 @@ impl Metrics {
 
     /// The text for a scrape, with the gauges of `partitions`.
     pub fn text(&self, partitions: &[PartitionStatus]) -> String {
+        // A partition that has left this node has no series.
+        for Partition(partition) in
+            Partition::all().filter(|held| partitions.iter().all(|status| status.partition != *held))
+        {
+            for gauge in &self.gauges {
+                gauge.remove(&PartitionLabel { partition });
+            }
+        }
         for status in partitions {
             let partition = status.partition.0;
             for (gauge, (_, _, value)) in self.gauges.iter().zip(GAUGES) {

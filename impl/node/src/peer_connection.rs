@@ -4,7 +4,7 @@
 //! or if the queue is full, they are dropped: the protocol repeats what matters.
 
 use super::bounds;
-use katakv_common::placement::Layout;
+use katakv_common::placement::{Layout, WholeLayout};
 use katakv_common::wire::greeting::{FIRST, FOUNDINGS, UPGRADES};
 use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
 use katakv_common::wire::{Introduction, NodeFrame, PeerFrame, PeerNote, SnapshotFrame, frame};
@@ -12,19 +12,21 @@ use katakv_core::{Ailment, Entry, Message, NodeId, WireVersion};
 use parking_lot::Mutex;
 use std::mem;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// The queue of messages to one peer.
 #[derive(Debug)]
 pub struct PeerConnection {
-    pub(crate) peer: NodeId,
+    pub peer: NodeId,
     queue: Mutex<Queue>,
     /// The peer has said that its disk is nearly full.
     pub(crate) has_low_disk: AtomicBool,
-    /// The latest layout as a frame, once that has changed. Each connection begins with it.
-    layout: Mutex<Vec<u8>>,
+    /// How long its last answer about its health took.
+    pub(crate) round_trip_ms: AtomicU64,
+    /// The latest layout, once that has changed. Each connection begins with it.
+    layout: Mutex<Option<Layout>>,
     wake: Notify,
     pub(crate) reachable: Notify,
 }
@@ -81,6 +83,7 @@ impl PeerConnection {
             peer,
             queue: Mutex::default(),
             has_low_disk: AtomicBool::new(false),
+            round_trip_ms: AtomicU64::new(0),
             layout: Mutex::default(),
             wake: Notify::new(),
             reachable: Notify::new(),
@@ -135,9 +138,7 @@ impl PeerConnection {
 
     /// Tells the peer the layout: now, and on each later connection.
     pub(crate) fn tell(&self, layout: &Layout) {
-        let mut frame = Vec::new();
-        frame::encode_as(UPGRADES, &mut frame, &PeerNote::Layout(layout.clone().into()));
-        *self.layout.lock() = frame;
+        *self.layout.lock() = Some(layout.clone());
         self.send_layout();
     }
 
@@ -161,10 +162,15 @@ impl PeerConnection {
     /// It goes before the messages that wait: the peer may need it to know what they are about.
     pub(crate) fn send_layout(&self) {
         let mut queue = self.queue.lock();
-        if queue.version >= Some(UPGRADES) {
-            queue.frames.splice(..0, self.layout.lock().iter().copied());
-            self.wake.notify_one();
-        }
+        let note = match (&*self.layout.lock(), queue.version) {
+            (None, _) | (_, None | Some(FIRST)) => return,
+            (Some(layout), Some(UPGRADES)) => PeerNote::Layout(layout.clone().into()),
+            (Some(layout), _) => PeerNote::WholeLayout(WholeLayout::of(layout)),
+        };
+        let mut frame = Vec::new();
+        frame::encode_as(UPGRADES, &mut frame, &note);
+        queue.frames.splice(..0, frame);
+        self.wake.notify_one();
     }
 
     /// The peer's answer about its health, if it has answered lately.

@@ -7,9 +7,8 @@ use super::config::ServerConfig;
 use super::driver::layout_file;
 use super::peer_connection::PeerConnection;
 use katakv_client::client::Cluster;
-use katakv_common::Address;
 use katakv_common::placement::Layout;
-use katakv_core::NodeId;
+use katakv_core::{NodeId, Partition};
 use katakv_platform::Tasks;
 use katakv_platform::blocking;
 use parking_lot::RwLock;
@@ -39,50 +38,47 @@ impl Peers {
         self.0.read().values().cloned().collect()
     }
 
-    /// Keeps the connections and the file `layout` as `cluster` knows the layout. `connect` runs one connection. Returns when this
-    /// node is removed.
+    /// Keeps the connections and the file `layout` as `cluster` knows the layout. `connect` runs one connection, and
+    /// `forget` gets each peer that is removed. Returns when this node is.
     pub async fn follow<F>(
         self,
         config: ServerConfig,
         cluster: Cluster,
-        connect: impl Fn(Arc<PeerConnection>, Address) -> F,
+        connect: impl Fn(Arc<PeerConnection>) -> F,
+        forget: impl Fn(NodeId),
     ) where
         F: Future<Output = ()> + Send + 'static,
     {
         let mut tasks = Tasks::default();
-        let mut saved = cluster.known.now().version();
+        let mut saved = cluster.layout();
         loop {
             let layout = cluster.layout();
             let wanted = peers_of(&config, &layout);
-            for (peer, address) in wanted
-                .iter()
-                .filter_map(|peer| Some((*peer, cluster.address_of(*peer)?)))
-            {
+            for &peer in &wanted {
                 let new = || Arc::new(PeerConnection::new(peer));
                 let connection = Arc::clone(self.0.write().entry(peer).or_insert_with(new));
                 if layout.version() > 0 {
                     connection.tell(&layout);
                 }
-                tasks.ensure(peer, || connect(connection, address));
+                tasks.ensure(peer, || connect(connection));
             }
             for peer in tasks.keep_only(&wanted) {
                 tracing::info!(%peer, "a node was removed");
                 self.0.write().remove(&peer);
+                forget(peer);
             }
-            let is_removed = layout.is_removed(config.id);
-            if std::mem::replace(&mut saved, layout.version()) != layout.version() {
+            if std::mem::replace(&mut saved, layout.clone()) != layout {
                 let (dir, placement) = (config.data.clone(), config.nodes.placement);
                 // The peers have it, too. The next change tries again.
                 if let Err(error) = blocking(move || layout_file::write(&dir, placement, layout)).await {
                     tracing::warn!(%error, "cannot keep the layout");
                 }
             }
-            if is_removed {
-                return tracing::error!(
-                    "this node was removed from its cluster, and stops. Its data directory can be deleted"
-                );
+            if saved.is_removed(config.id) {
+                let next = after_removal(config.id, &saved);
+                return tracing::error!("this node was removed from its cluster, and stops. {next}");
             }
-            let change = cluster.known.until(|layout| layout.version() != saved);
+            let change = cluster.known.until(|layout| *layout != saved);
             tasks.run_until(change).await;
         }
     }
@@ -91,7 +87,19 @@ impl Peers {
 /// The nodes to which the node of `config` connects.
 pub fn peers_of(config: &ServerConfig, layout: &Layout) -> Vec<NodeId> {
     match layout.version() {
-        0 => config.peers().map(|(peer, _)| peer).collect(),
+        // Without a peer it was added, and has yet to hear the layout.
+        0 if config.peers().next().is_some() => config.peers().map(|(peer, _)| peer).collect(),
         _ => layout.nodes().filter(|node| *node != config.id).collect(),
+    }
+}
+
+/// What the operator has to do about a removed node. Before version 14 a move can overtake its removal.
+pub fn after_removal(own: NodeId, layout: &Layout) -> String {
+    match Partition::all().find(|partition| layout.holds(own, *partition)) {
+        Some(held) => format!(
+            "It may still hold {held}: keep its data until `katakv node remove {}` has succeeded again",
+            own.0
+        ),
+        None => "Its data directory can be deleted".to_owned(),
     }
 }

@@ -30,8 +30,8 @@ pub struct Standing {
     opened: OnceLock<Opened>,
     /// Whether any partition is stopped. Each message and request asks.
     is_stopped: AtomicBool,
-    /// Whether the node uses the version in which votes name their log.
-    pub names_votes: AtomicBool,
+    /// Whether the node uses version 14: votes name their log, and the list of nodes has remarks.
+    pub uses_foundings: AtomicBool,
     /// For each replica in doubt: who has not answered.
     pub(crate) awaited: Mutex<BTreeMap<Partition, Vec<NodeId>>>,
 }
@@ -129,6 +129,11 @@ impl Standing {
     /// A message of `peer` contradicts what is committed in `partition`.
     pub(crate) fn contradict(&self, peer: NodeId, partition: Partition) {
         self.update(|founding| founding.contradict(peer, partition));
+    }
+
+    /// `peer` was removed from the cluster.
+    pub fn forget(&self, peer: NodeId) {
+        self.update(|founding| founding.forget(peer));
     }
 
     /// Makes the next origin durable, then tells the peers, and only then acts on it. After an error all is as it was.

@@ -39,6 +39,7 @@ mechanisms! {
     SteppedDown: "a leader steps down because its log hangs",
     ReadSentAway: "a replica that may be behind refuses a read",
     ClockOutvoted: "a wrong clock is outvoted",
+    TimeoutStretched: "a timeout waits for slow disks or links",
     TakenUp: "a partition comes to a node",
     Dismissed: "a dismissed replica removes its data",
     OutputWaits: "a recording waits in memory for its file",

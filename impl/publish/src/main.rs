@@ -81,7 +81,7 @@ impl Said {
         let line = line.to_string();
         if line != self.0 {
             // If nobody reads it, the leaders are published all the same.
-            let _ = writeln!(std::io::stderr(), "{line}");
+            let _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
             self.0 = line;
         }
     }
@@ -100,8 +100,7 @@ async fn prepare(args: Args) -> anyhow::Result<Registry> {
         _ => Nodes::find(&file.join, Some(file.cluster), credentials.clone(), options).await?,
     };
     let nodes = Cluster::new(nodes, options).with_credentials(credentials);
-    // From now on it takes no layout of another cluster.
-    nodes.check_cluster(file.cluster)?;
+    let nodes = nodes.with_cluster_id(file.cluster).with_join(file.join);
     Ok(Registry {
         servers: args.zookeeper,
         root: args.root,

@@ -5,8 +5,9 @@ use crate::elections::Leaders;
 use anyhow::Context;
 use katakv_client::client::Cluster;
 use katakv_common::wire::ClusterId;
-use katakv_core::{Elected, Partition};
+use katakv_core::{Elected, PARTITIONS, Partition};
 use serde_json::{Value, json};
+use std::cmp::Ordering;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -49,34 +50,35 @@ impl Registry {
             .await
             .context("no answer")??;
         let folder = format!("{}/{}", self.root, self.cluster);
+        let mut fenced: [Said; PARTITIONS as usize] = Default::default();
         loop {
             let known = *leaders.borrow_and_update();
             for (partition, known) in Partition::all().zip(known) {
                 let Some(elected) = known.elected() else { continue };
                 let published =
                     timeout(ANSWER_TIMEOUT, self.publish(&client, &folder, partition, elected)).await;
-                if published
-                    .context("no answer")?
-                    .with_context(|| format!("{folder}/{partition}"))?
-                {
-                    said.say(format_args!(
-                        "{folder}/{partition}: {} leads in {}",
-                        elected.leader, elected.epoch
-                    ));
+                let (Elected { leader, epoch }, path) = (elected, format!("{folder}/{partition}"));
+                match published.context("no answer")?.with_context(|| path.clone())? {
+                    Ordering::Less => said.say(format_args!("{path}: {leader} leads in {epoch}")),
+                    Ordering::Equal => {}
+                    Ordering::Greater => fenced[usize::from(partition.0)].say(format_args!(
+                        "{path} is not written: it has a later epoch than {epoch}, in which {leader} leads. Another publisher may be \
+                         ahead. If the entry is of an earlier cluster with the same id, delete it"
+                    )),
                 }
             }
             let _ = timeout(COMPARED_EVERY, leaders.changed()).await;
         }
     }
 
-    /// Writes the entry, unless it has this epoch or a later one. Returns whether it has written.
+    /// Writes the entry, unless it has this epoch or a later one. Returns how the epoch that it had compares with this one.
     async fn publish(
         &self,
         client: &Client,
         folder: &str,
         partition: Partition,
         elected: Elected,
-    ) -> Result<bool, Error> {
+    ) -> Result<Ordering, Error> {
         let (Elected { epoch, leader }, path) = (elected, format!("{folder}/{partition}"));
         let address = self.nodes.address_of(leader).map(|address| address.to_string());
         let entry = json!({"address": address, "epoch": epoch.0, "leader": leader.0}).to_string();
@@ -89,13 +91,18 @@ impl Registry {
         let lasting = CreateMode::Persistent.with_acls(Acls::anyone_all());
         loop {
             let written = match client.get_data(&path).await {
-                Ok((found, _)) if epoch_of(&found) >= Some(epoch.0) => return Ok(false),
+                Ok((found, _)) if epoch_of(&found) >= Some(epoch.0) => {
+                    return Ok(epoch_of(&found).cmp(&Some(epoch.0)));
+                }
                 Ok((_, read)) => client
                     .set_data(&path, entry.as_bytes(), Some(read.version))
                     .await
                     .map(drop),
                 Err(Error::NoNode) => {
-                    client.mkdir(folder, &lasting).await?;
+                    // To make a folder takes rights on its parent, even if it is there.
+                    if client.check_stat(folder).await?.is_none() {
+                        client.mkdir(folder, &lasting).await?;
+                    }
                     client.create(&path, entry.as_bytes(), &lasting).await.map(drop)
                 }
                 Err(error) => return Err(error),
@@ -105,7 +112,7 @@ impl Registry {
                 written,
                 Err(Error::BadVersion | Error::NodeExists | Error::NoNode)
             ) {
-                return written.map(|()| true);
+                return written.map(|()| Ordering::Less);
             }
         }
     }

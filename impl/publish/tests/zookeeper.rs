@@ -35,7 +35,8 @@ fn zookeeper(dir: &Path, address: SocketAddr) -> Running {
     fs::write(&file, settings).unwrap();
     let mut java = Command::new("java");
     java.args(["-cp", JAR, "org.apache.zookeeper.server.ZooKeeperServerMain"])
-        .arg(file);
+        .arg(file)
+        .stderr(fs::File::create(samples.path("said")).unwrap());
     Running(java.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
 }
 
@@ -134,6 +135,17 @@ async fn leaders_are_published_fenced_and_written_again() {
     until(&server, 2, is_later(&entries[2])).await;
     until(&server, 1, |entry| entry["leader"].is_u64()).await;
     assert_eq!(until(&server, 0, |_| true).await, later);
+    assert!(
+        fs::read_to_string(samples.path("said"))
+            .unwrap()
+            .contains("p0 is not written")
+    );
+
+    // It needs no rights above its own folder.
+    let read_only = zookeeper_client::Acls::anyone_read();
+    client.set_acl("/services/kv", &read_only, None).await.unwrap();
+    client.delete(&path(0), None).await.unwrap();
+    until(&server, 0, |entry| entry["leader"].is_u64()).await;
 
     // The cluster elects and serves without ZooKeeper, which comes back empty.
     drop(first);

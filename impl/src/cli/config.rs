@@ -3,6 +3,7 @@
 use super::exit::{CliError, Code};
 use super::process::router;
 use super::{former, print};
+use katakv_common::wire::ClusterId;
 use katakv_core::NodeId;
 use katakv_server::config::{ConfigFile, EXAMPLE};
 use katakv_server::server::ServerConfig;
@@ -10,7 +11,8 @@ use std::path::{Path, PathBuf};
 
 /// Print an example configuration file, or check a file
 ///
-/// The example explains every key and has its default value. `serve`, `router` and all client commands read
+/// The example explains every key and has its default value, and a new cluster id.
+/// `serve`, `router` and all client commands read
 /// the file with --config. Other options override it.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -26,7 +28,8 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     let Some(path) = args.check else {
-        return print::result(EXAMPLE.trim_end());
+        let [example, new] = [1, rand::random()].map(|id| ClusterId(id).to_string());
+        return print::result(EXAMPLE.replace(&example, &new).trim_end());
     };
     check(&load(&path)?)
         .map_err(|error| CliError::new(Code::Usage, format!("{}: {}", path.display(), error.message)))?;
@@ -53,7 +56,7 @@ fn check(file: &ConfigFile) -> Result<(), CliError> {
             config.credentials().map_err(CliError::usage)?;
         }
     }
-    let router = router::Args::default().router_config(Some(file))?;
+    let (_, router) = router::Args::default().router_config(Some(file))?;
     // Without an address the file is not for routers.
     match router.listen.is_empty() {
         true => Ok(()),

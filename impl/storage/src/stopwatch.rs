@@ -54,6 +54,14 @@ impl Stopwatch {
         took
     }
 
+    /// How long the last write took, or the present one if that has taken longer already.
+    pub fn latest(&self) -> Duration {
+        let state = self.0.lock();
+        let last = state.recent.back().map(|(_, took)| *took);
+        last.max(state.began.map(|began| began.elapsed()))
+            .unwrap_or_default()
+    }
+
     pub fn times(&self) -> WriteTimes {
         let (state, now) = (self.0.lock(), Instant::now());
         let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);

@@ -234,7 +234,7 @@ async fn status_says_what_an_upgrade_waits_for_until_it_is_finished() {
         json!({"version": newest, "waits_for": ["operator"]})
     );
     let shown = cli.ask_all("status").await;
-    shown.prints("waits for `katakv upgrade finish`. Every node can still go back");
+    shown.prints("waits for `katakv upgrade finish`. A node can still go back to a program that has run");
     shown.prints("until then: a node with an older program can join");
 
     nodes.kill(NodeId(1));

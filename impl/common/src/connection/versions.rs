@@ -58,7 +58,13 @@ pub(super) async fn ask(
         let closed = || FrameError::Io(std::io::ErrorKind::UnexpectedEof.into());
         reply.ok_or_else(closed)?.decode_as(UPGRADES)
     };
-    Ok(Answer::Reply(other, reply.await.map_err(broken(true))?))
+    let reply = match reply.await.map_err(broken(true))? {
+        UpgradeReply::WholeLayout(cluster, whole) => {
+            UpgradeReply::Layout(cluster, whole.into_layout().into())
+        }
+        reply => reply,
+    };
+    Ok(Answer::Reply(other, reply))
 }
 
 /// Finds out on a new connection whether the other end speaks no version of this program. It asks in the oldest

@@ -3,50 +3,49 @@
 //! It is data of the cluster. Each partition has its members in its own log, and [`LISTING`] also has the list of nodes. A [`Layout`]
 //! is a copy of what is committed there. Each part has a version, so copies can be merged in any order.
 
+use super::notes::{self, LISTING};
 use super::{Nodes, Placement};
 use crate::Address;
-use katakv_core::{Group, Index, Members, Move, NodeId, PARTITIONS, Partition, REPLICAS, bounded_list};
+use katakv_core::node_list::{self, ListedNode, NodeList, Noted, Remarks};
+use katakv_core::{Group, Index, Members, Move, NodeId, PARTITIONS, Partition, REPLICAS};
 use katakv_platform::Watched;
 use parking_lot::RwLockReadGuard;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-/// The partition that keeps the list of nodes.
-#[doc(hidden)]
-pub const LISTING: Partition = Partition(0);
-
 /// How many ids a cluster can give to nodes. An id is never given twice.
-pub const IDS_MAX: usize = u8::MAX as usize;
+pub const IDS_MAX: usize = node_list::IDS_MAX;
 
 /// See the module.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Layout {
-    list: NodeList,
+    list: NodeList<Address>,
     partitions: [Held; PARTITIONS as usize],
+    /// By partition: the version of the marks that it had noted by then, at least.
+    #[serde(skip)]
+    noted: [u64; PARTITIONS as usize],
 }
 
-/// Every node that the cluster has or had, by id.
+/// A [`Layout`] as programs from version 14 on send it. Its own encoding leaves out what older ones cannot read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
-pub struct NodeList {
-    /// How often it was changed. At 0 it is that of a configuration.
-    pub version: u64,
-    #[serde(deserialize_with = "listed")]
-    pub nodes: Vec<ListedNode>,
-}
+pub struct WholeLayout(Layout, Remarks<Address>, [u64; PARTITIONS as usize]);
 
-/// A node in a [`NodeList`]. One that was removed has no address.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
-pub struct ListedNode {
-    pub address: Option<Address>,
-    /// Where clients of Redis Cluster reach it, unless `redis_nodes` says that.
-    pub redis: Option<Address>,
-}
+impl WholeLayout {
+    pub fn of(layout: &Layout) -> Box<WholeLayout> {
+        Box::new(WholeLayout(
+            layout.clone(),
+            layout.list.remarks.clone(),
+            layout.noted,
+        ))
+    }
 
-fn listed<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<ListedNode>, D::Error> {
-    bounded_list(from, IDS_MAX)
+    pub fn into_layout(self) -> Layout {
+        let WholeLayout(mut layout, remarks, noted) = self;
+        (layout.list.remarks, layout.noted) = (remarks, noted);
+        layout
+    }
 }
 
 /// Who holds a partition.
@@ -94,7 +93,12 @@ impl Layout {
         };
         let nodes = (0..u8::MAX).zip(addresses).map(listed).collect();
         Layout {
-            list: NodeList { version: 0, nodes },
+            list: NodeList {
+                version: 0,
+                nodes,
+                remarks: Remarks::default(),
+            },
+            noted: Default::default(),
             partitions: placement.replicas.map(|replicas| Held {
                 at: Index::ZERO,
                 replicas,
@@ -121,9 +125,7 @@ impl Layout {
 
     /// The nodes that are not removed, in order.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
-        (0..self.list.nodes.len() as u8)
-            .map(NodeId)
-            .filter(|node| !self.is_removed(*node))
+        self.list.present().map(|(node, _)| node)
     }
 
     /// Where others reach `node`. `None` if there is no such node, or no longer.
@@ -131,29 +133,36 @@ impl Layout {
         self.list.nodes.get(usize::from(node.0))?.address.as_ref()
     }
 
-    /// Where clients of Redis Cluster reach `node`, if it was added with such an address.
+    /// Where clients of Redis Cluster reach `node`, if it was given such an address.
     pub fn redis_address(&self, node: NodeId) -> Option<&Address> {
         self.list.nodes.get(usize::from(node.0))?.redis.as_ref()
     }
 
     /// The node that has this address.
     pub fn node_at(&self, address: &Address) -> Option<NodeId> {
-        self.nodes().find(|node| self.address(*node) == Some(address))
+        self.list.node_at(address)
     }
 
-    /// For a plan: the node at `address`, which gets the next id if there is none. The cluster knows nothing of that.
+    /// The list of this copy, as for a plan. The cluster knows nothing of a change.
     #[doc(hidden)]
-    pub fn imagine_node(&mut self, address: Address) -> NodeId {
-        self.node_at(&address).unwrap_or_else(|| {
-            let (address, redis) = (Some(address), None);
-            self.list.nodes.push(ListedNode { address, redis });
-            NodeId((self.list.nodes.len() - 1) as u8)
-        })
+    pub fn imagine(&mut self) -> &mut NodeList<Address> {
+        &mut self.list
     }
 
     /// Whether `node` was a node of the cluster, and is none any more.
     pub fn is_removed(&self, node: NodeId) -> bool {
-        usize::from(node.0) < self.list.nodes.len() && self.address(node).is_none()
+        self.list.is_removed(node)
+    }
+
+    /// Whether an operator has begun to remove `node`. Nothing moves to it.
+    pub fn is_leaving(&self, node: NodeId) -> bool {
+        self.list.remarks.marks.nodes.contains(&node) && !self.is_removed(node)
+    }
+
+    /// What the removal of a node has to know of `partition`.
+    #[doc(hidden)]
+    pub fn noted(&self, partition: Partition) -> Noted {
+        (self.members(partition), self.noted[usize::from(partition.0)])
     }
 
     /// The members of `partition`, and its move if there is one.
@@ -184,7 +193,13 @@ impl Layout {
     /// Whether the members of `partition` are still those of the configuration.
     #[doc(hidden)]
     pub fn is_as_founded(&self, partition: Partition) -> bool {
-        self.partitions[usize::from(partition.0)].at == Index::ZERO
+        self.changed_at(partition) == Index::ZERO
+    }
+
+    /// The index of the entry that has the members of `partition`.
+    #[doc(hidden)]
+    pub fn changed_at(&self, partition: Partition) -> Index {
+        self.partitions[usize::from(partition.0)].at
     }
 
     /// The moves in progress.
@@ -202,32 +217,23 @@ impl Layout {
     }
 
     #[doc(hidden)]
-    pub fn list(&self) -> &NodeList {
+    pub fn list(&self) -> &NodeList<Address> {
         &self.list
     }
 
     /// Takes what is later in `other`. Returns whether anything is.
     pub fn merge(&mut self, other: &Layout) -> bool {
-        let partitions = self.partitions.iter_mut().zip(other.partitions);
-        let later = partitions
-            .map(|(own, other)| u8::from(own.merge(other)))
-            .sum::<u8>();
-        self.merge_list(&other.list) || later > 0
-    }
-
-    fn merge_list(&mut self, other: &NodeList) -> bool {
-        let is_news = other.version > self.list.version;
-        if is_news {
-            self.list.clone_from(other);
+        let mut is_news = self.list.merge(&other.list);
+        for (place, held) in other.partitions.into_iter().enumerate() {
+            is_news |= self.merge_partition(place, held, other.noted[place]);
         }
         is_news
     }
-}
 
-impl NodeList {
-    /// The list that a group of [`LISTING`] has, if it was ever changed.
-    pub fn of(group: &Group) -> Option<NodeList> {
-        katakv_codec::decode(&group.note).ok()
+    fn merge_partition(&mut self, place: usize, held: Held, noted: u64) -> bool {
+        let has_noted_more = noted > self.noted[place];
+        self.noted[place] = noted.max(self.noted[place]);
+        self.partitions[place].merge(held) || has_noted_more
     }
 }
 
@@ -258,11 +264,12 @@ impl KnownLayout {
     /// A replica of `partition` has committed `group`.
     pub fn committed(&self, partition: Partition, group: &Group) {
         let Members { replicas, moving } = group.members;
-        let list = NodeList::of(group).filter(|_| partition == LISTING);
+        let list = (partition == LISTING).then(|| notes::list_of(group)).flatten();
+        let noted = notes::marks_of(partition, Some(group)).version;
         self.0.change(|own| {
             let at = group.at;
-            let is_news = own.partitions[usize::from(partition.0)].merge(Held { at, replicas, moving });
-            list.is_some_and(|list| own.merge_list(&list)) || is_news
+            let is_news = own.merge_partition(partition.0.into(), Held { at, replicas, moving }, noted);
+            list.is_some_and(|list| own.list.merge(&list)) || is_news
         });
     }
 }
@@ -287,7 +294,12 @@ mod tests {
             redis: (node == 3).then(|| address(at as u16)),
         };
         let nodes = (0..4).map(listed).collect();
-        let note = katakv_codec::encode(&NodeList { version, nodes }).into();
+        let note = katakv_codec::encode(&NodeList {
+            version,
+            nodes,
+            remarks: Remarks::default(),
+        })
+        .into();
         let (at, members) = (Index(at), Members::new(replicas.map(NodeId)));
         Group { at, members, note }
     }
@@ -334,6 +346,48 @@ mod tests {
     }
 
     #[test]
+    fn marks_travel_with_a_whole_layout_and_older_programs_read_the_rest() {
+        use katakv_codec::{decode, encode};
+        let (known, node, other) = (founded(), NodeId(3), Partition(4));
+        let commit = |partition, wish| {
+            let katakv_core::Regroup::Note(note) = wish else {
+                panic!("{wish}")
+            };
+            known.committed(
+                partition,
+                &Group {
+                    note: note.clone(),
+                    ..group(5, [0, 1, 2], 0)
+                },
+            );
+            note
+        };
+        let added = known
+            .now()
+            .list()
+            .next(|list| list.add(address(3), None))
+            .unwrap()
+            .unwrap();
+        assert_eq!(
+            commit(LISTING, notes::keep_list(&added).unwrap())[..],
+            encode(&added)
+        );
+        let mut marked = added.next(|list| list.mark(node)).unwrap().unwrap();
+        commit(LISTING, notes::keep_list(&marked).unwrap());
+        commit(other, notes::keep_marks(&marked.remarks.marks));
+        let whole = decode::<WholeLayout>(&encode(&WholeLayout::of(&known.now())))
+            .unwrap()
+            .into_layout();
+        assert_eq!([0, 4, 5].map(|of| whole.noted(Partition(of)).1), [1, 1, 0]);
+        let mut older: Layout = decode(&encode(&whole)).unwrap();
+        assert!(whole.is_leaving(node) && !older.is_leaving(node));
+        older.list = whole.list.clone();
+        assert!(older.merge(&whole) && older == *known.now());
+        marked.nodes[0].redis = Some(Address::Name("x".repeat(Group::NOTE_BYTES_MAX), 1));
+        assert!(notes::keep_list(&marked).is_err());
+    }
+
+    #[test]
     fn a_removed_node_stays_so_and_its_id_is_not_given_again() {
         let known = founded();
         Partition::all().for_each(|partition| known.committed(partition, &group(5, [0, 2, 3], 2)));
@@ -346,7 +400,8 @@ mod tests {
         for mut layout in [Layout::of(&merged.to_nodes()), merged] {
             let removed = [0, 1, 3, 4].map(|node| layout.is_removed(NodeId(node)));
             assert_eq!(removed, [false, true, false, false]);
-            assert_eq!([2, 1, 1].map(|at| layout.imagine_node(address(at)).0), [2, 4, 4]);
+            layout.imagine().add(address(1), None).unwrap();
+            assert_eq!(layout.node_at(&address(1)), Some(NodeId(4)));
         }
     }
 }

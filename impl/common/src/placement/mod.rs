@@ -28,11 +28,15 @@
 //! it would change with the number of nodes.
 
 mod layout;
+#[doc(hidden)]
+pub mod notes;
 mod plan;
 
 pub use layout::{IDS_MAX, Layout};
 #[doc(hidden)]
-pub use layout::{KnownLayout, LISTING, ListedNode, NodeList};
+pub use layout::{KnownLayout, WholeLayout};
+#[doc(hidden)]
+pub use notes::LISTING;
 pub use plan::{Plan, PlannedMove};
 
 use crate::Address;
@@ -42,7 +46,7 @@ use std::fmt;
 use std::net::SocketAddr;
 
 /// The largest number of nodes. With more, some would hold nothing.
-pub const NODES_MAX: usize = REPLICAS * PARTITIONS as usize;
+pub const NODES_MAX: usize = katakv_core::node_list::NODES_MAX;
 
 /// Which three nodes hold each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -277,7 +281,7 @@ impl Nodes {
         own: Option<NodeId>,
         listeners: impl IntoIterator<Item = (&'a str, &'a Address)>,
     ) -> Result<(), SameAddress> {
-        let nodes = (0..).map(NodeId).zip(&self.addresses);
+        let nodes = (0..=u8::MAX).map(NodeId).zip(&self.addresses);
         let other_nodes = nodes.filter(|(node, _)| Some(*node) != own);
         let other_nodes = other_nodes.map(|(node, address)| (node.to_string(), address));
         let listeners = listeners

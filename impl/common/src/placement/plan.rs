@@ -34,7 +34,10 @@ impl Plan {
         let mut plan = Plan {
             undone: Vec::new(),
             moves: Vec::new(),
-            nodes: layout.nodes().filter(|node| Some(*node) != leaving).collect(),
+            nodes: layout
+                .nodes()
+                .filter(|node| Some(*node) != leaving && !layout.is_leaving(*node))
+                .collect(),
             members: Partition::all()
                 .map(|partition| layout.members(partition).with_move(None))
                 .collect(),
@@ -136,6 +139,9 @@ impl PlannedMove {
             (Some(moving), ..) => Err(format!(
                 "{partition} is on its way from {} to {}. Wait for that, or use `katakv move {partition} --undo`",
                 moving.from, moving.to
+            )),
+            (None, true, false) if layout.is_leaving(to) => Err(format!(
+                "{to} is leaving. `katakv node add` with its address lets it stay"
             )),
             (None, true, false) => Ok(true),
             (None, false, true) => Ok(false),

@@ -10,7 +10,7 @@ pub struct ClusterId(pub u64);
 
 /// A session was used with another cluster than its own. Use the right addresses, or a new session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-#[error("the session belongs to cluster {own}, and this is cluster {other}")]
+#[error("the configuration or the session belongs to cluster {own}, and this is cluster {other}")]
 pub struct WrongCluster {
     /// The session's cluster.
     pub own: ClusterId,

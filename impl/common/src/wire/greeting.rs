@@ -15,7 +15,7 @@ pub const FIRST: WireVersion = WireVersion(frame::VERSION);
 /// The version that has introduced greetings, `katakv upgrade finish`, and changes of the layout.
 pub const UPGRADES: WireVersion = WireVersion(13);
 
-/// The version that has introduced foundings, and votes that name their log.
+/// The version that has introduced foundings, votes that name their log, and the remarks of the list of nodes.
 #[doc(hidden)]
 pub const FOUNDINGS: WireVersion = WireVersion(14);
 

@@ -3,7 +3,7 @@
 use super::Error;
 use super::health::HealthQuestion;
 use crate::Address;
-use crate::placement::{LISTING, Layout};
+use crate::placement::{LISTING, Layout, WholeLayout};
 use katakv_core::{InvalidRequest, NodeId, PARTITIONS, Partition};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
@@ -24,20 +24,23 @@ pub enum PeerNote {
     Health(HealthQuestion),
     /// Sent when a connection begins and whenever the layout changes, unless it has never changed.
     Layout(Box<Layout>),
+    /// In its place on a connection of version 14.
+    WholeLayout(Box<WholeLayout>),
 }
 
 /// What an operator wants. To ask twice is the same as to ask once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum LayoutChange {
-    /// A node with the next id, unless there is one at this address. It holds nothing yet.
+    /// A node with the next id, which holds nothing yet. If there is one at this address, that one gets `redis`, and is no longer
+    /// leaving.
     Add {
         /// Where the others reach it.
         address: Address,
         /// Where clients of Redis Cluster reach it, if they ask the nodes.
         redis: Option<Address>,
     },
-    /// A node that holds nothing leaves for good.
+    /// A node that holds nothing leaves for good. From version 14 on it is first marked, as by [`LayoutChange::Leave`].
     Remove(NodeId),
     /// One replica of a partition is replaced.
     Move {
@@ -52,6 +55,20 @@ pub enum LayoutChange {
     },
     /// The move of a partition is undone, unless it is finished.
     Undo(Partition),
+    /// A node is marked as leaving in every partition, so that nothing moves to it. It needs version 14.
+    Leave(NodeId),
+    /// A node gets other addresses. It listens there from its next start on. It needs version 14.
+    Readdress {
+        /// The node.
+        node: NodeId,
+        /// Where the others reach it.
+        address: Address,
+        /// Where clients of Redis Cluster reach it. `None` leaves that as it is.
+        redis: Option<Address>,
+    },
+    /// The leader has found these nodes at the addresses of its configuration.
+    #[doc(hidden)]
+    Correct(Vec<(NodeId, Address)>),
 }
 
 impl LayoutChange {
@@ -59,7 +76,11 @@ impl LayoutChange {
     #[doc(hidden)]
     pub fn partition(&self) -> Result<Partition, Error> {
         match *self {
-            LayoutChange::Add { .. } | LayoutChange::Remove(_) => Ok(LISTING),
+            LayoutChange::Add { .. }
+            | LayoutChange::Remove(_)
+            | LayoutChange::Leave(_)
+            | LayoutChange::Readdress { .. }
+            | LayoutChange::Correct(_) => Ok(LISTING),
             LayoutChange::Move { partition, .. } | LayoutChange::Undo(partition)
                 if partition.0 < PARTITIONS =>
             {

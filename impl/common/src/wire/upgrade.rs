@@ -3,7 +3,7 @@
 
 use super::greeting::Greeting;
 use super::{AccessToken, ClusterId, Error, LayoutChange};
-use crate::placement::Layout;
+use crate::placement::{Layout, WholeLayout};
 use katakv_core::{Ailment, NodeId, PARTITIONS, Refusal, UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +48,8 @@ pub enum UpgradeReply {
     /// Ask another node.
     Refused(Refusal),
     Hindrances(Vec<Hindrances>),
+    /// Only on the wire: in place of `Layout`, to a program that speaks version 14.
+    WholeLayout(ClusterId, Box<WholeLayout>),
 }
 
 /// What keeps the replicas of a node from counting. Each text names the other nodes, and says what the operator can do.

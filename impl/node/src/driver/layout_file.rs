@@ -2,7 +2,9 @@
 //! changed, or if it has joined a running cluster. With it, the node finds its peers without any that the configuration names.
 
 use super::OpenError;
+use katakv_common::Address;
 use katakv_common::placement::{Layout, Placement};
+use katakv_core::node_list::Remarks;
 use katakv_storage::disk::{self, directory};
 use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind};
@@ -19,6 +21,8 @@ pub struct Saved {
     pub initialized_under: Placement,
     /// The latest layout of which the node knew.
     pub layout: Layout,
+    /// Those of its list, which the encoding of a layout leaves out.
+    remarks: Option<Remarks<Address>>,
 }
 
 /// Reads the file in `dir`, if there is one.
@@ -27,8 +31,11 @@ pub struct Saved {
 /// `MissingPart` if it is damaged.
 pub fn read(dir: &Path) -> Result<Option<Saved>, OpenError> {
     let file = dir.join(FILE);
-    match disk::read_text(&file).map(|text| toml::from_str(&text)) {
-        Ok(Ok(saved)) => Ok(Some(saved)),
+    match disk::read_text(&file).map(|text| toml::from_str::<Saved>(&text)) {
+        Ok(Ok(mut saved)) => {
+            saved.layout.imagine().remarks = saved.remarks.take().unwrap_or_default();
+            Ok(Some(saved))
+        }
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
         Err(error) if error.kind() != ErrorKind::InvalidData => {
             Err(katakv_storage::wal::WalError::io("read", &file)(error).into())
@@ -41,6 +48,7 @@ pub fn read(dir: &Path) -> Result<Option<Saved>, OpenError> {
 pub fn write(dir: &Path, initialized_under: Placement, layout: Layout) -> io::Result<()> {
     let text = toml::to_string(&Saved {
         initialized_under,
+        remarks: Some(layout.list().remarks.clone()),
         layout,
     })
     .map_err(io::Error::other)?;

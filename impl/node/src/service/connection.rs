@@ -100,7 +100,7 @@ pub async fn serve(
         Purpose::Upgrade(frame) => {
             let executed = upgrade::execute(&shared, holder, frame);
             let reply = async { executed.await.unwrap_or_else(UpgradeReply::Failed) };
-            return opening::answer(writer, &connection, reply).await;
+            return opening::answer((writer, greeting), &connection, reply).await;
         }
     };
     let own = shared.config.cluster;

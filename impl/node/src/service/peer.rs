@@ -62,7 +62,7 @@ pub(crate) async fn read(
                     // A program that cannot introduce itself begins with its layout, if that has changed.
                     if !std::mem::replace(&mut is_introduced, true) {
                         standing
-                            .hear(from, None, matches!(note, PeerNote::Layout(_)))
+                            .hear(from, None, !matches!(note, PeerNote::Health(_)))
                             .await?;
                     }
                     match note {
@@ -71,8 +71,9 @@ pub(crate) async fn read(
                             frame::encode_as(UPGRADES, &mut bytes, &shared.health.answer(question));
                             writer.write_all(&bytes).await?;
                         }
-                        PeerNote::Layout(_) if standing.is_stranger(from) => {}
+                        _ if standing.is_stranger(from) => {}
                         PeerNote::Layout(layout) => shared.layout.merge(&layout),
+                        PeerNote::WholeLayout(whole) => shared.layout.merge(&whole.into_layout()),
                     }
                     continue;
                 }

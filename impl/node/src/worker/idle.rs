@@ -10,10 +10,11 @@
 //! ```
 //! The protocol makes no assumption about timers. If leader and follower disagree, that costs a pre-vote.
 
+use super::patience::Patience;
 use super::timers::{Pace, Timers};
 use crate::driver::{Driver, Replica};
 use crate::health::Health;
-use katakv_core::{EntryId, Leadership, Log, PARTITIONS, Partition, Progress, Role, Timer};
+use katakv_core::{EntryId, Input, Leadership, Log, PARTITIONS, Partition, Progress, Role, Timer};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -70,12 +71,18 @@ fn is_at_rest(node: &Replica, leadership: &Leadership) -> bool {
 pub(super) struct PacedTimers {
     timers: Timers,
     activity: [Activity; PARTITIONS as usize],
+    patience: [Patience; PARTITIONS as usize],
 }
 
 impl PacedTimers {
     pub(super) fn new(timers: Timers) -> PacedTimers {
         let activity = [Activity::new(Instant::now()); PARTITIONS as usize];
-        PacedTimers { timers, activity }
+        let patience = [Patience::new(Instant::now()); PARTITIONS as usize];
+        PacedTimers {
+            timers,
+            activity,
+            patience,
+        }
     }
 
     /// Restarts the timer of a partition.
@@ -94,6 +101,19 @@ impl PacedTimers {
             pace => pace,
         };
         self.timers.arm(partition, timer, pace, now);
+        if timer == Timer::Election {
+            self.patience[usize::from(partition.0)] = Patience::new(now);
+        }
+    }
+
+    /// What the replica gets for a timer that was due, and has to run for `needed`. `None` if it runs on.
+    pub(super) fn input(&mut self, partition: Partition, timer: Timer, needed: Duration) -> Option<Input> {
+        let now = Instant::now();
+        let input = self.patience[usize::from(partition.0)].input(timer, needed, now);
+        if input.is_none() {
+            self.timers.arm(partition, timer, Pace::Normal, now);
+        }
+        input
     }
 
     /// When the next timer fires.

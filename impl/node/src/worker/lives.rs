@@ -33,9 +33,10 @@ impl Worker {
         for partition in self.driver.partitions() {
             let (standing, replica) = (&self.health.standing, self.driver.node(partition));
             let names_votes = &mut self.lives.names_votes[usize::from(partition.0)];
+            let has_begun = || standing.is_successor() || !self.moves.layout.now().is_as_founded(partition);
             let inputs = [
-                (replica.is_new() && standing.is_successor()).then_some(Input::Regroup(Regroup::Begun)),
-                (standing.names_votes.load(Ordering::Relaxed) && !std::mem::replace(names_votes, true))
+                (replica.is_new() && has_begun()).then_some(Input::Regroup(Regroup::Begun)),
+                (standing.uses_foundings.load(Ordering::Relaxed) && !std::mem::replace(names_votes, true))
                     .then_some(Input::Regroup(Regroup::NameVotes)),
                 (standing.stops(partition) && replica.leader() == Some(replica.id()))
                     .then_some(Input::StepDown),
@@ -53,7 +54,13 @@ impl Worker {
         let missing: Vec<NodeId> = match () {
             () if standing.stops(partition) => Vec::new(),
             () if replica.is_new() && !standing.lets_new_replicas_go_on() => replica.unanswered().collect(),
-            () => return self.handle(partition, Input::Timeout(timer)),
+            () => {
+                let input = self
+                    .timers
+                    .input(partition, timer, self.health.time_needed(replica, timer));
+                input.map_or(Ok(()), |input| self.handle(partition, input))?;
+                return self.ask_if_dismissed(partition);
+            }
         };
         let now = tokio::time::Instant::now();
         self.timers.arm(&self.driver, &self.health, partition, timer, now);
@@ -66,7 +73,7 @@ impl Worker {
         self.lives.in_doubt.retain(|(partition, was_new)| {
             let (replica, mut awaited) = (self.driver.node(*partition), self.health.standing.awaited.lock());
             is_late |= *was_new && !replica.membership().is_voter();
-            match replica.is_recalling() {
+            match replica.is_recalling() && self.moves.layout.now().holds(replica.id(), *partition) {
                 true => awaited.insert(*partition, replica.unanswered().collect()),
                 false => awaited.remove(partition),
             };

@@ -15,7 +15,8 @@
 //! `start.rs` starts the workers. `timers.rs` are the replicas' timers, `ttl.rs` expires keys, and
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
-//! `lag.rs` knows whether a follower is far behind. `lives.rs` holds back replicas that may not go on.
+//! `lag.rs` knows whether a follower is far behind. `patience.rs` stretches timeouts on slow disks.
+//! `lives.rs` holds back replicas that may not go on.
 //! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
 //! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
@@ -34,6 +35,7 @@ mod lag;
 mod leaders;
 mod lives;
 mod moves;
+mod patience;
 mod repeated_acks;
 mod requests;
 mod scans;
@@ -150,6 +152,7 @@ impl Worker {
         self.transfer_leadership()?;
         self.hand_over_if_sick()?;
         self.balance_leaders()?;
+        self.note_marks()?;
         self.execute_effects()?;
         self.moves.held.send(&self.driver, &self.peer_connections);
         self.publish_groups();

@@ -4,12 +4,17 @@
 use super::Worker;
 use super::held_appends::HeldAppends;
 use crate::error::ServeError;
+use crate::health::PeerHealth;
 use crate::inbox::ChangeResult;
-use katakv_common::placement::{IDS_MAX, KnownLayout, Layout, ListedNode, NODES_MAX, NodeList, PlannedMove};
+use katakv_common::Address;
+use katakv_common::placement::{KnownLayout, LISTING, Layout, PlannedMove, notes};
+use katakv_common::wire::greeting::FOUNDINGS;
 use katakv_common::wire::{Error, LayoutChange, UpgradeReply};
-use katakv_core::{Group, Index, Input, NodeId, PARTITIONS, Partition, Refusal, Regroup};
+use katakv_core::node_list::NodeList;
+use katakv_core::{Index, Input, NodeId, PARTITIONS, Partition, Refusal, Regroup};
 use katakv_platform::{self as platform, Mechanism};
 use rand::Rng;
+use std::sync::atomic::Ordering;
 
 /// What a worker keeps about moves.
 #[derive(Debug)]
@@ -101,17 +106,7 @@ impl Worker {
             return Ok(Err(UpgradeReply::Refused(Refusal::NotLeader { leader })));
         };
         let layout = self.moves.layout.now().clone();
-        let list = node.group().and_then(NodeList::of);
-        let list = list.unwrap_or_else(|| layout.list().clone());
         let wish = match change {
-            LayoutChange::Add { address, redis } => with_node(
-                list,
-                ListedNode {
-                    address: Some(address),
-                    redis,
-                },
-            ),
-            LayoutChange::Remove(removed) => without_node(list, removed, &layout),
             LayoutChange::Move {
                 from,
                 to,
@@ -121,11 +116,26 @@ impl Worker {
                 let is_left = PlannedMove { partition, from, to }.is_left_to_do(&layout, node.members());
                 if is_left == Ok(true) {
                     self.moves.held.rates.set(partition, to, bytes_per_second);
+                    if let (None, PeerHealth::Sick(ailment)) = (node.members().moving, self.health.of(to)) {
+                        let attempts = format!("{to} is sick: {ailment}");
+                        return Ok(Err(UpgradeReply::Failed(Error::Unavailable { attempts })));
+                    }
                 }
-                is_left.map(|is_left| is_left.then_some(Regroup::Move { from, to }))
+                // If only its own log has the mark, it does nothing until it has heard of that, and refuses.
+                let is_admitted =
+                    notes::marks_of(partition, node.group()).admit(&layout.list().remarks.marks, to);
+                is_left.map(|is_left| (is_left && is_admitted).then_some(Regroup::Move { from, to }))
             }
             LayoutChange::Undo(_) => Ok(Some(Regroup::Undo)),
-            _ => Err("this node does not know such a change".to_owned()),
+            change => {
+                let own = node.group().and_then(notes::list_of);
+                let has_remarks = self.health.standing.uses_foundings.load(Ordering::Relaxed);
+                let next = own
+                    .as_ref()
+                    .unwrap_or(layout.list())
+                    .next(|list| change_list(list, change, &layout, has_remarks));
+                next.and_then(|next| next.as_ref().map(notes::keep_list).transpose())
+            }
         };
         match wish {
             Ok(Some(wish)) => self.handle(partition, Input::Regroup(wish)).map(Ok),
@@ -133,116 +143,99 @@ impl Worker {
             Err(why) => Ok(Err(UpgradeReply::Failed(Error::Invalid(why)))),
         }
     }
-}
 
-/// What makes the list have `new`, unless it has.
-fn with_node(mut list: NodeList, new: ListedNode) -> Result<Option<Regroup>, String> {
-    if list.nodes.iter().any(|node| node.address == new.address) {
-        return Ok(None);
-    }
-    if new.address.as_ref().is_none_or(|address| address.is_any_port()) {
-        return Err("a node needs an address with a port".to_owned());
-    }
-    if list.nodes.iter().filter(|node| node.address.is_some()).count() >= NODES_MAX {
-        return Err(format!(
-            "a cluster has at most {NODES_MAX} nodes. Remove one first"
-        ));
-    }
-    if list.nodes.len() >= IDS_MAX {
-        return Err(format!(
-            "all {IDS_MAX} ids have been used. Restore a backup into a new cluster"
-        ));
-    }
-    list.nodes.push(new);
-    note(list)
-}
-
-/// What makes the list lack `removed`, unless it does.
-fn without_node(mut list: NodeList, removed: NodeId, layout: &Layout) -> Result<Option<Regroup>, String> {
-    if let Some(held) = Partition::all().find(|partition| layout.holds(removed, *partition)) {
-        return Err(format!("{removed} still holds {held}. Run the command again"));
-    }
-    match list.nodes.get_mut(usize::from(removed.0)).map(std::mem::take) {
-        None => Err(format!("there is no node {removed}")),
-        Some(ListedNode { address: None, .. }) => Ok(None),
-        Some(_) => note(list),
-    }
-}
-
-fn note(mut list: NodeList) -> Result<Option<Regroup>, String> {
-    list.version = list.version.saturating_add(1);
-    match katakv_codec::encode(&list) {
-        note if note.len() > Group::NOTE_BYTES_MAX => {
-            Err("the addresses of all nodes together are too long".to_owned())
+    /// Each leader copies into its log which nodes are leaving. The removal of these waits for that.
+    pub(super) fn note_marks(&mut self) -> Result<(), ServeError> {
+        for partition in self.driver.partitions().filter(|partition| *partition != LISTING) {
+            let node = self.driver.node(partition);
+            let note = node
+                .serving()
+                .then(|| self.moves.layout.now())
+                .and_then(|layout| {
+                    let (heard, (_, noted)) = (&layout.list().remarks.marks, layout.noted(partition));
+                    // The first comparison only saves reading the note.
+                    (noted != heard.version && notes::marks_of(partition, node.group()).is_behind(heard))
+                        .then(|| notes::keep_marks(heard))
+                });
+            note.map_or(Ok(()), |note| self.handle(partition, Input::Regroup(note)))?;
         }
-        note => Ok(Some(Regroup::Note(note.into()))),
+        Ok(())
+    }
+
+    /// A replica that is no member by the layout asks the members whether it is dismissed. Its own log may name none of them.
+    pub(super) fn ask_if_dismissed(&mut self, partition: Partition) -> Result<(), ServeError> {
+        let (members, node) = (
+            self.moves.layout.now().members(partition),
+            self.driver.node(partition),
+        );
+        let asks = !members.contains(node.id()) && !node.is_vacant();
+        let mut questions = members.all().filter(|_| asks).map(Regroup::AskIfDismissed);
+        questions.try_for_each(|question| self.handle(partition, Input::Regroup(question)))
+    }
+}
+
+/// Makes `change` by the rules of the core. `has_remarks`: the cluster uses a version whose list has room for them.
+fn change_list(
+    list: &mut NodeList<Address>,
+    change: LayoutChange,
+    layout: &Layout,
+    has_remarks: bool,
+) -> Result<(), String> {
+    let partitions = Vec::from_iter(Partition::all().map(|partition| layout.noted(partition)));
+    match change {
+        LayoutChange::Add { address, .. } | LayoutChange::Readdress { address, .. }
+            if address.is_any_port() =>
+        {
+            Err("a node needs an address with a port".to_owned())
+        }
+        LayoutChange::Add { address, redis } => list.add(address, redis),
+        LayoutChange::Correct(found) => list.correct(found),
+        LayoutChange::Remove(node) if !has_remarks => list.remove_unmarked(node, &partitions),
+        _ if !has_remarks => Err(format!(
+            "this needs version {FOUNDINGS}. Run `katakv upgrade finish` first"
+        )),
+        LayoutChange::Remove(node) => list.remove(node, &partitions),
+        LayoutChange::Leave(node) => list.mark(node),
+        LayoutChange::Readdress { node, address, redis } => list.readdress(node, address, redis),
+        _ => Err("this node does not know such a change".to_owned()),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::placement::Nodes;
+    use std::net::SocketAddr;
 
-    fn at(port: u16) -> ListedNode {
-        let address = Some(std::net::SocketAddr::from(([127, 0, 0, 1], port)).into());
-        ListedNode { address, redis: None }
-    }
-
-    fn list(running: usize, removed: usize) -> NodeList {
-        let nodes = (1..=running as u16)
-            .map(at)
-            .chain(vec![ListedNode::default(); removed])
-            .collect();
-        NodeList { version: 4, nodes }
-    }
-
-    fn outcome(wish: Result<Option<Regroup>, String>) -> String {
-        let Ok(Some(Regroup::Note(note))) = wish else {
-            return format!("{wish:?}");
+    #[test]
+    fn a_list_gets_remarks_only_in_a_version_that_has_them() {
+        let (at, node) = (|port| SocketAddr::from(([127, 0, 0, 1], port)), NodeId(3));
+        let readdress = |port| LayoutChange::Readdress {
+            node,
+            address: at(port).into(),
+            redis: None,
         };
-        let NodeList { version, nodes } = katakv_codec::decode(&note).unwrap();
-        assert_eq!(version, 5);
-        let running = nodes.iter().filter(|node| node.address.is_some());
-        format!("{} of {} ids", running.count(), nodes.len())
-    }
-
-    #[test]
-    fn a_node_is_listed_once_under_a_new_id_and_within_the_limits() {
-        for (list, port, expected) in [
-            (list(3, 1), 900, "4 of 5 ids"),
-            (list(3, 1), 2, "Ok(None)"),
-            (list(3, 0), 0, "with a port"),
-            (list(NODES_MAX - 1, 1), 900, " ids"),
-            (list(NODES_MAX, 0), 900, "Remove one first"),
-            (list(3, IDS_MAX - 4), 900, "4 of 255 ids"),
-            (list(3, IDS_MAX - 3), 900, "have been used"),
+        for (change, expected) in [
+            (LayoutChange::Remove(node), ["None false", ":4)) true"]),
+            (LayoutChange::Leave(node), ["version 14", ":4)) true"]),
+            (readdress(5), ["version 14", ":5)) false"]),
+            (readdress(0), ["with a port"; 2]),
+            (
+                LayoutChange::Correct(vec![(node, at(6).into())]),
+                [":6)) false"; 2],
+            ),
         ] {
-            let found = outcome(with_node(list, at(port)));
-            assert!(found.contains(expected), "{expected}: {found}");
-        }
-        assert!(outcome(note(list(Group::NOTE_BYTES_MAX / 4, 0))).contains("too long"));
-    }
-
-    #[test]
-    fn only_a_node_that_holds_nothing_is_removed_and_the_others_keep_their_ids() {
-        let layout = KnownLayout::new(&Nodes::from([std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3]));
-        let (from, to, is_joint) = (NodeId(0), NodeId(4), false);
-        let members = layout
-            .now()
-            .members(Partition(7))
-            .with_move(Some(katakv_core::Move { from, to, is_joint }));
-        let (at, note) = (Index(2), Default::default());
-        layout.committed(Partition(7), &Group { at, members, note });
-        for (node, expected) in [
-            (2, "holds p0"),
-            (3, "4 of 6 ids"),
-            (4, "holds p7"),
-            (5, "Ok(None)"),
-            (6, "no node n6"),
-        ] {
-            let found = outcome(without_node(list(5, 1), NodeId(node), &layout.now()));
-            assert!(found.contains(expected), "{expected}: {found}");
+            for (has_remarks, expected) in [false, true].into_iter().zip(expected) {
+                let mut layout = Layout::of(&[1, 2, 3].map(at).into());
+                let known = layout.clone();
+                layout.imagine().add(at(4).into(), None).unwrap();
+                let result = change_list(layout.imagine(), change.clone(), &known, has_remarks);
+                let found = format!(
+                    "{result:?} {:?} {}",
+                    layout.address(node),
+                    layout.is_leaving(node)
+                );
+                assert!(found.contains(expected), "{change:?}: {found}");
+            }
         }
     }
 }

@@ -59,10 +59,9 @@ impl RedisNodes {
 
     fn server(&self, cluster: &Cluster, node: NodeId, is_up: bool) -> Option<Server> {
         let layout = cluster.known.now();
-        let (host, port) = match self
-            .addresses
-            .get(usize::from(node.0))
-            .or_else(|| layout.redis_address(node))?
+        let (host, port) = match layout
+            .redis_address(node)
+            .or(self.addresses.get(usize::from(node.0)))?
         {
             Address::Ip(address) => (address.ip().to_string(), address.port()),
             Address::Name(name, port) => (name.clone(), *port),

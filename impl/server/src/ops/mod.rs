@@ -1,8 +1,10 @@
 //! For operators: metrics, health checks and the status page over HTTP (`http`), the state of a cluster
-//! (`status.rs`), and backups (`backup`).
+//! (`status.rs`), changes of its nodes (`layout`), and backups (`backup`).
 
 pub mod backup;
 pub(crate) mod http;
+#[doc(hidden)]
+pub mod layout;
 #[doc(hidden)]
 pub mod status;
 

@@ -43,7 +43,7 @@ pub fn partitions(status: &ClusterStatus) -> impl Iterator<Item = PartitionView<
         let replicas: Vec<Option<&PartitionStatus>> = replicas.collect();
         let epoch = replicas.iter().flatten().map(|state| state.epoch).max();
         // A deposed leader may not know yet that it is: the one of the highest epoch leads.
-        let leaders = (0..).map(NodeId).zip(&replicas);
+        let leaders = (0..=u8::MAX).map(NodeId).zip(&replicas);
         let leaders = leaders.filter_map(|(node, state)| Some((node, state.filter(|state| state.serving)?)));
         let (leader, led) = leaders.max_by_key(|(_, state)| state.epoch).unzip();
         PartitionView {
@@ -59,7 +59,7 @@ pub fn partitions(status: &ClusterStatus) -> impl Iterator<Item = PartitionView<
 /// As JSON. Ids are texts, as everywhere in the output.
 pub fn json(status: &ClusterStatus) -> Value {
     let cluster = status.nodes.iter().flatten().next().map(|node| node.cluster);
-    let nodes = (0..).map(NodeId).zip(&status.nodes);
+    let nodes = (0..=u8::MAX).map(NodeId).zip(&status.nodes);
     json!({
         "cluster": cluster.map(|cluster| cluster.to_string()),
         "nodes": nodes.map(|(node, status)| of_node(node, status.as_ref())).collect::<Vec<_>>(),
@@ -68,9 +68,9 @@ pub fn json(status: &ClusterStatus) -> Value {
     })
 }
 
-/// Adds to the JSON of a status where the nodes are, which were removed, and what moves. What is not known is `null`.
+/// Adds to the JSON of a status where the nodes are, which leave or were removed, and what moves. What is not known is `null`.
 pub fn add_layout(status: &mut Value, layout: Option<&Layout>) {
-    for (node, json) in (0..)
+    for (node, json) in (0..=u8::MAX)
         .map(NodeId)
         .zip(status["nodes"].as_array_mut().into_iter().flatten())
     {
@@ -79,11 +79,27 @@ pub fn add_layout(status: &mut Value, layout: Option<&Layout>) {
             .map(ToString::to_string)
             .into();
         json["removed"] = layout.map(|layout| layout.is_removed(node)).into();
+        json["leaving"] = layout.map(|layout| layout.is_leaving(node)).into();
     }
     let of_move = |(partition, Move { from, to, is_joint }): (Partition, Move)| json!({ "partition": partition.to_string(), "from": from.to_string(), "to": to.to_string(), "joint": is_joint });
     status["moves"] = layout
         .map(|layout| layout.moves().map(of_move).collect::<Value>())
         .into();
+}
+
+/// `1536` as `1.5 KiB`.
+pub fn size(bytes: u64) -> String {
+    let units = ["KiB", "MiB", "GiB", "TiB"];
+    let mut size = bytes as f64 / 1024.0;
+    let mut unit = 0;
+    while size >= 1024.0 && unit + 1 < units.len() {
+        size /= 1024.0;
+        unit += 1;
+    }
+    match bytes {
+        0..1024 => format!("{bytes} B"),
+        _ => format!("{size:.1} {}", units[unit]),
+    }
 }
 
 fn of_node(node: NodeId, status: Option<&Status>) -> Value {
@@ -98,17 +114,20 @@ fn of_node(node: NodeId, status: Option<&Status>) -> Value {
 }
 
 fn of_partition(of: PartitionView<'_>) -> Value {
-    let replicas = (0..).map(NodeId).zip(&of.replicas).filter_map(|(node, state)| {
-        let state = (*state)?;
-        Some(json!({
-            "node": node.to_string(),
-            "last": state.last.to_string(),
-            "durable": state.durable.0,
-            "commit": state.commit.0,
-            "applied": state.applied.to_string(),
-            "voter": state.counts(),
-        }))
-    });
+    let replicas = (0..=u8::MAX)
+        .map(NodeId)
+        .zip(&of.replicas)
+        .filter_map(|(node, state)| {
+            let state = (*state)?;
+            Some(json!({
+                "node": node.to_string(),
+                "last": state.last.to_string(),
+                "durable": state.durable.0,
+                "commit": state.commit.0,
+                "applied": state.applied.to_string(),
+                "voter": state.counts(),
+            }))
+        });
     let behind = of.led.map(|led| {
         let followers = led.followers.iter();
         let json = followers

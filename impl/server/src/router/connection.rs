@@ -38,6 +38,7 @@ pub(super) async fn serve(
         reader,
         writer,
         purpose,
+        greeting,
         ..
     } = opened;
     match purpose {
@@ -49,7 +50,7 @@ pub(super) async fn serve(
                 nodes.answer_upgrade(frame.request).await
             };
             let reply = async { reply.await.unwrap_or_else(UpgradeReply::Failed) };
-            opening::answer(writer, &connection, reply).await
+            opening::answer((writer, greeting), &connection, reply).await
         }
         Purpose::Hello(Hello::Peer { .. }) => Err(ConnectionError::NotAClient),
         Purpose::Hello(Hello::Client) => {

@@ -18,6 +18,7 @@ use katakv_common::Address;
 use katakv_common::clock::Clock;
 use katakv_common::placement::{Nodes, SameAddress};
 use katakv_common::security::{self, Credentials, Holder, SecurityError, SecuritySettings};
+use katakv_common::wire::ClusterId;
 use katakv_net::accept;
 use katakv_net::admission::Admission;
 pub use katakv_net::capacity::ConnectionBounds;
@@ -113,14 +114,17 @@ pub struct Router {
     redis: Vec<Listener>,
     redis_settings: RedisSettings,
     http: Vec<Listener>,
+    cluster: Cluster,
 }
 
 impl Router {
     /// Begins to listen.
     pub async fn bind(config: RouterConfig) -> Result<Router, RouterError> {
         config.check()?;
+        let credentials = config.credentials()?;
         Ok(Router {
-            credentials: config.credentials()?,
+            cluster: Cluster::new(config.nodes.clone(), config.options).with_credentials(credentials.clone()),
+            credentials,
             listeners: Listener::bind_all(&config.listen).await?,
             redis: Listener::bind_all(&config.redis).await?,
             redis_settings: RedisSettings::default(),
@@ -136,6 +140,20 @@ impl Router {
             redis_settings,
             ..self
         }
+    }
+
+    /// As [`Client::with_cluster_id`](katakv_client::client::Client::with_cluster_id).
+    #[must_use]
+    pub fn with_cluster_id(self, id: impl Into<Option<ClusterId>>) -> Router {
+        let cluster = self.cluster.with_cluster_id(id);
+        Router { cluster, ..self }
+    }
+
+    /// As [`Client::with_join`](katakv_client::client::Client::with_join).
+    #[must_use]
+    pub fn with_join(self, addresses: Vec<Address>) -> Router {
+        let cluster = self.cluster.with_join(addresses);
+        Router { cluster, ..self }
     }
 
     /// Where it listens, with the ports that the system has chosen.
@@ -160,12 +178,11 @@ impl Router {
             redis,
             redis_settings,
             http,
+            cluster,
         } = self;
         for address in &config.listen {
             tracing::info!(%address, "routing");
         }
-        let cluster =
-            Cluster::new(config.nodes.clone(), config.options).with_credentials(credentials.clone());
         // What the router asks on its own account needs no role.
         let cluster = Arc::new(cluster.for_client(None));
         // Dropping the set at the end ends every task.

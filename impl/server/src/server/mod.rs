@@ -42,8 +42,8 @@ pub use katakv_node::error::ServeError;
 use crate::ops::http::{self, HttpState, NodeProbe};
 use crate::ops::report_ready;
 use katakv_client::client::{ClientOptions, Cluster, ReadPreference};
-use katakv_common::security;
 use katakv_common::wire::greeting::UPGRADES;
+use katakv_common::{Address, security};
 use katakv_net::accept;
 use katakv_net::admission::Admission;
 use katakv_net::capacity::Capacity;
@@ -61,7 +61,7 @@ use katakv_node::service::connection::{self, Shared};
 use katakv_node::service::peer::InboundPeers;
 use katakv_node::upgrade::Upgrade;
 use katakv_node::worker::{self, WorkerContext};
-use katakv_node::{bounds, snapshots};
+use katakv_node::{addresses, bounds, snapshots};
 use katakv_redis::{Gateway, RedisNodes};
 pub use katakv_redis::{Reads, RedisSettings};
 use std::future::Future;
@@ -90,10 +90,20 @@ pub async fn serve_with(
     redis: RedisSettings,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
-    let mut config = config;
+    serve_joining(config, redis, Vec::new(), stop).await
+}
+
+/// As [`serve_with`]. While a peer is silent, the node asks at the addresses of `join` which nodes there are, and where.
+#[doc(hidden)]
+pub async fn serve_joining(
+    mut config: ServerConfig,
+    redis: RedisSettings,
+    join: Vec<Address>,
+    stop: impl Future<Output = ()>,
+) -> Result<(), ServeError> {
     config.read_layout()?;
     let listeners = Listener::bind_all(config.listen()?).await?;
-    run(config, redis, listeners, stop).await
+    run(config, redis, join, listeners, stop).await
 }
 
 /// As [`serve`], with a listener that is already bound, so that the operating system can choose the port.
@@ -105,6 +115,7 @@ pub async fn serve_on(
     run(
         config,
         RedisSettings::default(),
+        Vec::new(),
         vec![Listener::Tcp(Box::new(listener))],
         stop,
     )
@@ -114,6 +125,7 @@ pub async fn serve_on(
 async fn run(
     mut config: ServerConfig,
     redis_settings: RedisSettings,
+    join: Vec<Address>,
     listeners: Vec<Listener>,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
@@ -129,7 +141,9 @@ async fn run(
         prefer: ReadPreference::Node(config.id),
         ..ClientOptions::default()
     };
-    let cluster = Cluster::new(config.nodes.clone(), options);
+    let cluster = Cluster::new(config.nodes.clone(), options)
+        .with_cluster_id(config.cluster)
+        .with_join(join.clone());
     // For the status page, and for clients of Redis. What the node asks on its own account needs no role.
     let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
     cluster.known.merge(&layout);
@@ -196,16 +210,18 @@ async fn run(
         let (upgrade, standing) = (Arc::clone(&upgrade), Arc::clone(&health.standing));
         async move {
             upgrade.outgrows(UPGRADES).await;
-            standing.names_votes.store(true, Ordering::Relaxed);
+            standing.uses_foundings.store(true, Ordering::Relaxed);
         }
     });
     let connect = {
         let (own, credentials, inbox) = ((config.cluster, config.id), credentials.clone(), inbox.clone());
         let node = (Arc::clone(&upgrade), Arc::clone(&health), cluster.known.clone());
-        move |peer: Arc<PeerConnection>, address| {
+        let cluster = cluster.clone();
+        move |peer: Arc<PeerConnection>| {
+            let (cluster, id) = (cluster.clone(), peer.peer);
             katakv_node::dial::run(
                 peer,
-                address,
+                move || cluster.addresses_of(id),
                 own,
                 credentials.clone(),
                 node.clone(),
@@ -213,9 +229,19 @@ async fn run(
             )
         }
     };
+    tasks.spawn(addresses::correct_list(
+        config.nodes.addresses.clone(),
+        cluster.clone(),
+        inbox.clone(),
+    ));
+    if !join.is_empty() {
+        tasks.spawn(addresses::find_peers(cluster.clone(), Arc::clone(&health)));
+    }
+    let standing = Arc::clone(&health.standing);
+    let forget = move |peer| standing.forget(peer);
     let followed = peer_connections
         .clone()
-        .follow(config.clone(), cluster.clone(), connect);
+        .follow(config.clone(), cluster.clone(), connect, forget);
     let (is_removed, removed) = oneshot::channel();
     tasks.spawn(async move {
         followed.await;

@@ -91,8 +91,11 @@ pub(crate) struct RestoreArgs {
 pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
     let file = args.config.load()?;
     let credentials = args.credentials.open(file.as_ref())?;
-    let nodes = nodes_of(&args.node, &args.join, file.as_ref(), || Ok(credentials.clone()))?;
+    let (id, nodes) = nodes_of(&args.node, &args.join, file.as_ref(), || Ok(credentials.clone()))?;
     let cluster = Cluster::new(nodes, ClientOptions::default()).with_credentials(credentials);
+    let cluster = cluster
+        .with_cluster_id(id)
+        .with_join(args.join.addresses(file.as_ref()));
     print_manifest(backup::create(&cluster, &args.dir).await)
 }
 
@@ -111,7 +114,8 @@ pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
     printed?;
     let (backup, old) = (args.to.display(), saved.cluster);
     print::note(format_args!(
-        "The backup is in {backup}. Restore it for each node with `katakv restore`, under another cluster id than {old}"
+        "The backup is in {backup}. Restore it for each node with `katakv restore`, under another cluster id than {old}.\n\
+         If partitions have moved while all these nodes were away, their disks cannot show it, and any later write is missing"
     ));
     Ok(Code::Ok)
 }

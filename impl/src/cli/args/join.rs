@@ -1,4 +1,4 @@
-//! `--join`: finds the nodes of a running cluster by asking one of them.
+//! `--join` and `--cluster`: which cluster is meant, and how to find its nodes by asking one of them.
 
 use crate::cli::exit::{CliError, Code};
 use katakv_client::client::ClientOptions;
@@ -14,62 +14,71 @@ pub(crate) struct JoinArg {
     /// Any node of a running cluster, which says which others there are; may be repeated
     #[arg(long, value_name = "ADDR")]
     pub(crate) join: Vec<Address>,
+    /// The cluster's id, in hexadecimal; clusters that could reach each other need different ids [default: that of the file, or
+    /// else for a node 0000000000000001]
+    #[arg(long, value_name = "HEX")]
+    cluster: Option<ClusterId>,
 }
 
 impl JoinArg {
-    /// The same option for another command.
+    /// The same `--join` for another command.
     pub(crate) fn repeated(&self) -> String {
         let options = self.join.iter().map(|address| format!(" --join {address}"));
         options.collect::<Vec<_>>().concat()
     }
 
-    /// The nodes to ask: those of the option, or else those of a file that names no `nodes`.
-    pub(crate) fn addresses<'a>(&'a self, file: Option<&'a ConfigFile>) -> Option<&'a [Address]> {
-        let of_file = file
-            .filter(|file| file.nodes().addresses.is_empty())
-            .map(|file| &file.join[..]);
-        Some(&self.join[..]).filter(|join| !join.is_empty()).or(of_file)
+    pub(crate) fn cluster(&self, file: Option<&ConfigFile>) -> Option<ClusterId> {
+        self.cluster.or(file.map(|file| file.cluster))
     }
-}
 
-/// Asks the nodes at `addresses`. Commands call it before they begin, whether they have a runtime by then or not.
-pub(crate) fn find(
-    addresses: &[Address],
-    cluster: Option<ClusterId>,
-    credentials: Option<Credentials>,
-) -> Result<Nodes, CliError> {
-    let ask = || {
-        let runtime = Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(CliError::failed)?;
-        let found = runtime.block_on(Nodes::find(
-            addresses,
-            cluster,
-            credentials,
-            ClientOptions::default(),
-        ));
-        found.map_err(|error| match CliError::from(error.clone()) {
-            CliError {
-                code: Code::Unavailable,
-                ..
-            } => CliError::new(
-                Code::Unavailable,
-                format_args!(
-                    "cannot ask for the nodes of the cluster: {error}\nName one that runs with --join."
+    /// Those of the option, and then those of the file.
+    pub(crate) fn addresses(&self, file: Option<&ConfigFile>) -> Vec<Address> {
+        [&self.join[..], file.map_or(&[], |file| &file.join)].concat()
+    }
+
+    /// Asks at these, and then at the file's `nodes`. Commands call it before they begin, whether they have a runtime by then or not.
+    pub(crate) fn find(
+        &self,
+        file: Option<&ConfigFile>,
+        cluster: Option<ClusterId>,
+        credentials: Option<Credentials>,
+    ) -> Result<(ClusterId, Nodes), CliError> {
+        let mut addresses = self.addresses(file);
+        addresses.extend(file.into_iter().flat_map(|file| file.nodes().addresses));
+        let ask = || {
+            let runtime = Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .map_err(CliError::failed)?;
+            let found = runtime.block_on(katakv_common::find::layout(
+                &addresses,
+                cluster,
+                credentials.as_ref(),
+                ClientOptions::default().timeout,
+            ));
+            let found = found.map(|(cluster, layout)| (cluster, layout.to_nodes()));
+            found.map_err(|error| match CliError::from(error.clone()) {
+                CliError {
+                    code: Code::Unavailable,
+                    ..
+                } => CliError::new(
+                    Code::Unavailable,
+                    format_args!(
+                        "cannot ask for the nodes of the cluster: {error}\nName one that runs with --join."
+                    ),
                 ),
-            ),
-            other => other,
+                other => other,
+            })
+        };
+        std::thread::scope(|scope| {
+            let asking = std::thread::Builder::new()
+                .spawn_scoped(scope, ask)
+                .map_err(CliError::failed)?;
+            asking
+                .join()
+                .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
         })
-    };
-    std::thread::scope(|scope| {
-        let asking = std::thread::Builder::new()
-            .spawn_scoped(scope, ask)
-            .map_err(CliError::failed)?;
-        asking
-            .join()
-            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })
+    }
 }
 
 #[cfg(test)]
@@ -80,9 +89,15 @@ mod tests {
     fn the_option_names_whom_to_ask_and_is_repeated_in_advice() {
         let given = JoinArg {
             join: vec!["db:1".parse().unwrap()],
+            cluster: Some(ClusterId(7)),
         };
-        assert_eq!(given.addresses(None), Some(&given.join[..]));
+        let file = "cluster = 'a'\njoin = 'db:2'".parse().unwrap();
+        assert_eq!(
+            given.addresses(Some(&file)),
+            ["db:1", "db:2"].map(|text| text.parse().unwrap())
+        );
+        assert_eq!(given.cluster(Some(&file)), given.cluster);
         assert_eq!(given.repeated(), " --join db:1");
-        assert_eq!(JoinArg::default().addresses(None), None);
+        assert_eq!(JoinArg::default().cluster(Some(&file)), Some(ClusterId(0xa)));
     }
 }

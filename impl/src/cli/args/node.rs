@@ -1,7 +1,7 @@
 //! Which node a process is, and where its data is: for `serve`, `init` and `rebuild`.
 
 use super::config_file::ConfigFileArg;
-use super::join::{self, JoinArg};
+use super::join::JoinArg;
 use super::security::CredentialsArgs;
 use crate::cli::exit::CliError;
 use crate::cli::print;
@@ -25,10 +25,6 @@ pub(crate) struct NodeArgs {
     /// This node's data directory
     #[arg(long, value_name = "DIR", required_unless_present = "config")]
     data: Option<PathBuf>,
-    /// The cluster's id, in hexadecimal; clusters that could reach each other need different ids [default:
-    /// 0000000000000001]
-    #[arg(long, value_name = "HEX")]
-    cluster: Option<ClusterId>,
 }
 
 impl NodeArgs {
@@ -40,16 +36,14 @@ impl NodeArgs {
         credentials: &CredentialsArgs,
     ) -> Result<bool, CliError> {
         let is_named = usize::from(config.id.0) < config.nodes.addresses.len();
-        let of_file = file
-            .into_iter()
-            .flat_map(|file| file.join.iter().cloned().chain(file.nodes().addresses));
-        let running = Vec::from_iter(self.join.join.iter().cloned().chain(of_file));
-        if is_named || running.is_empty() {
+        if is_named || (file.is_none() && self.join.join.is_empty()) {
             return Ok(false);
         }
         let (id, no_node) = (config.id, "is not one of the nodes that the configuration names");
-        let found = join::find(&running, Some(config.cluster), credentials.open(file)?);
-        config.nodes = found.map_err(|error| match config.nodes.addresses.is_empty() {
+        let found = self
+            .join
+            .find(file, Some(config.cluster), credentials.open(file)?);
+        (_, config.nodes) = found.map_err(|error| match config.nodes.addresses.is_empty() {
             true => error,
             false => CliError::failed(format_args!(
                 "{id} {no_node}. Correct it. If it was added later: {}",
@@ -99,7 +93,7 @@ impl NodeArgs {
         if !self.join.join.is_empty() {
             config.nodes.addresses.clear();
         }
-        config.cluster = self.cluster.unwrap_or(config.cluster);
+        config.cluster = self.join.cluster(file).unwrap_or(config.cluster);
         Ok(config)
     }
 }

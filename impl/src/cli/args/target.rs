@@ -1,7 +1,7 @@
 //! The cluster that a client command talks to: `--router`, `--node`, `--join` or `--config`.
 
 use super::config_file::ConfigFileArg;
-use super::join::{self, JoinArg};
+use super::join::JoinArg;
 use super::security::CredentialsArgs;
 use crate::cli::args::typed;
 use crate::cli::exit::CliError;
@@ -9,6 +9,7 @@ use katakv_client::client::{Client, ClientOptions, ReadPreference};
 use katakv_common::Address;
 use katakv_common::placement::{Nodes, Placement};
 use katakv_common::security::Credentials;
+use katakv_common::wire::ClusterId;
 use katakv_core::REPLICAS;
 use katakv_server::config::ConfigFile;
 use std::net::Ipv4Addr;
@@ -61,31 +62,44 @@ impl Target {
             Some(_) if prefer.is_some() => Err(CliError::usage(
                 "--prefer needs --node: a router chooses the replica itself (see `katakv router --prefer`)",
             )),
-            Some(router) => Ok(Client::with_router(router, options).with_credentials(credentials)),
+            Some(router) => Ok(Client::with_router(router, options)
+                .with_credentials(credentials)
+                .with_cluster_id(self.join.cluster(file.as_ref()))),
             None => {
-                let nodes = nodes_of(&self.node, &self.join, file.as_ref(), || Ok(credentials.clone()))?;
+                let (cluster, nodes) =
+                    nodes_of(&self.node, &self.join, file.as_ref(), || Ok(credentials.clone()))?;
                 options.prefer.check(&nodes.placement).map_err(CliError::usage)?;
-                Ok(Client::with_nodes(nodes, options).with_credentials(credentials))
+                let client = Client::with_nodes(nodes, options).with_credentials(credentials);
+                Ok(client
+                    .with_cluster_id(cluster)
+                    .with_join(self.join.addresses(file.as_ref())))
             }
         }
     }
 }
 
-/// The nodes in `addresses`, from the command line, or those that a running node names, or else those of the file.
+/// The nodes in `addresses`, from the command line, or those that a running node names, or else those of the file. With
+/// them comes the cluster's id, if that is known.
 pub(crate) fn nodes_of(
     addresses: &[Address],
     join: &JoinArg,
     file: Option<&ConfigFile>,
     credentials: impl FnOnce() -> Result<Option<Credentials>, CliError>,
-) -> Result<Nodes, CliError> {
-    if let Some(running) = join.addresses(file).filter(|_| addresses.is_empty()) {
-        return join::find(running, file.map(|file| file.cluster), credentials()?);
-    }
-    match file.map(ConfigFile::nodes) {
-        Some(nodes) if addresses.is_empty() => Ok(nodes),
-        Some(nodes) => with_addresses(nodes.placement, addresses),
-        None => with_addresses(Placement::THREE_NODES, addresses),
-    }
+) -> Result<(Option<ClusterId>, Nodes), CliError> {
+    let cluster = join.cluster(file);
+    let nodes = match (addresses, file.map(ConfigFile::nodes)) {
+        ([], Some(nodes)) if join.join.is_empty() && !nodes.addresses.is_empty() => nodes,
+        ([], _) => {
+            return join
+                .find(file, cluster, credentials()?)
+                .map(|(cluster, nodes)| (Some(cluster), nodes));
+        }
+        (_, nodes) => with_addresses(
+            nodes.map_or(Placement::THREE_NODES, |nodes| nodes.placement),
+            addresses,
+        )?,
+    };
+    Ok((cluster, nodes))
 }
 
 /// The nodes of `placement`, at `addresses`.

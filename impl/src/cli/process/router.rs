@@ -9,6 +9,7 @@ use crate::cli::exit::{CliError, Code};
 use crate::cli::process::shutdown;
 use katakv_client::client::{ClientOptions, ReadPreference};
 use katakv_common::Address;
+use katakv_common::wire::ClusterId;
 use katakv_server::config::ConfigFile;
 use katakv_server::router::{Router, RouterConfig};
 use std::num::NonZeroU32;
@@ -55,21 +56,27 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let stop = shutdown::requested(args.exit_with_parent)?;
     let file = args.config.load()?;
-    let config = args.router_config(file.as_ref())?;
+    let (cluster, config) = args.router_config(file.as_ref())?;
     if config.listen.is_empty() {
         let message = "give --listen, or set `listen` in the file's [router] section";
         return Err(CliError::usage(message));
     }
     let router = Router::bind(config).await.map_err(CliError::failed)?;
+    let router = router
+        .with_cluster_id(cluster)
+        .with_join(args.join.addresses(file.as_ref()));
     let router = router.with_redis_settings(file.map(|file| file.redis).unwrap_or_default());
     router.run(stop).await.map_err(CliError::failed)?;
     Ok(Code::Ok)
 }
 
 impl Args {
-    /// The router's configuration: that of the file, unless the options say otherwise.
-    pub(crate) fn router_config(&self, file: Option<&ConfigFile>) -> Result<RouterConfig, CliError> {
-        let nodes = nodes_of(&self.node, &self.join, file, || {
+    /// The cluster's id and the router's configuration: those of the file, unless the options say otherwise.
+    pub(crate) fn router_config(
+        &self,
+        file: Option<&ConfigFile>,
+    ) -> Result<(Option<ClusterId>, RouterConfig), CliError> {
+        let (cluster, nodes) = nodes_of(&self.node, &self.join, file, || {
             self.security.credentials.open(file)
         })?;
         let connections = file.map(|file| file.connections).unwrap_or_default();
@@ -80,7 +87,7 @@ impl Args {
             options.timeout = Duration::from_millis(ms.into());
         }
         options.prefer = self.prefer.unwrap_or(section.prefer);
-        Ok(RouterConfig {
+        let config = RouterConfig {
             listen: match self.listen.is_empty() {
                 true => section.listen,
                 false => self.listen.clone(),
@@ -91,7 +98,8 @@ impl Args {
             options,
             connections,
             security: self.security.settings(security),
-        })
+        };
+        Ok((cluster, config))
     }
 }
 

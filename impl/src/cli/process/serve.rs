@@ -13,6 +13,7 @@ use katakv_core::PARTITIONS;
 use katakv_net::listener::Listener;
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
+use katakv_node::peers::after_removal;
 use katakv_server::server::{self, ServeError, ServerConfig};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -93,7 +94,8 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
         if layout.is_removed(config.id) {
             let (id, data) = (config.id, config.data.display());
             return Err(CliError::failed(format_args!(
-                "{id} was removed from its cluster, and never runs again. Delete {data}"
+                "{id} was removed from its cluster, and never runs again. {}: {data}",
+                after_removal(id, &layout)
             )));
         }
         if config.nodes.addresses.is_empty() {
@@ -132,10 +134,11 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
         args.node_args.config.repeated(),
         args.node_args.join.repeated(),
     );
+    let join = args.node_args.join.addresses(file.as_ref());
     block_on(config.workers.get().min(PARTITIONS.into()), async {
         let stop = shutdown::requested(args.exit_with_parent)?;
         let served = match check_directory(&config, args.moved).await {
-            Ok(()) => server::serve_with(config, redis, stop).await,
+            Ok(()) => server::serve_joining(config, redis, join, stop).await,
             Err(error) => Err(error),
         };
         result(served, &rebuild)

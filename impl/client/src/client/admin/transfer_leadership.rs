@@ -36,6 +36,9 @@ impl Cluster {
         let mut attempts = Attempts::default();
         while let Some(left) = backoff.remaining() {
             let Some(node) = search.next() else {
+                if !self.is_heard() {
+                    self.look_elsewhere(partition).await;
+                }
                 backoff.wait().await;
                 search.next_round();
                 continue;

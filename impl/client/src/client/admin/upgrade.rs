@@ -59,6 +59,7 @@ impl Cluster {
     /// Tells `clock` what the clock of `node` shows, for ever.
     #[doc(hidden)]
     pub async fn watch_clock(&self, node: NodeId, clock: &Clock) {
+        let _vote = clock.vote_of(node);
         loop {
             let asked_ms = clock.steady_ms();
             let answer = self
@@ -79,6 +80,8 @@ impl Cluster {
     /// Has every node promise the version that all speak, and waits until they use it. If `leaving` does not answer, the others go on
     /// without it. Should it come back with an older program, nobody talks to it.
     async fn finish_upgrade(&self, leaving: Option<NodeId>) -> Result<ClusterVersions, Error> {
+        // Every node of today has to promise. Those of 0.1.0 do not answer this.
+        drop(self.refresh_layout().await);
         let mut backoff = Backoff::new(self.options.timeout);
         let mut versions = self.versions().await;
         let is_silent = |node: &NodeId| {
@@ -128,18 +131,6 @@ impl Cluster {
         }
     }
 
-    /// Sends a request about upgrades or the layout to `node`.
-    pub(crate) async fn ask_once(
-        &self,
-        node: NodeId,
-        request: UpgradeRequest,
-        within: Duration,
-    ) -> Result<Answer, AttemptError> {
-        let endpoint = self.endpoint(node)?;
-        let answer = endpoint.ask_about_upgrades((self.id(), self.token(endpoint)), request, within);
-        answer.await.map_err(AttemptError::Failed)
-    }
-
     async fn ask_node(
         &self,
         node: NodeId,
@@ -150,17 +141,13 @@ impl Cluster {
             Answer::Reply(_, UpgradeReply::Node(found)) => found,
             Answer::Reply(_, UpgradeReply::Failed(error)) => return Err(AttemptError::Rejected(error)),
             // If it answers what 0.1.0 can be asked, it was not about to end.
-            Answer::Silence if request == UpgradeRequest::Versions => {
-                let status = self.status(node).await?;
-                NodeVersions::silent(status.cluster, status.node)
-            }
+            Answer::Silence if request == UpgradeRequest::Versions => match self.status(node).await? {
+                status if status.node == node => NodeVersions::silent(status.cluster, node),
+                _ => return Err(AttemptError::UnexpectedReply),
+            },
             Answer::Silence | Answer::Reply(..) => return Err(AttemptError::UnexpectedReply),
         };
         self.check_cluster(found.cluster)?;
-        if found.node != node {
-            let why = format!("this is {}: the addresses are out of order", found.node);
-            return Err(AttemptError::Rejected(Error::Invalid(why)));
-        }
         Ok(found)
     }
 }

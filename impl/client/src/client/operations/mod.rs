@@ -63,9 +63,10 @@ impl Client {
     pub fn with_credentials(self, credentials: impl Into<Option<Credentials>>) -> Client {
         let route = match self.route {
             Route::Router(router) => {
-                let router =
+                let mut secured =
                     RouterClient::new(router.address().clone(), credentials.into(), self.options.timeout);
-                Route::Router(Arc::new(router))
+                secured.cluster = router.cluster;
+                Route::Router(Arc::new(secured))
             }
             Route::Nodes(nodes) => {
                 let nodes = Cluster::clone(&nodes).with_credentials(credentials);
@@ -73,6 +74,27 @@ impl Client {
             }
         };
         Client::new(route, self.options)
+    }
+
+    /// Only the cluster with this id, if any, executes its requests, whoever has an address by now. Otherwise the first reply
+    /// decides which cluster it is. Call it before the first request.
+    #[must_use]
+    pub fn with_cluster_id(mut self, id: impl Into<Option<ClusterId>>) -> Client {
+        match &mut self.route {
+            Route::Router(router) => Arc::make_mut(router).cluster = id.into(),
+            Route::Nodes(nodes) => *nodes = Arc::new(Cluster::clone(nodes).with_cluster_id(id)),
+        }
+        self
+    }
+
+    /// If its nodes do not answer, it asks at these addresses which nodes there are now. A client of a router does not need them.
+    /// Call it before the first request.
+    #[must_use]
+    pub fn with_join(mut self, addresses: Vec<Address>) -> Client {
+        if let Route::Nodes(nodes) = &mut self.route {
+            *nodes = Arc::new(Cluster::clone(nodes).with_join(addresses));
+        }
+        self
     }
 
     fn new(route: Route, options: ClientOptions) -> Client {

@@ -11,7 +11,8 @@ impl Cluster {
         let status = self.status_of_known().await;
         let led = status.nodes.iter().flatten().flat_map(|node| &node.partitions);
         let mut followers = led.flat_map(|led| &led.followers);
-        let is_stale = followers.any(|follower| usize::from(follower.node.0) >= status.nodes.len());
+        let is_stale = followers.any(|follower| usize::from(follower.node.0) >= status.nodes.len())
+            || !(self.join.is_empty() || self.is_heard());
         match is_stale && Box::pin(self.refresh_layout()).await.is_ok() {
             true => self.status_of_known().await,
             false => status,

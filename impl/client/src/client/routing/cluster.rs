@@ -3,25 +3,26 @@
 //! Beside the configuration it holds only caches, which may be lost at any time: connections, leaders, the layout, and
 //! the cluster's id.
 
-use super::answers::answers;
 use super::avoided::Avoided;
 use super::leader_cache::LeaderCache;
 use super::nearest::Nearest;
+use super::routes::Routes;
 use katakv_common::Address;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::Backoff;
 use katakv_common::connection::endpoint::{CONNECTIONS_MAX, Endpoint};
 use katakv_common::options::ClientOptions;
-use katakv_common::placement::{IDS_MAX, KnownLayout, Nodes, Placement};
+use katakv_common::placement::{KnownLayout, Nodes, Placement};
 use katakv_common::read_preference::ReadPreference;
-use katakv_common::security::{Credentials, Holder};
+use katakv_common::security::Credentials;
 use katakv_common::wire::{
-    AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, Status, WrongCluster,
+    AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, WrongCluster,
 };
 use katakv_core::{NodeId, Partition, RequestBody};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Mutex;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// How much longer than a node's own wait its reply may take.
@@ -30,10 +31,13 @@ const REPLY_GRACE: Duration = Duration::from_millis(500);
 /// The nodes of one cluster. Cheap to share: every operation takes `&self`.
 #[derive(Clone, Debug)]
 pub struct Cluster {
-    endpoints: Arc<[Arc<Endpoint>]>,
-    /// For nodes that the configuration does not name, by id, once they are asked.
-    later_endpoints: Arc<[OnceLock<Arc<Endpoint>>]>,
-    credentials: Option<Credentials>,
+    pub(super) routes: Arc<Routes>,
+    /// Further addresses of some nodes, to ask for the layout.
+    pub(super) join: Arc<[Address]>,
+    /// Set by the first request: the task that waits for news of the layout. It ends with the last clone.
+    pub(super) follower: Arc<OnceLock<JoinSet<()>>>,
+    /// Set by the first reply.
+    is_heard: Arc<OnceLock<()>>,
     placement: Placement,
     #[doc(hidden)]
     pub known: KnownLayout,
@@ -43,7 +47,7 @@ pub struct Cluster {
     pub leaders: Arc<LeaderCache>,
     id: Arc<OnceLock<ClusterId>>,
     pub(crate) options: ClientOptions,
-    caller: Caller,
+    pub(super) caller: Caller,
     /// What is known of distances, if reads prefer the nearest replica.
     pub(crate) nearest: Option<Arc<Nearest>>,
     pub(super) avoided: Arc<Avoided>,
@@ -51,7 +55,7 @@ pub struct Cluster {
 
 /// Whose access token goes with the requests.
 #[derive(Clone, Copy, Debug)]
-enum Caller {
+pub(super) enum Caller {
     /// That of this process.
     Own,
     /// That of a router's client, if it has one.
@@ -67,12 +71,10 @@ impl Cluster {
         let nearest = (options.prefer == ReadPreference::Nearest)
             .then(|| Arc::new(Nearest::new(placement.nodes().count())));
         Cluster {
-            endpoints: addresses
-                .into_iter()
-                .map(|address| Arc::new(Endpoint::new(address, None)))
-                .collect(),
-            later_endpoints: no_endpoints(),
-            credentials: None,
+            routes: Routes::new(addresses, None, known.clone()),
+            join: Arc::default(),
+            follower: Arc::default(),
+            is_heard: Arc::default(),
             placement,
             leaders: Arc::new(LeaderCache::new(known.clone())),
             known,
@@ -88,24 +90,26 @@ impl Cluster {
     /// With these credentials, if any. Each node must show its own certificate.
     #[must_use]
     pub fn with_credentials(self, credentials: impl Into<Option<Credentials>>) -> Cluster {
-        let credentials = credentials.into();
-        let secured = |(node, endpoint): (NodeId, &Arc<Endpoint>)| {
-            let security = credentials
-                .clone()
-                .map(|credentials| (credentials, Holder::Node(node)));
-            Arc::new(Endpoint::new(endpoint.address().clone(), security))
-        };
-        let endpoints = (0..)
-            .map(NodeId)
-            .zip(self.endpoints.iter())
-            .map(secured)
-            .collect();
-        Cluster {
-            endpoints,
-            later_endpoints: no_endpoints(),
-            credentials,
-            ..self
-        }
+        let routes = Routes::new(
+            self.routes.configured.clone(),
+            credentials.into(),
+            self.known.clone(),
+        );
+        Cluster { routes, ..self }
+    }
+
+    /// As [`Client::with_cluster_id`](crate::client::Client::with_cluster_id).
+    #[must_use]
+    pub fn with_cluster_id(self, id: impl Into<Option<ClusterId>>) -> Cluster {
+        let id = id.into().map_or(self.id, |id| Arc::new(id.into()));
+        Cluster { id, ..self }
+    }
+
+    /// As [`Client::with_join`](crate::client::Client::with_join).
+    #[must_use]
+    pub fn with_join(self, addresses: Vec<Address>) -> Cluster {
+        let join = addresses.into();
+        Cluster { join, ..self }
     }
 
     /// The same cluster, for the requests of a router's client. They have the client's access token, and
@@ -138,7 +142,7 @@ impl Cluster {
         &self.placement
     }
 
-    /// Its id, if a node has reported it.
+    /// Its id, if it was given, or a node has reported it.
     #[doc(hidden)]
     pub fn id(&self) -> Option<ClusterId> {
         self.id.get().copied()
@@ -150,27 +154,20 @@ impl Cluster {
         self.known.now().nodes().collect()
     }
 
-    /// An address in the configuration counts more than that in the layout: this process may reach the node another way.
-    pub(crate) fn endpoint(&self, node: NodeId) -> Result<&Arc<Endpoint>, AttemptError> {
-        let place = usize::from(node.0);
-        if let Some(endpoint) = self
-            .endpoints
-            .get(place)
-            .or_else(|| self.later_endpoints.get(place)?.get())
-        {
-            return Ok(endpoint);
-        }
-        let address = self
-            .known
-            .now()
-            .address(node)
-            .cloned()
-            .ok_or(AttemptError::NoSuchNode)?;
-        let security = self
-            .credentials
-            .clone()
-            .map(|credentials| (credentials, Holder::Node(node)));
-        Ok(self.later_endpoints[place].get_or_init(|| Arc::new(Endpoint::new(address, security))))
+    /// Whether any node has answered.
+    #[doc(hidden)]
+    pub fn is_heard(&self) -> bool {
+        self.is_heard.get().is_some()
+    }
+
+    pub(crate) fn endpoint(&self, node: NodeId) -> Result<Arc<Endpoint>, AttemptError> {
+        self.routes.endpoint(node).ok_or(AttemptError::NoSuchNode)
+    }
+
+    /// Everywhere this process may reach `node`, the most likely address first.
+    #[doc(hidden)]
+    pub fn addresses_of(&self, node: NodeId) -> Vec<Address> {
+        self.routes.addresses(node)
     }
 
     /// Where this process reaches `node`.
@@ -256,6 +253,7 @@ impl Cluster {
                     Err(error) => attempts.record(node, error),
                 }
             }
+            self.ask_join().await;
             if backoff.remaining().is_none() {
                 return Err(Error::unanswered(&attempts, false));
             }
@@ -263,86 +261,17 @@ impl Cluster {
         }
     }
 
-    /// A node's status.
-    pub async fn status(&self, node: NodeId) -> Result<Status, AttemptError> {
-        let within = self.options.timeout.min(REPLY_GRACE);
-        match self.call_within(node, ClientRequest::Status, within).await? {
-            ClientReply::Status(status) => {
-                self.check_cluster(status.cluster)?;
-                Ok(status)
-            }
-            ClientReply::Failed(error @ Error::Invalid(_)) => Err(AttemptError::Rejected(error)),
-            _ => Err(AttemptError::UnexpectedReply),
-        }
-    }
-
-    /// Sends a request to `node` itself, once.
-    pub async fn call(&self, node: NodeId, request: ClientRequest) -> Result<ClientReply, AttemptError> {
-        self.call_within(node, request, self.options.timeout).await
-    }
-
-    pub(crate) async fn call_within(
-        &self,
-        node: NodeId,
-        request: ClientRequest,
-        within: Duration,
-    ) -> Result<ClientReply, AttemptError> {
-        let endpoint = self.endpoint(node)?;
-        let reply = endpoint
-            .call(self.id(), self.token(endpoint), request, within)
-            .await;
-        reply.map_err(AttemptError::Failed)
-    }
-
-    /// The access token that goes with a request.
-    pub(crate) fn token(&self, endpoint: &Endpoint) -> Option<AccessToken> {
-        match self.caller {
-            Caller::Own => endpoint.own_token(),
-            Caller::Client(token) => token,
-        }
-    }
-
-    /// Has the replica of `partition` at `node` answer.
-    pub(crate) async fn ask(
-        &self,
-        node: NodeId,
-        partition: Partition,
-        body: &RequestBody,
-        wait_ms: u32,
-        within: Duration,
-    ) -> Result<Response, AttemptError> {
-        let request = ClientRequest::Partition {
-            partition,
-            body: body.clone(),
-            wait_ms,
-        };
-        match self.call_within(node, request, within).await? {
-            ClientReply::Partition(response) if answers(body, &response.reply) => {
-                self.check_cluster(response.cluster)?;
-                response
-                    .refused()
-                    .map_or(Ok(response), |refusal| Err(AttemptError::Refused(refusal)))
-            }
-            ClientReply::Failed(Error::WrongCluster(WrongCluster { other, .. })) => {
-                Err(AttemptError::WrongCluster(other))
-            }
-            ClientReply::Failed(error) => Err(AttemptError::Rejected(error)),
-            _ => Err(AttemptError::UnexpectedReply),
-        }
-    }
-
-    /// The first reply says which cluster this is. Nodes of another one are ignored.
+    /// Unless it was given, the first reply says which cluster this is. Nodes of another one are ignored.
     #[doc(hidden)]
     pub fn check_cluster(&self, cluster: ClusterId) -> Result<(), AttemptError> {
         match *self.id.get_or_init(|| cluster) == cluster {
-            true => Ok(()),
+            true => {
+                self.is_heard.get_or_init(|| ());
+                Ok(())
+            }
             false => Err(AttemptError::WrongCluster(cluster)),
         }
     }
-}
-
-fn no_endpoints() -> Arc<[OnceLock<Arc<Endpoint>>]> {
-    (0..IDS_MAX).map(|_| OnceLock::new()).collect()
 }
 
 /// How long to wait for the reply of a node that may itself wait for `wait`.

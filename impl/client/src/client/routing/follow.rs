@@ -1,15 +1,17 @@
 //! How clients and routers follow a cluster whose nodes and placement change.
 //!
-//! A stale layout costs time, and nothing else: the replica that is asked decides. So a client asks for the layout only when a reply
-//! does not fit what it knows. A router also waits for news, or it would lose a cluster that moves away while no client asks.
+//! A stale layout costs time, and nothing else: the replica that is asked decides. A process asks for the layout when a reply does not
+//! fit what it knows. It also waits for news: while all replies fit, every other node that it knows may leave.
 
 use crate::client::Cluster;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::versions::Answer;
 use katakv_common::placement::Layout;
 use katakv_common::wire::{Error, LAYOUT_WAIT, UpgradeReply, UpgradeRequest};
+use katakv_common::{Address, find};
 use katakv_core::{NodeId, Partition, Refusal};
 use katakv_platform::Tasks;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -20,19 +22,22 @@ const LAYOUT_TIMEOUT: Duration = Duration::from_millis(500);
 /// For so long after a look at the layout, replies that do not fit cause no other.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
 
+/// After how long a client begins to wait for news. Most commands have ended by then.
+const FOLLOWS_AFTER: Duration = Duration::from_secs(1);
+
 impl Cluster {
     /// The latest layout of which it knows.
     pub fn layout(&self) -> Layout {
         self.known.now().clone()
     }
 
-    /// Asks all nodes for the layout, and those that their answers name.
+    /// Asks those of `join` and all nodes for the layout, and those that their answers name.
     ///
     /// # Errors
     /// None has answered.
     pub async fn refresh_layout(&self) -> Result<Layout, Error> {
         let (mut asked, mut answers) = (Vec::new(), JoinSet::new());
-        let (mut failures, mut is_answered) = (Vec::new(), false);
+        let (mut failures, mut is_answered) = (Vec::new(), self.ask_join().await);
         loop {
             for node in self.nodes() {
                 if !asked.contains(&node) {
@@ -48,6 +53,42 @@ impl Cluster {
                 None => return Err(Error::unanswered(failures.join("; "), false)),
             }
         }
+    }
+
+    /// Asks at each address of `join` which node is there, and what it knows. Returns whether any has answered.
+    #[doc(hidden)]
+    pub async fn ask_join(&self) -> bool {
+        let ask = |(cluster, address): (Cluster, Address)| async move {
+            let layout = cluster
+                .ask_at(&address, UpgradeRequest::Layout { later_than: None })
+                .await?;
+            cluster.take_layout(layout).ok()?;
+            let found = cluster.node_at(&address).await.map(|node| (node, address));
+            cluster.routes.found.lock().extend(found);
+            Some(())
+        };
+        let asked = JoinSet::from_iter(
+            self.join
+                .iter()
+                .map(|address| ask((self.clone(), address.clone()))),
+        );
+        asked.join_all().await.contains(&Some(()))
+    }
+
+    /// The node of this cluster that answers at `address`.
+    #[doc(hidden)]
+    pub async fn node_at(&self, address: &Address) -> Option<NodeId> {
+        match self.ask_at(address, UpgradeRequest::Versions).await? {
+            Answer::Reply(_, UpgradeReply::Node(found)) => Some(found.node),
+            _ => None,
+        }
+    }
+
+    async fn ask_at(&self, address: &Address, request: UpgradeRequest) -> Option<Answer> {
+        let credentials = self.routes.credentials.as_ref();
+        find::ask_stranger(address, self.id(), credentials, request)
+            .await
+            .ok()
     }
 
     /// Takes what `node` knows. With `later_than`, the node waits for a version after that one.
@@ -89,7 +130,7 @@ impl Cluster {
     /// No replica of `partition` has answered at all. If there are other nodes, they may know where it is.
     pub(crate) async fn look_elsewhere(&self, partition: Partition) {
         let is_other = |node: NodeId| !self.known.now().holds(node, partition);
-        if self.nodes().into_iter().any(is_other) {
+        if !self.join.is_empty() || self.nodes().into_iter().any(is_other) {
             Box::pin(self.look(async { drop(self.refresh_layout().await) })).await;
         }
     }
@@ -103,6 +144,18 @@ impl Cluster {
         }
     }
 
+    /// Follows the layout in the background, for as long as this or a clone exists.
+    pub(super) fn keep_following(&self) {
+        self.follower.get_or_init(|| {
+            let mut own = self.clone();
+            own.follower = Arc::new(JoinSet::new().into());
+            JoinSet::from_iter([async move {
+                sleep(FOLLOWS_AFTER).await;
+                own.follow_layout().await;
+            }])
+        });
+    }
+
     /// Waits for news of the layout, at one node after the other. Never returns.
     #[doc(hidden)]
     pub async fn follow_layout(&self) {
@@ -113,9 +166,12 @@ impl Cluster {
                 Some(node) => self.ask_for_layout(*node, Some(version)).await,
                 None => Err(AttemptError::NoSuchNode),
             };
+            if asked.is_err() {
+                self.ask_join().await;
+            }
             match asked {
                 // 0.1.0 logs each such question.
-                Err(AttemptError::UnexpectedReply) => sleep(LAYOUT_WAIT).await,
+                Err(AttemptError::UnexpectedReply) if version == 0 => sleep(LAYOUT_WAIT).await,
                 _ if self.known.now().version() == version => sleep_until(began + LAYOUT_TIMEOUT).await,
                 _ => {}
             }

@@ -2,9 +2,10 @@
 //!
 //! - `cluster.rs`: the nodes, and who answers what. A router's requests come in here, too;
 //! - `to_leader.rs` and `to_replicas.rs`: the two ways to get an answer; `answers.rs` says what is one;
+//! - `one_node.rs` and `all_nodes.rs`: a request to one node, and to each;
 //! - `leader_cache.rs` with `watch_elections.rs`: who leads; `read_preference.rs` with `nearest.rs`,
 //!   `latency.rs` and `probe.rs`: which replica to read from;
-//! - `follow.rs`: finds out when nodes and placement have changed;
+//! - `follow.rs`: finds out when nodes and placement have changed; `routes.rs`: the addresses of each node;
 //! - `via_router.rs`: leaves all of it to a router.
 
 mod all_nodes;
@@ -15,7 +16,9 @@ mod follow;
 pub(crate) mod latency;
 pub(crate) mod leader_cache;
 pub(crate) mod nearest;
+mod one_node;
 pub(crate) mod probe;
+mod routes;
 pub(crate) mod to_leader;
 pub(crate) mod to_replicas;
 pub(crate) mod via_router;

@@ -117,7 +117,7 @@ impl Nearest {
         }
         state.at = Some(Instant::now());
         let mut nodes_to_probe = Vec::new();
-        for (id, measured) in (0..).zip(&mut state.nodes) {
+        for (id, measured) in (0..=u8::MAX).zip(&mut state.nodes) {
             if !std::mem::replace(&mut measured.probing, true) {
                 nodes_to_probe.push(NodeId(id));
             }

@@ -41,15 +41,17 @@ impl Cluster {
         let mut measuring = Measurements(JoinSet::new());
         for node in nearest.nodes_to_probe() {
             let is_removed = self.known.now().is_removed(node);
-            let (Ok(endpoint), false) = (self.endpoint(node).map(Arc::clone), is_removed) else {
+            let (Ok(endpoint), false) = (self.endpoint(node), is_removed) else {
                 nearest.record_probe(node, None);
                 continue;
             };
             let (nearest, cluster) = (Arc::clone(nearest), self.id());
+            let nodes = self.clone();
             measuring.0.spawn(async move {
                 let began = Instant::now();
                 let within = with_grace(Duration::ZERO);
-                match endpoint.call(cluster, None, ClientRequest::Status, within).await {
+                let reply = endpoint.call(cluster, None, ClientRequest::Status, within).await;
+                match nodes.check_sender(node, &endpoint, reply) {
                     Ok(ClientReply::Status(status)) if cluster.is_none_or(|own| own == status.cluster) => {
                         nearest.record_probe(node, Some((began.elapsed(), &status)));
                     }

@@ -70,7 +70,7 @@ impl Cluster {
                     },
                     Err(AttemptError::Rejected(error)) => return Err(error),
                     Err(error) => {
-                        is_heard |= !matches!(error, AttemptError::Failed(_));
+                        is_heard |= !matches!(error, AttemptError::Failed(_) | AttemptError::NoSuchNode);
                         self.follow_refusal(node, partition, &error).await;
                         attempts.record(node, error);
                     }

@@ -9,7 +9,7 @@ use katakv_common::placement::IDS_MAX;
 use katakv_common::security::{Credentials, Holder};
 use katakv_common::wire::greeting::Greeting;
 use katakv_common::wire::{
-    ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest,
+    ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest, WrongCluster,
 };
 use katakv_core::Reply;
 use std::fmt::Display;
@@ -28,8 +28,10 @@ fn has_time(backoff: &Backoff, attempt: Duration) -> bool {
         .is_some_and(|left| left > attempt + ROUTER_GRACE)
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct RouterClient {
+    /// The cluster that all requests are for, if that was given.
+    pub(crate) cluster: Option<ClusterId>,
     endpoint: Arc<Endpoint>,
     timeout: Duration,
 }
@@ -38,13 +40,19 @@ impl RouterClient {
     pub(crate) fn new(router: Address, credentials: Option<Credentials>, timeout: Duration) -> RouterClient {
         let security = credentials.map(|credentials| (credentials, Holder::Router));
         let endpoint = Arc::new(Endpoint::new(router, security));
-        RouterClient { endpoint, timeout }
+        RouterClient {
+            cluster: None,
+            endpoint,
+            timeout,
+        }
     }
 
     /// The same router, with another deadline for each operation.
     pub(crate) fn with_timeout(&self, timeout: Duration) -> RouterClient {
-        let endpoint = Arc::clone(&self.endpoint);
-        RouterClient { endpoint, timeout }
+        RouterClient {
+            timeout,
+            ..self.clone()
+        }
     }
 
     pub(crate) fn address(&self) -> &Address {
@@ -55,7 +63,7 @@ impl RouterClient {
     pub(crate) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<UpgradeReply, Error> {
         let finishes = matches!(request, UpgradeRequest::Finish | UpgradeRequest::FinishWithout(_));
         let within = self.timeout.saturating_add(ROUTER_GRACE);
-        let caller = (None, self.endpoint.own_token());
+        let caller = (self.cluster, self.endpoint.own_token());
         let failed = |why: &dyn Display, sent: bool| {
             let attempts = format!("router {}: {why}", self.address());
             Error::unanswered(attempts, sent && finishes)
@@ -67,7 +75,9 @@ impl RouterClient {
                 versions.router = Some(router);
                 Ok(UpgradeReply::Cluster(versions))
             }
-            Ok(Answer::Reply(_, layout @ UpgradeReply::Layout(..))) => Ok(layout),
+            Ok(Answer::Reply(_, reply @ (UpgradeReply::Layout(..) | UpgradeReply::Hindrances(_)))) => {
+                Ok(reply)
+            }
             Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => Err(error),
             Ok(Answer::Reply(..)) => Err(failed(&AttemptError::UnexpectedReply, false)),
             Ok(Answer::Silence) => {
@@ -92,6 +102,10 @@ impl RouterClient {
         cluster: Option<ClusterId>,
         request: ClientRequest,
     ) -> Result<ClientReply, Error> {
+        if let Some((own, other)) = cluster.zip(self.cluster).filter(|(own, other)| own != other) {
+            return Err(WrongCluster { own, other }.into());
+        }
+        let cluster = cluster.or(self.cluster);
         let (writes, repeatable) = match &request {
             ClientRequest::Partition { body, .. } => (body.write_level().is_some(), body.is_repeatable()),
             _ => (false, true),

@@ -17,16 +17,24 @@ impl Cluster {
         let Ok(endpoint) = self.endpoint(node) else {
             return std::future::pending().await;
         };
-        let endpoint = endpoint.again();
+        let mut endpoint = endpoint.again();
         let mut known = vec![Epoch::ZERO; usize::from(PARTITIONS)];
         loop {
             let request = ClientRequest::Watch { known: known.clone() };
-            let is_new = match endpoint.call(self.id(), None, request, WATCH_TIMEOUT).await {
+            let reply = endpoint.call(self.id(), None, request, WATCH_TIMEOUT).await;
+            let is_new = match self.check_sender(node, &endpoint, reply) {
                 Ok(ClientReply::Elected(elections)) => self.record_elections(node, &mut known, &elections),
                 _ => false,
             };
             if !is_new {
                 tokio::time::sleep(WATCH_PAUSE).await;
+            }
+            if let Some(next) = self
+                .routes
+                .endpoint(node)
+                .filter(|next| next.address() != endpoint.address())
+            {
+                endpoint = next.again();
             }
         }
     }

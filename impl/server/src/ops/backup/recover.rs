@@ -6,11 +6,12 @@
 use super::create::{claim, remove_files};
 use super::files::Writer;
 use super::{BackupError, Manifest, PartitionManifest};
+use katakv_common::placement::Layout;
 use katakv_core::{
     AckLevel, EntryId, EpochHistory, Log, NodeId, Partition, Recovery, Store, Survivor, salvage,
 };
 use katakv_node::driver::replica_log::ReplicaLog;
-use katakv_node::driver::{OpenError, StoppedNode, owner_of};
+use katakv_node::driver::{OpenError, StoppedNode, layout_file, owner_of};
 use katakv_storage::disk::directory;
 use katakv_storage::store::{PartitionStore, StoreError, Stores};
 use std::path::{Path, PathBuf};
@@ -44,9 +45,10 @@ pub enum RecoverError {
 pub enum Missing {
     /// It is from a majority: only writes that a failover may lose, too.
     AtLevelLeader,
-    /// It is from one voter: writes that were not acknowledged at `all`.
+    /// It is from one voter: writes that were not acknowledged at `all`. Its disk cannot show whether it was replaced
+    /// while it was away; then any later write is missing.
     AtLevelQuorum,
-    /// It is from a replica that was being rebuilt.
+    /// It is from a replica that was being rebuilt, or was replaced.
     AtAnyLevel,
 }
 
@@ -94,12 +96,18 @@ impl fmt::Display for Recovered {
         let levels = match missing {
             Missing::AtLevelLeader => "level leader",
             Missing::AtLevelQuorum => "levels leader and quorum",
-            Missing::AtAnyLevel => "all levels, since the node was being rebuilt,",
+            Missing::AtAnyLevel => "all levels, since the node was being rebuilt or replaced,",
         };
         write!(
             f,
             "{partition}  {items} items, the log of {node} up to {last}; writes at {levels} after {committed} may be missing"
-        )
+        )?;
+        match missing {
+            Missing::AtLevelQuorum => {
+                write!(f, ", and at level all if {node} was replaced while it was away")
+            }
+            _ => Ok(()),
+        }
     }
 }
 
@@ -165,9 +173,14 @@ struct Replica {
 }
 
 impl Replica {
-    fn survivor(&self) -> Survivor {
+    fn survivor(&self, layouts: &[Layout]) -> Survivor {
         let (hard, log) = self.log.state();
-        Survivor::of(self.node, hard, log)
+        let mut survivor = Survivor::of(self.node, hard, log);
+        let heard = layouts
+            .iter()
+            .map(|layout| (layout.changed_at(self.partition), layout.members(self.partition)));
+        survivor.heard = heard.max();
+        survivor
     }
 }
 
@@ -177,8 +190,10 @@ fn write(
     dir: &Path,
     mut done: impl FnMut(Recovered),
 ) -> Result<Vec<PartitionManifest>, RecoverError> {
-    let mut replicas = Vec::new();
+    let (mut replicas, mut layouts) = (Vec::new(), Vec::new());
     for (stopped, data) in nodes {
+        // A damaged file is no reason to leave the data behind.
+        layouts.extend(layout_file::read(data).ok().flatten().map(|saved| saved.layout));
         let (store, node) = (data.join("store"), stopped.owner().1);
         let copy = copies.join(node.to_string());
         copy_all(&store, &copy).map_err(BackupError::io("copy", &store))?;
@@ -202,7 +217,7 @@ fn write(
         let own = replicas
             .extract_if(.., |replica| replica.partition == partition)
             .collect();
-        let recovered = write_partition(partition, own, dir)?;
+        let recovered = write_partition(partition, own, &layouts, dir)?;
         done(recovered);
         Ok(recovered.manifest)
     };
@@ -212,6 +227,7 @@ fn write(
 fn write_partition(
     partition: Partition,
     replicas: Vec<Replica>,
+    layouts: &[Layout],
     dir: &Path,
 ) -> Result<Recovered, RecoverError> {
     for Replica { log, store, data, .. } in &replicas {
@@ -222,7 +238,9 @@ fn write_partition(
         };
         log.agrees_with(store.applied()).map_err(contradiction)?;
     }
-    let Some(kept) = salvage(&Vec::from_iter(replicas.iter().map(Replica::survivor))) else {
+    let Some(kept) = salvage(&Vec::from_iter(
+        replicas.iter().map(|replica| replica.survivor(layouts)),
+    )) else {
         let manifest = Writer::create(dir, partition, EpochHistory::default())?.finish()?;
         return Ok(Recovered {
             manifest,

@@ -212,10 +212,7 @@ impl HttpState {
     async fn why_not_ready(&self) -> Option<String> {
         match &self.node {
             Some((_, node)) => node.why_not_ready().await,
-            None => match self.cluster.id() {
-                Some(_) => None,
-                None => Some("no node has answered yet".to_owned()),
-            },
+            None => (!self.cluster.is_heard()).then(|| "no node has answered yet".to_owned()),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `status`: the state of a cluster, as a table or as JSON.
 
-pub(super) mod table;
+mod table;
 pub(super) mod versions;
 
 use crate::cli::args::target::Target;

@@ -3,7 +3,7 @@
 use katakv_common::placement::Layout;
 use katakv_common::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 use katakv_core::{Move, NodeId, Partition};
-use katakv_server::ops::status::partitions;
+use katakv_server::ops::status::{partitions, size};
 use std::fmt::Write;
 use tabular::{Row, Table, row};
 
@@ -40,7 +40,11 @@ pub(super) fn of(status: &ClusterStatus, layout: Option<&Layout>) -> String {
         let _ = write!(text, "\n{}", nodes(layout));
     }
     let moves = layout.into_iter().flat_map(Layout::moves).map(moving);
-    for (number, warning) in moves.chain(warnings(status)).enumerate() {
+    for (number, warning) in moves
+        .chain(layout.into_iter().flat_map(leaving))
+        .chain(warnings(status))
+        .enumerate()
+    {
         let before = if number == 0 { "\n" } else { "" };
         let _ = writeln!(text, "{before}{warning}");
     }
@@ -61,6 +65,16 @@ fn nodes(layout: &Layout) -> Table {
         ));
     }
     table
+}
+
+fn leaving(layout: &Layout) -> impl Iterator<Item = String> {
+    let leaving = layout
+        .list()
+        .present()
+        .filter(|(node, _)| layout.is_leaving(*node));
+    leaving.map(|(node @ NodeId(id), address)| {
+        format!("leaving: {node} gets no replicas. `katakv node remove {id}` goes on; `katakv node add {address}` lets it stay")
+    })
 }
 
 fn moving((partition, Move { from, to, is_joint }): (Partition, Move)) -> String {
@@ -90,7 +104,7 @@ fn disk_use(status: &ClusterStatus) -> Table {
 /// What keeps the cluster from having every entry three times, or the table from being right.
 fn warnings(status: &ClusterStatus) -> Vec<String> {
     let mut warnings = Vec::new();
-    for (place, state) in (0..).map(NodeId).zip(&status.nodes) {
+    for (place, state) in (0..=u8::MAX).map(NodeId).zip(&status.nodes) {
         if let Some(Status { node, .. }) = state.as_ref().filter(|state| state.node != place) {
             warnings.push(format!(
                 "wrong order: the address given for {place} is that of {node}, so the columns are mixed up. \
@@ -137,21 +151,6 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
     }
     warnings.extend(status.failures.iter().map(|failure| format!("down: {failure}")));
     warnings
-}
-
-/// `1536` as `1.5 KiB`.
-pub(crate) fn size(bytes: u64) -> String {
-    let units = ["KiB", "MiB", "GiB", "TiB"];
-    let mut size = bytes as f64 / 1024.0;
-    let mut unit = 0;
-    while size >= 1024.0 && unit + 1 < units.len() {
-        size /= 1024.0;
-        unit += 1;
-    }
-    match bytes {
-        0..1024 => format!("{bytes} B"),
-        _ => format!("{size:.1} {}", units[unit]),
-    }
 }
 
 #[cfg(test)]

@@ -45,7 +45,7 @@ fn waits_for(versions: &ClusterVersions) -> Option<String> {
         .filter(|of| of.state.promised == version);
     let promised: Vec<String> = promised.map(|of| of.node.to_string()).collect();
     let way_back = match promised.is_empty() {
-        true => "Every node can still go back to an older program".to_owned(),
+        true => "A node can still go back to a program that has run on its directory since the last finished upgrade".to_owned(),
         false => format!("These cannot go back any more: {}", promised.join(", ")),
     };
     let open = match version {

@@ -1,17 +1,30 @@
-//! `node`, `move` and `balance`: change the nodes and the placement of a running cluster. `work.rs` carries out their plans.
-
-mod work;
+//! `node`, `move` and `balance`: change the nodes and the placement of a running cluster.
 
 use super::transfer_leadership::node;
+use crate::cli::args::target::Target;
+use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::Subcommand;
 use katakv_common::Address;
-use katakv_common::placement::{Plan, PlannedMove};
+use katakv_common::placement::PlannedMove;
 use katakv_core::{NodeId, Partition};
-use work::{Options, Work};
+use katakv_server::ops::layout::{self, Command, Failure};
+use std::sync::OnceLock;
 
-/// Add, remove or replace a node while the cluster serves
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// Print what would be done, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Copy at most so many MiB a second; 0 for no limit
+    #[arg(long, value_name = "MIB", value_parser = typed::mib, default_value_t = 100)]
+    rate_mib: u32,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Add, remove or replace a node, or change its address, while the cluster serves
 ///
 /// Each of these can be interrupted, and goes on when it is run again. They need the role `admin`. The first one also finishes an
 /// upgrade, as `katakv upgrade finish` does. Leave `nodes` in the configuration as it is: nodes, routers and clients follow by
@@ -22,9 +35,12 @@ Examples:
   katakv node add db4.example.com:7101                  says how to start the node
   katakv balance                                        gives it its share of the partitions
   katakv node replace 2 --by db5.example.com:7101       n2 may be dead
+  katakv node address 3 db7.example.com:7101
   katakv node remove 1 --dry-run")]
 pub(crate) enum NodeCommand {
     /// Give a new node its id. It holds nothing until `katakv balance` or `katakv move`
+    ///
+    /// If a node has this address already, it gets --redis, and stays if it was leaving.
     Add {
         /// Where the other nodes will reach it
         #[arg(value_name = "ADDR")]
@@ -38,7 +54,21 @@ pub(crate) enum NodeCommand {
         #[command(flatten)]
         options: Options,
     },
-    /// Move all partitions of a node to the others, and remove it. Its id and its credentials never count again
+    /// Give a node other addresses. It listens there from its next start on
+    Address {
+        /// The node, running or not
+        #[arg(id = "changed", value_name = "N", value_parser = node)]
+        node: NodeId,
+        /// Where the other nodes will reach it
+        #[arg(value_name = "ADDR")]
+        address: Address,
+        /// Where clients of Redis Cluster will reach it [default: as before]
+        #[arg(long, value_name = "ADDR")]
+        redis: Option<Address>,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Mark a node as leaving, move all its partitions to the others, and remove it. Its id and its credentials never count again
     Remove {
         /// The node, running or not
         #[arg(id = "leaving", value_name = "N", value_parser = node)]
@@ -65,7 +95,8 @@ pub(crate) enum NodeCommand {
 /// Move one replica of a partition to another node, while it serves
 ///
 /// The new node catches up, then both groups decide together, then the old node removes its data. A move that has begun goes on
-/// if this command is interrupted. It is refused if the partition has no majority, or if the new node does not answer.
+/// if this command is interrupted. It is refused if the partition has no majority, or if the new node is sick, is leaving
+/// or does not answer.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -103,83 +134,76 @@ pub(crate) struct BalanceArgs {
 }
 
 pub(crate) async fn run_node(command: NodeCommand) -> Result<Code, CliError> {
-    match command {
+    let (command, options) = match command {
         NodeCommand::Add {
             address,
             redis,
             balance,
             options,
-        } => {
-            let mut work = Work::begin(&options, None).await?;
-            let added = work.add(address, redis).await?;
-            if balance {
-                work.wait_for(added).await?;
-                work.carry_out(Plan::to_balance(&work.layout)).await?;
-            }
-        }
-        NodeCommand::Remove { node, options } => {
-            let mut work = Work::begin(&options, Some(node)).await?;
-            work.carry_out(Plan::to_empty(&work.layout, node, None).map_err(refused)?)
-                .await?;
-            work.remove(node).await?;
-        }
+        } => (
+            Command::Add {
+                address,
+                redis,
+                balance,
+            },
+            options,
+        ),
+        NodeCommand::Address {
+            node,
+            address,
+            redis,
+            options,
+        } => (Command::Readdress { node, address, redis }, options),
+        NodeCommand::Remove { node, options } => (Command::Remove(node), options),
         NodeCommand::Replace {
             node,
             by,
             redis,
             options,
-        } => {
-            let mut work = Work::begin(&options, Some(node)).await?;
-            let is_done = work.layout.is_removed(node) && work.layout.node_at(&by).is_some();
-            if work.layout.node_at(&by) == Some(node) {
-                return Err(refused(format!(
-                    "{by} is the address of {node} itself. For a new disk at the same address, use `katakv rebuild`"
-                )));
-            } else if work.layout.is_removed(node) && !is_done {
-                return Err(refused(format!(
-                    "{node} is removed already. Use `katakv node add`"
-                )));
-            }
-            // Before anything is added.
-            work.check_majorities(node)?;
-            let heir = work.add(by, redis).await?;
-            work.wait_for(heir).await?;
-            work.carry_out(Plan::to_empty(&work.layout, node, Some(heir)).map_err(refused)?)
-                .await?;
-            work.remove(node).await?;
-        }
-    }
-    Ok(Code::Ok)
+        } => (Command::Replace { node, by, redis }, options),
+    };
+    run(command, options).await
 }
 
 pub(crate) async fn run_move(args: MoveArgs) -> Result<Code, CliError> {
     let partition = args.partition;
-    let mut work = Work::begin(&args.options, args.from).await?;
-    match args.from.zip(args.to) {
-        Some((from, to)) => {
-            let plan = Plan::to_move(&work.layout, PlannedMove { partition, from, to });
-            work.carry_out(plan.map_err(refused)?).await?;
-        }
-        None => work.undo(partition).await?,
-    }
-    match args.options.dry_run {
-        true => Ok(Code::Ok),
-        false => print::result(format_args!(
-            "{partition} is on {}",
-            work.layout.members(partition)
-        )),
-    }
+    let command = match args.from.zip(args.to) {
+        Some((from, to)) => Command::Move(PlannedMove { partition, from, to }),
+        None => Command::Undo(partition),
+    };
+    run(command, args.options).await
 }
 
 pub(crate) async fn run_balance(args: BalanceArgs) -> Result<Code, CliError> {
-    let mut work = Work::begin(&args.options, None).await?;
-    let plan = Plan::to_balance(&work.layout);
-    match plan.moves.is_empty() {
-        true => print::result("the partitions are spread evenly"),
-        false => work.carry_out(plan).await.map(|()| Code::Ok),
-    }
+    run(Command::Balance, args.options).await
 }
 
-fn refused(why: String) -> CliError {
-    CliError::failed(format_args!("refused: {why}"))
+/// The work goes on if its results cannot be printed.
+async fn run(
+    command: Command,
+    Options {
+        dry_run,
+        rate_mib,
+        target,
+    }: Options,
+) -> Result<Code, CliError> {
+    let unreported = OnceLock::new();
+    let result = &|line| {
+        if let Err(error) = print::result(line) {
+            unreported.get_or_init(|| error);
+        }
+    };
+    let options = layout::Options {
+        dry_run,
+        rate_mib,
+        result,
+        note: &print::note,
+    };
+    match layout::run(target.client(None)?, command, options).await {
+        Ok(()) => unreported.into_inner().map_or(Ok(Code::Ok), Err),
+        Err(refused @ Failure::Refused(_)) => Err(CliError::failed(refused)),
+        Err(Failure::Unavailable(why)) => Err(CliError::new(Code::Unavailable, why)),
+        Err(Failure::OutcomeUnknown(why)) => Err(CliError::new(Code::OutcomeUnknown, why)),
+        Err(Failure::Client(error)) => Err(error.into()),
+    }
 }

@@ -1,0 +1,180 @@
+//! One request to one node, and whether it was that node that answered.
+//!
+//! An address may have gone to somebody else. Each request names its cluster, so a node of another cluster executes nothing. What
+//! another node of this cluster answers about a partition is right, because its replica decides. In both cases the next request
+//! goes to the node's next address.
+
+use super::answers::answers;
+use super::cluster::{Caller, Cluster, with_grace};
+use katakv_common::connection::attempts::AttemptError;
+use katakv_common::connection::calls::CallError;
+use katakv_common::connection::endpoint::Endpoint;
+use katakv_common::connection::versions::Answer;
+use katakv_common::wire::{
+    AccessToken, ClientReply, ClientRequest, Error, Response, Status, UpgradeReply, UpgradeRequest,
+    WrongCluster,
+};
+use katakv_core::{NodeId, Partition, RequestBody};
+use std::time::Duration;
+
+impl Cluster {
+    /// A node's status.
+    pub async fn status(&self, node: NodeId) -> Result<Status, AttemptError> {
+        let within = self.options.timeout.min(with_grace(Duration::ZERO));
+        match self
+            .at_any_address(node, || self.call_within(node, ClientRequest::Status, within))
+            .await?
+        {
+            ClientReply::Status(status) => {
+                self.check_cluster(status.cluster)?;
+                Ok(status)
+            }
+            ClientReply::Failed(error @ Error::Invalid(_)) => Err(AttemptError::Rejected(error)),
+            _ => Err(AttemptError::UnexpectedReply),
+        }
+    }
+
+    /// Sends a request to `node` itself, once.
+    pub async fn call(&self, node: NodeId, request: ClientRequest) -> Result<ClientReply, AttemptError> {
+        self.call_within(node, request, self.options.timeout).await
+    }
+
+    pub(crate) async fn call_within(
+        &self,
+        node: NodeId,
+        request: ClientRequest,
+        within: Duration,
+    ) -> Result<ClientReply, AttemptError> {
+        // Routers and nodes have their own ways to follow.
+        if let Caller::Own = self.caller {
+            self.keep_following();
+        }
+        let endpoint = self.endpoint(node)?;
+        let reply = endpoint
+            .call(self.id(), self.token(&endpoint), request, within)
+            .await;
+        self.check_sender(node, &endpoint, reply)
+            .map_err(AttemptError::Failed)
+    }
+
+    /// Notes if `node` is not at `endpoint`. Then only a reply about a partition counts.
+    pub(super) fn check_sender(
+        &self,
+        node: NodeId,
+        endpoint: &Endpoint,
+        reply: Result<ClientReply, CallError>,
+    ) -> Result<ClientReply, CallError> {
+        let sender = match &reply {
+            Ok(ClientReply::Partition(response)) => Some(response.node),
+            Ok(ClientReply::Status(status)) => Some(status.node),
+            Ok(ClientReply::Elected(elections)) => Some(elections.node),
+            Ok(ClientReply::Failed(Error::WrongCluster(_))) => None,
+            // It may only be slow.
+            Ok(_) | Err(CallError::TimedOut { sent: true, .. }) => Some(node),
+            Err(_) => None,
+        };
+        if sender == Some(node) {
+            return reply;
+        }
+        self.routes.missed(node, endpoint);
+        match reply? {
+            ClientReply::Failed(Error::WrongCluster(wrong)) => Err(other_cluster(endpoint, wrong)),
+            // While only the configuration says who is where, `katakv status` shows that it is out of order.
+            ClientReply::Status(other) if self.known.now().list().version > 0 => {
+                Err(other_node(endpoint, other.node))
+            }
+            reply => Ok(reply),
+        }
+    }
+
+    /// The access token that goes with a request.
+    fn token(&self, endpoint: &Endpoint) -> Option<AccessToken> {
+        match self.caller {
+            Caller::Own => endpoint.own_token(),
+            Caller::Client(token) => token,
+        }
+    }
+
+    /// Has the replica of `partition` at `node` answer.
+    pub(crate) async fn ask(
+        &self,
+        node: NodeId,
+        partition: Partition,
+        body: &RequestBody,
+        wait_ms: u32,
+        within: Duration,
+    ) -> Result<Response, AttemptError> {
+        let request = ClientRequest::Partition {
+            partition,
+            body: body.clone(),
+            wait_ms,
+        };
+        match self.call_within(node, request, within).await? {
+            ClientReply::Partition(response) if answers(body, &response.reply) => {
+                self.check_cluster(response.cluster)?;
+                response
+                    .refused()
+                    .map_or(Ok(response), |refusal| Err(AttemptError::Refused(refusal)))
+            }
+
+            ClientReply::Failed(error) => Err(AttemptError::Rejected(error)),
+            _ => Err(AttemptError::UnexpectedReply),
+        }
+    }
+
+    /// Sends a request about upgrades or the layout to `node`.
+    pub(crate) async fn ask_once(
+        &self,
+        node: NodeId,
+        request: UpgradeRequest,
+        within: Duration,
+    ) -> Result<Answer, AttemptError> {
+        let ask = || async {
+            let endpoint = self.endpoint(node)?;
+            let error = match endpoint
+                .ask_about_upgrades((self.id(), self.token(&endpoint)), request.clone(), within)
+                .await
+            {
+                Ok(Answer::Reply(_, UpgradeReply::Failed(Error::WrongCluster(wrong)))) => {
+                    other_cluster(&endpoint, wrong)
+                }
+                Ok(Answer::Reply(_, UpgradeReply::Node(other))) if other.node != node => {
+                    other_node(&endpoint, other.node)
+                }
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            self.routes.missed(node, &endpoint);
+            Err(AttemptError::Failed(error))
+        };
+        self.at_any_address(node, ask).await
+    }
+
+    /// Asks again while `node` is not there, and has further addresses.
+    async fn at_any_address<T, F>(&self, node: NodeId, ask: impl Fn() -> F) -> Result<T, AttemptError>
+    where
+        F: Future<Output = Result<T, AttemptError>>,
+    {
+        for _ in 1..self.routes.addresses(node).len() {
+            match ask().await {
+                Err(AttemptError::Failed(CallError::Unreachable(_))) => {}
+                answer => return answer,
+            }
+        }
+        ask().await
+    }
+}
+
+fn other_cluster(endpoint: &Endpoint, WrongCluster { own, other }: WrongCluster) -> CallError {
+    CallError::Unreachable(format!(
+        "{} belongs to cluster {other}, not to {own}",
+        endpoint.address()
+    ))
+}
+
+fn other_node(endpoint: &Endpoint, other: NodeId) -> CallError {
+    CallError::Unreachable(format!(
+        "{} is {other}: the addresses are out of order",
+        endpoint.address()
+    ))
+}

@@ -1,0 +1,137 @@
+//! Where this process reaches each node. It may know several addresses: that of its configuration, that of the cluster's list, and
+//! one of `join` at which the node has answered. It keeps to one until that fails, or somebody else answers there.
+
+use katakv_common::Address;
+use katakv_common::connection::endpoint::Endpoint;
+use katakv_common::placement::KnownLayout;
+use katakv_common::security::{Credentials, Holder};
+use katakv_core::NodeId;
+use parking_lot::{Mutex, RwLock};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+#[derive(Debug)]
+pub(super) struct Routes {
+    pub(super) configured: Vec<Address>,
+    pub(super) credentials: Option<Credentials>,
+    known: KnownLayout,
+    pub(super) found: Mutex<BTreeMap<NodeId, Address>>,
+    /// The endpoint in use, and whether it has failed.
+    chosen: RwLock<BTreeMap<NodeId, (Arc<Endpoint>, bool)>>,
+}
+
+impl Routes {
+    pub(super) fn new(
+        configured: Vec<Address>,
+        credentials: Option<Credentials>,
+        known: KnownLayout,
+    ) -> Arc<Routes> {
+        let (found, chosen) = Default::default();
+        Arc::new(Routes {
+            configured,
+            credentials,
+            known,
+            found,
+            chosen,
+        })
+    }
+
+    /// The most likely one first. That is the one in the configuration: this process may reach the node another way than others
+    /// do. A node that was given a new address listens at its former one until it restarts.
+    pub(super) fn addresses(&self, node: NodeId) -> Vec<Address> {
+        let (layout, found) = (self.known.now(), self.found.lock());
+        let (list, configured) = (layout.list(), self.configured.get(usize::from(node.0)));
+        let former = list.remarks.former.iter().rfind(|(of, _)| *of == node);
+        let all = [
+            configured.filter(|address| !list.is_former(node, address)),
+            layout.address(node),
+            found.get(&node),
+            former.map(|(_, address)| address),
+        ];
+        let mut addresses = Vec::new();
+        for address in all.into_iter().flatten() {
+            if !layout.is_removed(node) && !addresses.contains(address) {
+                addresses.push(address.clone());
+            }
+        }
+        addresses
+    }
+
+    /// `None` if there is no such node, or no longer.
+    pub(super) fn endpoint(&self, node: NodeId) -> Option<Arc<Endpoint>> {
+        if let Some((endpoint, false)) = self.chosen.read().get(&node) {
+            return Some(Arc::clone(endpoint));
+        }
+        let (addresses, mut chosen) = (self.addresses(node), self.chosen.write());
+        chosen.retain(|other, _| !self.known.now().is_removed(*other));
+        let to = |address: &Address| {
+            let security = self.credentials.clone().map(|own| (own, Holder::Node(node)));
+            Arc::new(Endpoint::new(address.clone(), security))
+        };
+        let first = addresses.first()?;
+        let (endpoint, has_failed) = chosen.entry(node).or_insert_with(|| (to(first), false));
+        let next = addresses
+            .iter()
+            .skip_while(|address| *address != endpoint.address())
+            .nth(1)
+            .unwrap_or(first);
+        if std::mem::take(has_failed) && next != endpoint.address() {
+            *endpoint = to(next);
+        }
+        Some(Arc::clone(endpoint))
+    }
+
+    /// `node` has not answered at `endpoint`. The next request goes to its next address.
+    pub(super) fn missed(&self, node: NodeId, endpoint: &Endpoint) {
+        if let Some((chosen, has_failed)) = self.chosen.write().get_mut(&node) {
+            *has_failed |= chosen.address() == endpoint.address();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_common::placement::{LISTING, Nodes, notes};
+    use katakv_core::node_list::NodeList;
+    use katakv_core::{Group, Index, Regroup};
+
+    const NODE: NodeId = NodeId(1);
+
+    fn at(port: u16) -> Address {
+        Address::Name("db".into(), port)
+    }
+
+    #[test]
+    fn each_known_address_is_tried_in_turn_and_none_of_a_removed_node() {
+        let nodes = Nodes::new([1, 2, 3].map(at).into(), None).unwrap();
+        let routes = Routes::new(nodes.addresses.clone(), None, KnownLayout::new(&nodes));
+        let commit = |change: fn(&mut NodeList<Address>) -> Result<(), String>| {
+            let list = routes.known.now().list().next(change).unwrap().unwrap();
+            let Ok(Regroup::Note(note)) = notes::keep_list(&list) else {
+                panic!("it fits")
+            };
+            let (at, members) = (Index(list.version), routes.known.now().members(LISTING));
+            routes.known.committed(LISTING, &Group { at, members, note });
+        };
+        let fail = |()| {
+            let endpoint = routes.endpoint(NODE).unwrap();
+            routes.missed(NODE, &Endpoint::new(at(9), None));
+            assert!(Arc::ptr_eq(&endpoint, &routes.endpoint(NODE).unwrap()));
+            (0..2).for_each(|_| routes.missed(NODE, &endpoint));
+            endpoint
+        };
+        assert!(Arc::ptr_eq(&fail(()), &fail(())), "its connections stay");
+        commit(|list| list.correct(vec![(NODE, at(4))]));
+        routes.found.lock().insert(NODE, at(5));
+        assert_eq!(
+            [(); 4].map(fail).map(|tried| tried.address().clone()),
+            [4, 5, 2, 4].map(at)
+        );
+        commit(|list| list.correct(vec![(NODE, at(2))]));
+        commit(|list| list.readdress(NODE, at(6), None));
+        assert_eq!(routes.addresses(NODE), [6, 5, 2].map(at));
+        commit(|list| list.remove_unmarked(NODE, &[]));
+        assert!(routes.endpoint(NODE).is_none() && routes.chosen.read().is_empty());
+    }
+}

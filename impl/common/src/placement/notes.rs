@@ -1,0 +1,43 @@
+//! What a partition keeps in the note of its group. [`LISTING`] has the list of nodes there, and after it the list's remarks, if it
+//! has any. Each other partition has a copy of the marks.
+
+use crate::Address;
+use katakv_codec::{decode, decode_prefix, encode, encode_into};
+use katakv_core::node_list::{Marks, NodeList, Remarks};
+use katakv_core::{Group, Partition, Regroup};
+
+/// The partition that keeps the list of nodes.
+pub const LISTING: Partition = Partition(0);
+
+/// The list in a group of [`LISTING`], if it was ever changed.
+pub fn list_of(group: &Group) -> Option<NodeList<Address>> {
+    let (list, bytes) = decode_prefix(&group.note).ok()?;
+    let remarks = decode(&group.note[bytes..]).unwrap_or_default();
+    Some(NodeList { remarks, ..list })
+}
+
+/// The marks that a group of `partition` has noted.
+pub fn marks_of(partition: Partition, group: Option<&Group>) -> Marks {
+    let marks = group.and_then(|group| match partition {
+        LISTING => Some(list_of(group)?.remarks.marks),
+        _ => decode(&group.note).ok(),
+    });
+    marks.unwrap_or_default()
+}
+
+/// What makes the leader of [`LISTING`] keep `list`.
+pub fn keep_list(list: &NodeList<Address>) -> Result<Regroup, String> {
+    let mut note = encode(list);
+    if list.remarks != Remarks::default() {
+        encode_into(&mut note, &list.remarks);
+    }
+    match note.len() {
+        ..=Group::NOTE_BYTES_MAX => Ok(Regroup::Note(note.into())),
+        _ => Err("the addresses of all nodes together are too long".to_owned()),
+    }
+}
+
+/// What makes the leader of another partition keep `marks`.
+pub fn keep_marks(marks: &Marks) -> Regroup {
+    Regroup::Note(encode(marks).into())
+}

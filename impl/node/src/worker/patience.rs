@@ -1,0 +1,63 @@
+//! Timers on slow disks and links. The core's `Delays` says how long to wait. That is asked when a timer is due, and not when it
+//! is armed: the sync that shows a disk to be slow may be the very one that an election waits for.
+
+use katakv_core::{Input, Regroup, Timer};
+use katakv_platform::{self as platform, Mechanism};
+use rand::Rng;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Of one replica.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Patience {
+    /// When its election timer was armed, or it has last counted a heartbeat.
+    since: Instant,
+    /// From 1 to 2, once it has had to wait longer. It keeps two candidates apart.
+    factor: Option<f64>,
+}
+
+impl Patience {
+    pub(super) fn new(since: Instant) -> Patience {
+        Patience { since, factor: None }
+    }
+
+    /// What the replica gets for a timer that is due, and has to run for `needed`. `None` if it has to run on.
+    pub(super) fn input(&mut self, timer: Timer, needed: Duration, now: Instant) -> Option<Input> {
+        if now >= self.since + needed.mul_f64(self.factor.unwrap_or(1.0)) {
+            *self = Patience::new(now);
+            return Some(Input::Timeout(timer));
+        }
+        Mechanism::TimeoutStretched.reached();
+        self.factor
+            .get_or_insert_with(|| platform::rng().random_range(1.0..2.0));
+        (timer == Timer::Heartbeat).then_some(Input::Regroup(Regroup::UncountedHeartbeat))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timer_counts_only_when_the_quorum_has_had_time_to_answer() {
+        let (began, ms) = (Instant::now(), Duration::from_millis);
+        let uncounted = Input::Regroup(Regroup::UncountedHeartbeat);
+        for (timer, early) in [(Timer::Election, None), (Timer::Heartbeat, Some(uncounted))] {
+            let mut patience = Patience::new(began);
+            for (at, needed, counts) in [
+                (300, 300, true),
+                (600, 800, false),
+                (1900, 800, true),
+                (2200, 800, false),
+                (2500, 1, true),
+            ] {
+                let expected = counts.then_some(Input::Timeout(timer)).or(early.clone());
+                assert_eq!(
+                    patience.input(timer, ms(needed), began + ms(at)),
+                    expected,
+                    "{at}"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! What an operator asks for, and is told.
+
+use katakv_common::Address;
+use katakv_common::placement::PlannedMove;
+use katakv_common::wire::Error;
+use katakv_core::{NodeId, Partition};
+
+/// `katakv node`, `katakv move` and `katakv balance`. Their help says what they do.
+#[derive(Clone, Debug)]
+pub enum Command {
+    Add {
+        address: Address,
+        redis: Option<Address>,
+        balance: bool,
+    },
+    Readdress {
+        node: NodeId,
+        address: Address,
+        redis: Option<Address>,
+    },
+    Remove(NodeId),
+    Replace {
+        node: NodeId,
+        by: Address,
+        redis: Option<Address>,
+    },
+    Move(PlannedMove),
+    Undo(Partition),
+    Balance,
+}
+
+#[derive(Clone, Copy)]
+pub struct Options<'a> {
+    pub dry_run: bool,
+    /// 0 is no limit.
+    pub rate_mib: u32,
+    /// Gets each line of the result.
+    pub result: &'a (dyn Fn(String) + Sync),
+    /// Gets progress and advice.
+    pub note: &'a (dyn Fn(String) + Sync),
+}
+
+/// Why a command has not come to its end. It may be run again.
+#[derive(Debug, thiserror::Error)]
+pub enum Failure {
+    #[error("refused: {0}")]
+    Refused(String),
+    #[error("{0}")]
+    Unavailable(String),
+    #[error("{0}")]
+    OutcomeUnknown(String),
+    #[error(transparent)]
+    Client(#[from] Error),
+}

@@ -1,0 +1,110 @@
+//! What a command has seen of the cluster, and why a move cannot be made now.
+
+use super::command::Failure::{self, Refused};
+use katakv_common::placement::{Layout, Plan, PlannedMove};
+use katakv_common::wire::greeting::FOUNDINGS;
+use katakv_common::wire::{ClusterStatus, ClusterVersions, Status};
+use katakv_core::{Ailment, NodeId, Partition};
+
+pub(super) struct Seen {
+    /// After the steps so far. In a dry run it has the node that would be added.
+    pub(super) layout: Layout,
+    pub(super) status: ClusterStatus,
+    pub(super) versions: ClusterVersions,
+    /// In a dry run: the node that would be waited for.
+    pub(super) awaited: Option<NodeId>,
+}
+
+impl Seen {
+    pub(super) fn new(layout: Layout) -> Seen {
+        Seen {
+            layout,
+            status: ClusterStatus::default(),
+            versions: ClusterVersions::of(Vec::new(), Vec::new()),
+            awaited: None,
+        }
+    }
+
+    /// Whether nodes can be marked and get other addresses, and the router can pass that on.
+    pub(super) fn has_remarks(&self) -> bool {
+        self.versions
+            .nodes
+            .iter()
+            .flatten()
+            .any(|node| node.state.active >= FOUNDINGS)
+            && self
+                .versions
+                .router
+                .is_none_or(|router| router.speaks.newest >= FOUNDINGS)
+    }
+
+    fn ailment_of(&self, node: NodeId) -> Option<Ailment> {
+        self.versions
+            .nodes
+            .get(usize::from(node.0))?
+            .as_ref()
+            .ok()?
+            .ailment
+    }
+
+    pub(super) fn status_of(&self, node: NodeId) -> Option<&Status> {
+        self.status.nodes.get(usize::from(node.0))?.as_ref()
+    }
+
+    /// Why `partition` could not decide to move, by what its nodes have said.
+    fn why_no_majority(&self, partition: Partition) -> Option<String> {
+        let members = self.layout.members(partition).with_move(None);
+        let counts = |node: NodeId| {
+            let mut held = self.status_of(node).into_iter().flat_map(|node| &node.partitions);
+            held.any(|held| held.partition == partition && held.counts())
+        };
+        let missing = members.all().filter(|node| !counts(*node));
+        (!members.quorum(counts)).then(|| {
+            format!(
+                "{partition} has no majority, so it cannot decide to move: {} do not answer, have just started, or are being \
+                 rebuilt. Bring one of them back. If their disks are lost, use `katakv recover`",
+                Vec::from_iter(missing.map(|node| node.to_string())).join(" and ")
+            )
+        })
+    }
+
+    /// Refuses unless each partition of `node` can decide to move.
+    pub(super) fn check_majorities(&self, node: NodeId) -> Result<(), Failure> {
+        let mut held = Partition::all().filter(|partition| self.layout.holds(node, *partition));
+        let why = held.find_map(|partition| self.why_no_majority(partition));
+        why.map_or(Ok(()), |why| Err(Refused(why)))
+    }
+
+    /// Why a move cannot be made now. Of the new group, the newcomer and one of a majority of the old one are a majority.
+    pub(super) fn why_not(&self, PlannedMove { partition, to, .. }: PlannedMove) -> Option<String> {
+        let is_silent = self.status_of(to).is_none() && self.awaited != Some(to);
+        let silent = || {
+            format!(
+                "{to} does not answer, and {partition} could not spare another replica there. Start it, or remove it"
+            )
+        };
+        let sick = |ailment| format!("{to} is sick, and gets no replica: {ailment}");
+        self.why_no_majority(partition)
+            .or_else(|| is_silent.then(silent))
+            .or_else(|| self.ailment_of(to).map(sick))
+    }
+
+    pub(super) fn check(&self, plan: &Plan) -> Result<(), Failure> {
+        let why = plan.moves.iter().find_map(|planned| self.why_not(*planned));
+        why.map_or(Ok(()), |why| Err(Refused(why)))
+    }
+
+    /// The moves after which `node` holds nothing, if they can be made. They avoid nodes that are sick or silent.
+    pub(super) fn plan_to_empty(&self, node: NodeId, heir: Option<NodeId>) -> Result<Plan, Failure> {
+        let unfit = self
+            .layout
+            .nodes()
+            .filter(|other| self.status_of(*other).is_none() || self.ailment_of(*other).is_some());
+        let mut without = self.layout.clone();
+        without.imagine().remarks.marks.nodes.extend(unfit);
+        // The second plan shows which of them is needed.
+        let plan = Plan::to_empty(&without, node, heir).or_else(|_| Plan::to_empty(&self.layout, node, heir));
+        let plan = plan.map_err(Refused)?;
+        self.check(&plan).map(|()| plan)
+    }
+}

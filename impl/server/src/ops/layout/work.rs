@@ -1,0 +1,367 @@
+//! Carries out a plan step by step, or only prints it. All that says how far it has come is in the cluster.
+
+use super::command::Failure::{self, Refused};
+use super::command::Options;
+use super::obstacles::Seen;
+use crate::ops::status::size;
+use katakv_client::client::{Client, Error, LayoutChange};
+use katakv_common::Address;
+use katakv_common::placement::{Layout, Plan, PlannedMove};
+use katakv_common::wire::Status;
+use katakv_common::wire::greeting::{FOUNDINGS, UPGRADES};
+use katakv_core::node_list::NodeList;
+use katakv_core::{NodeId, Partition};
+use std::num::NonZeroU64;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// The first pause before a request is repeated. It doubles up to [`PAUSE_MAX`].
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+const PAUSE_MAX: Duration = Duration::from_millis(200);
+
+/// How often progress is shown.
+const SHOWN_EVERY: Duration = Duration::from_secs(2);
+
+/// For how long a step may be stuck before the command gives up.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+pub(super) struct Work<'a> {
+    options: Options<'a>,
+    client: Client,
+    pub(super) seen: Seen,
+    /// The node that need not answer.
+    absent: Option<NodeId>,
+    /// Whether it has seen to it that the nodes use a version which can change the layout.
+    may_change: bool,
+}
+
+impl<'a> Work<'a> {
+    pub(super) async fn begin(
+        client: Client,
+        options: Options<'a>,
+        absent: Option<NodeId>,
+    ) -> Result<Work<'a>, Failure> {
+        let layout = client.layout().await?;
+        if let Some(unknown) =
+            absent.filter(|node| layout.address(*node).is_none() && !layout.is_removed(*node))
+        {
+            return Err(Refused(format!(
+                "there is no node {unknown}. `katakv status` shows the nodes"
+            )));
+        }
+        let mut work = Work {
+            options,
+            client,
+            seen: Seen::new(layout),
+            absent,
+            may_change: false,
+        };
+        work.look().await?;
+        Ok(work)
+    }
+
+    async fn look(&mut self) -> Result<(), Failure> {
+        let (status, versions) = tokio::join!(biased; self.client.status(), self.client.versions());
+        (self.seen.status, self.seen.versions) = (status?, versions?);
+        Ok(())
+    }
+
+    /// Lists a node, unless it is there, and says how to start it.
+    pub(super) async fn add(&mut self, address: Address, redis: Option<Address>) -> Result<NodeId, Failure> {
+        let is_new = self.seen.layout.node_at(&address).is_none();
+        let change = LayoutChange::Add {
+            address: address.clone(),
+            redis: redis.clone(),
+        };
+        self.change_list(change, |list| list.add(address.clone(), redis.clone()))
+            .await?;
+        let node = self.seen.layout.node_at(&address).expect("it was waited for");
+        if self.options.dry_run {
+            let would = if is_new { "would add" } else { "there is" };
+            (self.options.result)(format!("{would} {node} at {address}"));
+            return Ok(node);
+        }
+        (self.options.result)(format!("{node} is at {address}"));
+        let mut running = self.seen.status.nodes.iter().flatten();
+        if let (None, Some(other)) = (
+            self.seen.status_of(node),
+            running.rfind(|other| Some(other.node) != self.absent),
+        ) {
+            let join = self
+                .seen
+                .layout
+                .address(other.node)
+                .map_or_else(String::new, Address::to_string);
+            let options = format!(
+                "--join {join} --cluster {} --id {} --data DIR",
+                other.cluster, node.0
+            );
+            (self.options.note)(format!(
+                "Start it there, with your other options for nodes:\n  katakv init {options}\n  katakv serve {options}\nWith TLS, \
+                 `katakv certs DIR --nodes {}` makes its credentials.",
+                u16::from(node.0) + 1
+            ));
+        }
+        Ok(node)
+    }
+
+    pub(super) async fn readdress(
+        &mut self,
+        node: NodeId,
+        address: Address,
+        redis: Option<Address>,
+    ) -> Result<(), Failure> {
+        let rule = |list: &mut NodeList<Address>| list.readdress(node, address.clone(), redis.clone());
+        self.seen.layout.list().next(rule).map_err(Refused)?;
+        if self.options.dry_run {
+            (self.options.result)(format!("would list {node} at {address}"));
+            return Ok(());
+        }
+        self.allow_changes().await?;
+        if !self.seen.has_remarks() {
+            return Err(Refused(format!(
+                "this needs version {FOUNDINGS}. Upgrade routers and nodes, and run `katakv upgrade finish`"
+            )));
+        }
+        let change = LayoutChange::Readdress {
+            node,
+            address: address.clone(),
+            redis: redis.clone(),
+        };
+        self.change_list(change, rule).await?;
+        (self.options.result)(format!("{node} is at {address}"));
+        (self.options.note)(format!(
+            "Restart {node} if it does not listen there yet. If it is down now, start it once with --listen {address}"
+        ));
+        Ok(())
+    }
+
+    /// Asks for `change` until its `rule` has nothing left to do. A dry run applies the rule to its own copy.
+    async fn change_list(
+        &mut self,
+        change: LayoutChange,
+        rule: impl Fn(&mut NodeList<Address>) -> Result<(), String>,
+    ) -> Result<(), Failure> {
+        match self.options.dry_run {
+            true => rule(self.seen.layout.imagine()).map_err(Refused),
+            false => {
+                self.make(change, |layout| layout.list().next(&rule) == Ok(None))
+                    .await
+            }
+        }
+    }
+
+    /// Marks `node` as leaving, moves all that it holds to `heir` or to others, and removes it.
+    pub(super) async fn retire(&mut self, node: NodeId, heir: Option<NodeId>) -> Result<(), Failure> {
+        // What is not possible leaves no mark.
+        self.seen.plan_to_empty(node, heir)?;
+        if !self.options.dry_run {
+            self.allow_changes().await?;
+            let is_noted = |layout: &Layout| {
+                let marks = &layout.list().remarks.marks;
+                marks.nodes.contains(&node)
+                    && Partition::all().all(|partition| layout.noted(partition).1 == marks.version)
+            };
+            if self.seen.has_remarks() {
+                // A partition without a leader need not hold up the moves of the others. The removal waits for it.
+                self.try_for(SHOWN_EVERY, &LayoutChange::Leave(node), is_noted)
+                    .await?;
+            }
+        }
+        self.carry_out(self.seen.plan_to_empty(node, heir)?).await?;
+        self.remove(node).await
+    }
+
+    pub(super) fn show_members(&self, partition: Partition) {
+        if !self.options.dry_run {
+            (self.options.result)(format!(
+                "{partition} is on {}",
+                self.seen.layout.members(partition)
+            ));
+        }
+    }
+
+    /// Waits for as long as it takes somebody to start a new node.
+    pub(super) async fn wait_for(&mut self, node: NodeId) -> Result<(), Failure> {
+        self.seen.awaited = Some(node).filter(|_| self.options.dry_run);
+        let mut shown = Instant::now();
+        while !self.options.dry_run && self.seen.status_of(node).is_none() {
+            if shown.elapsed() > 5 * SHOWN_EVERY {
+                shown = Instant::now();
+                (self.options.note)(format!("waiting until {node} runs"));
+            }
+            sleep(PAUSE_MAX).await;
+            self.look().await?;
+            if self.seen.versions.removed.contains(&node) {
+                return Err(Refused(format!("{node} was removed meanwhile")));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn carry_out(&mut self, plan: Plan) -> Result<(), Failure> {
+        self.seen.check(&plan)?;
+        for partition in plan.undone {
+            self.undo(partition).await?;
+        }
+        for (done, planned) in plan.moves.iter().enumerate() {
+            let began = Instant::now();
+            if self.options.dry_run {
+                (self.options.result)(format!("would move {planned}"));
+                continue;
+            }
+            self.make_move(*planned).await?;
+            let (done, all, seconds) = (done + 1, plan.moves.len(), began.elapsed().as_secs_f64());
+            (self.options.result)(format!("{done} of {all}: moved {planned} in {seconds:.1} s"));
+        }
+        Ok(())
+    }
+
+    async fn make_move(&mut self, planned: PlannedMove) -> Result<(), Failure> {
+        let PlannedMove { partition, from, to } = planned;
+        let bytes_per_second = NonZeroU64::new(u64::from(self.options.rate_mib) << 20);
+        let change = LayoutChange::Move {
+            partition,
+            from,
+            to,
+            bytes_per_second,
+        };
+        let is_done =
+            |layout: &Layout| layout.members(partition).moving.is_none() && layout.holds(to, partition);
+        let began = Instant::now();
+        let mut was_possible = began;
+        while !self.try_for(SHOWN_EVERY, &change, is_done).await? {
+            self.look().await?;
+            let seconds = began.elapsed().as_secs();
+            match (self.seen.why_not(planned), self.seen.status_of(to)) {
+                (None, Some(Status { disk_usage, .. })) => {
+                    was_possible = Instant::now();
+                    let bytes = size(disk_usage.wal + disk_usage.store);
+                    (self.options.note)(format!("moving {planned}: {seconds} s, {to} has {bytes} in all"));
+                }
+                (why, _) if was_possible.elapsed() < PATIENCE => {
+                    (self.options.note)(format!(
+                        "moving {planned}: {seconds} s, {}",
+                        why.unwrap_or_default()
+                    ));
+                }
+                (why, _) => {
+                    let next = format!(
+                        "The move goes on by itself when it can. `katakv move {partition} --undo` ends it."
+                    );
+                    return Err(Failure::Unavailable(format!(
+                        "{}.\n{next}",
+                        why.unwrap_or_default()
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn undo(&mut self, partition: Partition) -> Result<(), Failure> {
+        let is_done = |layout: &Layout| layout.members(partition).moving.is_none();
+        if is_done(&self.seen.layout) {
+            (self.options.result)(format!("{partition} does not move"));
+            return Ok(());
+        } else if self.options.dry_run {
+            (self.options.result)(format!("would undo the move of {partition}"));
+            return Ok(());
+        }
+        self.make(LayoutChange::Undo(partition), is_done).await?;
+        (self.options.result)(format!("the move of {partition} has ended"));
+        Ok(())
+    }
+
+    /// Removes a node that holds nothing. If it runs, it gets some time to remove its data first.
+    async fn remove(&mut self, node: NodeId) -> Result<(), Failure> {
+        if self.options.dry_run {
+            (self.options.result)(format!("would remove {node}"));
+            return Ok(());
+        }
+        let began = Instant::now();
+        while !self.seen.layout.is_removed(node) && began.elapsed() < PATIENCE / 4 {
+            // Also the time for the last move to become known.
+            sleep(PAUSE_MAX).await;
+            self.look().await?;
+            if self
+                .seen
+                .status_of(node)
+                .is_none_or(|status| status.partitions.is_empty())
+            {
+                break;
+            }
+        }
+        self.make(LayoutChange::Remove(node), |layout| layout.is_removed(node))
+            .await?;
+        (self.options.result)(format!("{node} is removed"));
+        Ok(())
+    }
+
+    async fn make(&mut self, change: LayoutChange, is_done: impl Fn(&Layout) -> bool) -> Result<(), Failure> {
+        match self.try_for(PATIENCE, &change, is_done).await? {
+            true => Ok(()),
+            false => Err(Failure::OutcomeUnknown("the change is not committed so far: a partition may have no leader. See `katakv status`, and run the command again".into(),
+            )),
+        }
+    }
+
+    /// Asks for a change until the layout shows it, or the time is up. Returns whether it does.
+    async fn try_for(
+        &mut self,
+        time: Duration,
+        change: &LayoutChange,
+        is_done: impl Fn(&Layout) -> bool,
+    ) -> Result<bool, Failure> {
+        let (began, mut pause) = (Instant::now(), PAUSE_MIN);
+        while !is_done(&self.seen.layout) && began.elapsed() < time {
+            self.allow_changes().await?;
+            sleep(pause).await;
+            pause = (2 * pause).min(PAUSE_MAX);
+            match self.client.change_layout(change.clone()).await {
+                Ok(layout) => drop(self.seen.layout.merge(&layout)),
+                Err(Error::Unavailable { .. }) => {}
+                Err(Error::Invalid(why)) => return Err(Refused(why)),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(is_done(&self.seen.layout))
+    }
+
+    async fn allow_changes(&mut self) -> Result<(), Failure> {
+        // A layout that has changed shows that the version is in use.
+        if std::mem::replace(&mut self.may_change, true) || self.seen.layout.version() > 0 {
+            return Ok(());
+        }
+        if self
+            .seen
+            .versions
+            .nodes
+            .iter()
+            .flatten()
+            .all(|node| node.state.active >= UPGRADES)
+        {
+            return Ok(());
+        }
+        self.client
+            .allow_layout_changes(self.absent)
+            .await
+            .map_err(|error| match error {
+                // The usual advice is about keys.
+                Error::OutcomeUnknown { attempts, .. } => Failure::OutcomeUnknown(attempts),
+                Error::Unavailable { attempts } => Failure::Unavailable(format!(
+                        "{attempts}.\nThe first change needs all nodes, except one that leaves. If one is gone for good, begin with \
+                         `katakv node replace`."
+                    ),
+                ),
+                error => error.into(),
+            })?;
+        (self.options.note)(
+            "the nodes use their newest version from now on, and cannot go back to an older program".into(),
+        );
+        self.look().await
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,125 @@
+use super::*;
+use katakv_common::wire::{ClusterId, ClusterStatus, NodeVersions, PartitionStatus};
+use katakv_core::{Ailment, Epoch};
+use std::net::SocketAddr;
+
+const MOVE: PlannedMove = PlannedMove {
+    partition: Partition(3),
+    from: NodeId(1),
+    to: NodeId(3),
+};
+
+/// `states` has a sign for each node: `+` has answered, `-` has not, `s` is sick, and `r` has restarted and does not count in p3 yet. From now
+/// on none answers.
+fn work(dry_run: bool, states: &str) -> Work<'static> {
+    let status = |(node, state)| {
+        let replica = |partition| PartitionStatus {
+            recalling: state == 'r' && partition == MOVE.partition,
+            ..PartitionStatus::example(partition, Epoch(1))
+        };
+        (state != '-').then(|| Status {
+            cluster: ClusterId(1),
+            node: NodeId(node),
+            disk_usage: Default::default(),
+            partitions: Partition::all().map(replica).collect(),
+        })
+    };
+    let (nodes, failures) = ((0..).zip(states.chars()).map(status).collect(), Vec::new());
+    let nobody = [SocketAddr::from(([127, 0, 0, 1], 1)); 3];
+    let mut seen = Seen::new(Layout::of(&nobody.into()));
+    seen.status = ClusterStatus { nodes, failures };
+    for (node, state) in (0..).zip(states.chars()) {
+        let mut versions = NodeVersions::silent(ClusterId(1), NodeId(node));
+        versions.ailment = (state == 's').then_some(Ailment::DiskIsFull);
+        seen.versions.nodes.push(Ok(versions));
+    }
+    for port in 3..states.len() as u16 {
+        seen.layout
+            .imagine()
+            .add(Address::Name("db".into(), port), None)
+            .unwrap();
+    }
+    Work {
+        options: Options {
+            dry_run,
+            rate_mib: 0,
+            result: &drop,
+            note: &drop,
+        },
+        client: Client::with_nodes(nobody, Default::default()),
+        seen,
+        absent: None,
+        may_change: true,
+    }
+}
+
+#[test]
+fn a_node_is_emptied_onto_fit_nodes_only() {
+    for (states, expected) in [
+        ("+++s+", "Ok({4})"),
+        ("+++-+", "Ok({4})"),
+        ("+++++", "Ok({3, 4})"),
+        ("+++s", "n3 is sick"),
+    ] {
+        let plan = work(true, states).seen.plan_to_empty(MOVE.from, None);
+        let heirs = plan
+            .map(|plan| std::collections::BTreeSet::from_iter(plan.moves.iter().map(|planned| planned.to.0)));
+        assert!(format!("{heirs:?}").contains(expected), "{states}: {heirs:?}");
+    }
+}
+
+#[test]
+fn remarks_need_nodes_that_use_their_version_and_a_router_that_speaks_it() {
+    use katakv_common::wire::greeting::Greeting;
+    for (active, router, has) in [
+        (UPGRADES, None, false),
+        (FOUNDINGS, Some(Greeting::OWN), true),
+        (FOUNDINGS, Some(Greeting::SILENT), false),
+    ] {
+        let mut seen = work(true, "+").seen;
+        (
+            seen.versions.nodes[0].as_mut().unwrap().state.active,
+            seen.versions.router,
+        ) = (active, router);
+        assert_eq!(seen.has_remarks(), has);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_move_needs_a_majority_that_counts_and_a_newcomer_that_answers_or_is_waited_for() {
+    for (states, why, has_majority) in [
+        ("++++", "None", true),
+        ("+-++", "None", true),
+        ("+++-", "n3 does not answer", true),
+        ("+--+", ": n1 and n2 do not", false),
+        ("r+-+", ": n0 and n2 do not", false),
+    ] {
+        let mut work = work(true, states);
+        let found = format!("{:?}", work.seen.why_not(MOVE));
+        assert!(found.contains(why), "{states}: {found}");
+        assert_eq!(work.seen.check_majorities(MOVE.from).is_ok(), has_majority);
+        work.wait_for(MOVE.to).await.unwrap();
+        assert_eq!(work.seen.why_not(MOVE).is_none(), has_majority);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_that_no_leader_makes_fails_after_some_patience() {
+    let began = Instant::now();
+    let mut work = work(false, "++++");
+    let stuck = work.make_move(MOVE).await.unwrap_err();
+    assert!(
+        matches!(&stuck, Failure::Unavailable(why) if why.contains("--undo")),
+        "{stuck:?}"
+    );
+    assert!(began.elapsed() >= PATIENCE);
+    assert!(matches!(
+        work.remove(MOVE.to).await,
+        Err(Failure::OutcomeUnknown(_))
+    ));
+    assert!(
+        tokio::time::timeout(PATIENCE, work.wait_for(MOVE.to))
+            .await
+            .is_err()
+    );
+}
