@@ -141,6 +141,9 @@ pub struct SeedSelection {
     /// In every seed one node falls sick for good, and the others must serve. Otherwise that is so in one of three.
     #[arg(long, conflicts_with = "seed")]
     pub lasting: bool,
+    /// Every cluster lives through years: its nodes and addresses change until no founder is left. Otherwise one in ten does.
+    #[arg(long, conflicts_with_all = ["seed", "lasting"])]
+    pub years: bool,
     /// Only this one, and tell what happens.
     #[arg(long, conflicts_with_all = ["seeds", "first", "shard"])]
     pub seed: Option<Seed>,
@@ -150,7 +153,7 @@ pub struct SeedSelection {
     /// Compare the nodes' steps with these scopes, besides the replayed ones.
     #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED, conflicts_with = "seed")]
     pub scopes: Vec<Scope>,
-    /// Leave out a kind of fault, or of one seed a fault (3) or a client (c4). Separate several by commas.
+    /// Leave out a kind of fault, or of one seed a fault or a chapter (3) or a client (c4). Separate several by commas.
     #[arg(long, value_name = "PART", value_delimiter = ',')]
     pub without: Vec<Part>,
 }

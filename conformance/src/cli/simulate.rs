@@ -4,9 +4,9 @@ use super::args::SeedSelection;
 use super::part::Part;
 use super::visited_edges::VisitedEdges;
 use crate::simulate::picture::picture;
-use crate::simulate::plan::LeftOut;
+use crate::simulate::plan::{LeftOut, Seed};
 use crate::simulate::run::{Run, run_twice};
-use crate::simulate::search::{Findings, search, search_lasting};
+use crate::simulate::search::{Findings, mixed, search, search_with};
 use crate::simulate::shrink::{promise, shrink};
 use crate::simulate::story::{command, story};
 use anyhow::Context;
@@ -23,8 +23,12 @@ use tabular::{Table, row};
 pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
     let left_out: LeftOut = selection.without.iter().copied().collect();
     let Some(seed) = &selection.seed else {
-        let search = if selection.lasting { search_lasting } else { search };
-        let findings = search(selection.first, selection.seeds, selection.shard, &left_out)?;
+        let mode = match (selection.lasting, selection.years) {
+            (true, _) => Seed::lasting,
+            (_, true) => Seed::years,
+            _ => mixed,
+        };
+        let findings = search_with(selection.first, selection.seeds, selection.shard, &left_out, mode)?;
         return report(findings, &left_out, Some(&selection.scopes));
     };
     let started = Instant::now();
@@ -80,10 +84,11 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         );
     }
     let mut text = format!(
-        "{summary}\n{} operations of clients; {} seeds continue one that reached something new; in {} the faults stay\n\n",
+        "{summary}\n{} operations of clients; {} seeds continue one that reached something new; in {} the faults stay; {} live through years\n\n",
         grouped(findings.operations),
         findings.continued,
-        findings.lasting
+        findings.lasting,
+        findings.years
     );
     let mut faults =
         Table::new("{:<}  {:>}  {:>}").with_row(row!("faults", "times", "in runs with something new"));
@@ -141,6 +146,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
     for (key, value) in [
         ("runs", json!(findings.runs)),
         ("lasting", json!(findings.lasting)),
+        ("years", json!(findings.years)),
         ("never_reached", json!(never)),
         ("continued", json!(findings.continued)),
         ("simulated_seconds", json!(simulated)),

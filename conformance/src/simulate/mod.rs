@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `plan` | what happens in a run: it follows from the seed |
 //! | `cluster` | the machines, their processes, and the faults |
+//! | `years` | in its place: a cluster whose nodes and addresses change |
 //! | `workload` | random clients that get in each other's way, and a last reader when the faults are over |
 //! | `history` | what each of them asked, when, and what came back: one line of text an operation |
 //! | `promises` | finds what the answers contradict, one promise a file |
@@ -27,3 +28,4 @@ pub mod search;
 pub mod shrink;
 pub mod story;
 mod workload;
+mod years;

@@ -47,9 +47,12 @@ const TIME_ERROR: Duration = Duration::from_millis(100);
 /// # Errors
 /// Only if the machine has no room for the event logs.
 pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
-    let plan = Plan::new(seed, left_out);
+    let mut plan = Plan::new(seed, left_out);
     let record = DataDir::in_memory(None)?;
-    let ended = Cluster::run(&plan, record.path());
+    let ended = match seed.has_years() {
+        true => super::years::run(&mut plan, left_out, record.path()),
+        false => Cluster::run(&plan, record.path()),
+    };
     examine(plan, ended, record.path())
 }
 

@@ -20,6 +20,9 @@ const CONTINUED_MAX: usize = 3;
 /// Of so many seeds, one has faults that stay.
 const LASTING_ONE_IN: u64 = 3;
 
+/// And one lives through years, which takes several times as long.
+const YEARS_ONE_IN: u64 = 10;
+
 /// What many runs have shown.
 #[derive(Default)]
 pub struct Findings {
@@ -45,6 +48,8 @@ pub struct Findings {
     pub reached: BTreeMap<Mechanism, usize>,
     /// How many runs had faults that stay.
     pub lasting: usize,
+    /// How many lived through years.
+    pub years: usize,
 }
 
 /// Runs `count` seeds from `first` on, or one share of them.
@@ -55,28 +60,17 @@ pub fn search(first: u64, count: u64, shard: Option<Shard>, left_out: &LeftOut) 
     search_with(first, count, shard, left_out, mixed)
 }
 
-/// As [`search`], and all seeds have faults that stay.
-///
-/// # Errors
-/// As [`search`].
-pub fn search_lasting(
-    first: u64,
-    count: u64,
-    shard: Option<Shard>,
-    left_out: &LeftOut,
-) -> anyhow::Result<Findings> {
-    search_with(first, count, shard, left_out, Seed::lasting)
-}
-
-/// Lets the faults of some seeds stay.
-fn mixed(seed: Seed) -> Seed {
+/// Lets some seeds live through years, and the faults of some stay.
+pub fn mixed(seed: Seed) -> Seed {
     match seed.numbers().last() {
+        Some(last) if last.is_multiple_of(YEARS_ONE_IN) => seed.years(),
         Some(last) if last.is_multiple_of(LASTING_ONE_IN) => seed.lasting(),
         _ => seed,
     }
 }
 
-fn search_with(
+/// As [`search`], and `mode` says what each seed is.
+pub fn search_with(
     first: u64,
     count: u64,
     shard: Option<Shard>,
@@ -100,7 +94,7 @@ fn search_with(
         let seeds: Vec<Seed> = batch.iter().enumerate().map(choose).map(mode).collect();
         for run in run_all(&seeds, left_out, findings.runs, false, &progress)? {
             let is_new = findings.add(run.0);
-            if is_new && run.1.numbers().len() <= CONTINUED_MAX {
+            if is_new && !run.1.has_years() && run.1.numbers().len() <= CONTINUED_MAX {
                 interesting.push(run.1);
             }
         }
@@ -182,6 +176,7 @@ impl Findings {
             *self.reached.entry(*mechanism).or_default() += 1;
         }
         self.lasting += usize::from(run.plan.seed.is_lasting());
+        self.years += usize::from(run.plan.seed.has_years());
         self.runs += 1;
         self.continued += usize::from(run.plan.seed.numbers().len() > 1);
         self.simulated += run.time;

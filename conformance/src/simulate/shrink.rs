@@ -15,7 +15,12 @@ pub fn shrink(failed: Run, left_out: &LeftOut) -> anyhow::Result<(Run, LeftOut)>
     while std::mem::take(&mut has_changed) {
         let clients = smallest.plan.clients.iter().copied().map(Part::Client);
         let faults = smallest.plan.faults.iter().map(|fault| Part::Fault(fault.number));
-        for part in faults.chain(clients).collect::<Vec<_>>() {
+        let chapters = smallest
+            .plan
+            .told
+            .iter()
+            .map(|(_, chapter, _)| Part::Fault(*chapter));
+        for part in &LeftOut::from_iter(faults.chain(chapters).chain(clients)) - &left_out {
             let mut smaller = left_out.clone();
             smaller.insert(part);
             let run = run(&seed, &smaller)?;

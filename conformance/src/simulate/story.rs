@@ -38,7 +38,18 @@ pub fn events(run: &Run) -> Vec<Event<'_>> {
         text,
         operation: Some(operation),
     });
-    let mut events: Vec<Event<'_>> = run.plan.faults.iter().map(fault).chain(operations).collect();
+    let told = run.plan.told.iter().map(|(time, chapter, what)| Event {
+        time: *time,
+        text: format!("chapter {chapter}: {what}"),
+        operation: None,
+    });
+    let faults = run
+        .plan
+        .faults
+        .iter()
+        .filter(|_| !run.plan.seed.has_years())
+        .map(fault);
+    let mut events: Vec<Event<'_>> = faults.chain(told).chain(operations).collect();
     events.sort_by_key(|event| event.time);
     events
 }

@@ -55,6 +55,8 @@ pub struct Host {
     pub role: Role,
     /// How often its process was started.
     pub starts: u32,
+    /// How long each sync of its log takes, if that is slow and steady.
+    pub sync_takes: Duration,
     process: Option<Process<Result<(), ServeError>>>,
     /// Dropped to end the process in good order.
     stop: Option<Stop>,
@@ -92,6 +94,7 @@ impl Host {
             machine,
             role,
             starts: 0,
+            sync_takes: Duration::ZERO,
             process: None,
             stop: None,
             paused: Duration::ZERO,
@@ -120,7 +123,10 @@ impl Host {
     }
 
     /// What an operator does on this machine while its node does not run. It may be repeated until the disk accepts it.
-    fn command<T: Send + 'static>(&mut self, work: impl FnOnce() -> Result<T, OpenError> + Send + 'static) {
+    pub fn command<T: Send + 'static>(
+        &mut self,
+        work: impl FnOnce() -> Result<T, OpenError> + Send + 'static,
+    ) {
         self.machine.set_disk(DiskConditions::SOUND);
         self.machine.set_power(Power::Stays);
         let process = Process::start(&self.machine, async { work() }).expect(HAS_ROOM);
@@ -159,7 +165,7 @@ impl Host {
         Some(format!("its log was repaired, but not to its end: {torn:?}"))
     }
 
-    fn inspect(&self) -> Result<Inspection, OpenError> {
+    pub fn inspect(&self) -> Result<Inspection, OpenError> {
         let process = Process::start(&self.machine, async { inspect(DATA.as_ref()) }).expect(HAS_ROOM);
         process.result().expect("it does not panic")
     }
@@ -196,6 +202,10 @@ impl Host {
 
     pub fn stop(&mut self) {
         self.stop = None;
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.stop.is_none()
     }
 
     pub fn pause(&mut self, time: Duration) {
@@ -244,7 +254,9 @@ impl Host {
                 }
             };
             match fault.kind {
-                FaultKind::SlowDisk => slow_down(Some(SLOW_DISK_MAX.mul_f64(fault.severity))),
+                FaultKind::SlowDisk if self.sync_takes.is_zero() => {
+                    slow_down(Some(SLOW_DISK_MAX.mul_f64(fault.severity)))
+                }
                 FaultKind::AimedPowerFailure => slow_down(Some(AIMED_DISK_MAX)),
                 FaultKind::HungDisk => slow_down(None),
                 FaultKind::FailingDisk => disk.failures = DISK_FAILURES_MAX * fault.severity,
@@ -259,6 +271,7 @@ impl Host {
                 _ => time += fault.clock_ahead(now),
             }
         }
+        disk.sync_takes = self.sync_takes;
         if stops {
             disk.latency_max = [None; 3];
         }

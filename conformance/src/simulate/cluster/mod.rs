@@ -7,9 +7,9 @@
 //! - `process.rs`: what runs there;
 //! - `packets.rs`: what becomes of what they send.
 
-mod host;
+pub mod host;
 mod packets;
-mod process;
+pub mod process;
 #[cfg(test)]
 mod tests;
 
@@ -31,7 +31,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// How long a step is, and how long a packet takes at least.
-const STEP: Duration = Duration::from_millis(10);
+pub const STEP: Duration = Duration::from_millis(10);
 /// How long after the last fault everything must be answered.
 const RECOVERY: Duration = Duration::from_secs(3);
 const RECOVERED: Duration = Duration::from_secs(60);

@@ -29,9 +29,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// The data directory of each node.
 pub const DATA: &str = "/data";
-const CLUSTER: ClusterId = ClusterId(1);
+pub const CLUSTER: ClusterId = ClusterId(1);
 /// Where servers listen.
-const PORT: u16 = 7;
+pub const PORT: u16 = 7;
 const REDIS_PORT: u16 = 8;
 /// So small that logs are compacted all the time, and a node that is away for a moment needs a snapshot.
 const CHECKPOINT_BYTES: u64 = 4 << 10;
@@ -92,9 +92,8 @@ pub fn node(config: ServerConfig, stop: impl Future<Output = ()> + Send + 'stati
     })
 }
 
-/// `katakv route`.
-pub fn router(listen: SocketAddr, nodes: Nodes, stop: impl Future<Output = ()> + Send + 'static) -> Main {
-    let config = RouterConfig {
+pub fn router_config(listen: SocketAddr, nodes: Nodes) -> RouterConfig {
+    RouterConfig {
         listen: vec![listen.into()],
         redis: Some(SocketAddr::new(listen.ip(), REDIS_PORT).into()),
         http: None,
@@ -105,9 +104,15 @@ pub fn router(listen: SocketAddr, nodes: Nodes, stop: impl Future<Output = ()> +
             insecure: true,
             ..SecuritySettings::default()
         },
-    };
+    }
+}
+
+/// `katakv router`.
+pub fn router(listen: SocketAddr, nodes: Nodes, stop: impl Future<Output = ()> + Send + 'static) -> Main {
     Box::pin(async move {
-        let router = Router::bind(config).await.expect("its address is free");
+        let router = Router::bind(router_config(listen, nodes))
+            .await
+            .expect("its address is free");
         router.run(stop).await.map_err(|_| ServeError::Panicked)
     })
 }
@@ -127,14 +132,11 @@ impl Target {
             Target::Router(address) => Client::with_router((*address).into(), options),
         }
     }
+}
 
-    /// How long a linearizable read takes that makes no detour: the leader asks its followers before it answers.
-    fn read_takes(&self) -> Duration {
-        match self {
-            Target::Nodes(_) => 4 * STEP,
-            Target::Router(_) => 6 * STEP,
-        }
-    }
+/// How long a linearizable read takes that makes no detour: the leader asks its followers before it answers.
+pub fn read_takes(is_routed: bool) -> Duration {
+    STEP * if is_routed { 6 } else { 4 }
 }
 
 /// An application with several clients, which write at `levels` and end after `time`. Those of Redis connect to
@@ -157,7 +159,16 @@ pub fn clients(
                     return run_redis_client(number, &redis, rng, &history, until).await;
                 }
                 let connect = || target.client();
-                run_client(number, connect, target.read_takes(), levels, rng, &history, until).await;
+                run_client(
+                    number,
+                    connect,
+                    read_takes(matches!(target, Target::Router(_))),
+                    levels,
+                    rng,
+                    &history,
+                    until,
+                )
+                .await;
             });
         }
         clients.join_all().await;

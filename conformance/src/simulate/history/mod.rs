@@ -109,6 +109,7 @@ pub struct History(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     now: Duration,
+    is_closed: bool,
     moments: u64,
     operations: Vec<Operation>,
     redis: Vec<RedisOperation>,
@@ -121,6 +122,15 @@ impl History {
     /// The time is `now`, since the run began.
     pub fn set_time(&self, now: Duration) {
         self.state().now = now;
+    }
+
+    /// The clients are to end before their time is over.
+    pub fn close(&self) {
+        self.state().is_closed = true;
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.state().is_closed
     }
 
     /// Everything so far.

@@ -13,6 +13,8 @@ const HANGS: Duration = Duration::from_secs(3600);
 pub struct DiskConditions {
     /// How long it takes at most, by [`DiskWork`]. `None` if that hangs.
     pub latency_max: [Option<Duration>; 3],
+    /// How long a write of the log takes besides that.
+    pub sync_takes: Duration,
     /// How likely it is that it refuses a write.
     pub failures: f64,
     /// How likely it is that a range of the tables has a damaged block.
@@ -27,6 +29,7 @@ pub struct DiskConditions {
 impl DiskConditions {
     pub const SOUND: DiskConditions = DiskConditions {
         latency_max: [Some(Duration::from_millis(1)); 3],
+        sync_takes: Duration::ZERO,
         failures: 0.0,
         damage: 0.0,
         has_cold_damage: false,
@@ -69,7 +72,8 @@ impl DiskFaults {
     /// Draws how long an operation takes.
     pub(super) fn latency(&self, work: DiskWork, rng: &mut impl Rng) -> Duration {
         let max = self.conditions.latency_max[work as usize];
-        max.map_or(HANGS, |max| max.mul_f64(rng.random::<f64>().powi(3)))
+        let steady = self.conditions.sync_takes * u32::from(matches!(work, DiskWork::Log));
+        max.map_or(HANGS, |max| steady + max.mul_f64(rng.random::<f64>().powi(3)))
     }
 
     pub(super) fn reached(&mut self, mechanism: Mechanism) {

@@ -54,6 +54,8 @@ pub struct Plan {
     pub lasting_from: Option<Duration>,
     /// As in the configuration of a node.
     pub balance_after: Option<Duration>,
+    /// In years: what has happened, when, and in which chapter. Faults have the number of their chapter.
+    pub told: Vec<(Duration, usize, String)>,
 }
 
 impl Plan {
@@ -103,7 +105,8 @@ impl Plan {
         });
         faults.retain(|fault| !left_out::has_fault(left_out, fault));
         let clients = (1..=CLIENTS).filter(|client| !left_out.contains(&Part::Client(*client)));
-        Plan {
+        let mut plan = Plan {
+            told: Vec::new(),
             seed: seed.clone(),
             nodes,
             timer_factor,
@@ -112,7 +115,13 @@ impl Plan {
             ends: begins,
             lasting_from,
             balance_after,
+        };
+        // Years are long, so they have one client in each application. They add their nodes and faults as they go.
+        if seed.has_years() {
+            (plan.nodes, plan.timer_factor, plan.faults) = (0, 1, Vec::new());
+            plan.clients.retain(|client| *client <= 2);
         }
+        plan
     }
 
     /// Whether an operator moves a partition in it.

@@ -3,36 +3,47 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// `17` is a run. `17.5` is the same run, continued with the faults of 5. In `L17` the faults stay.
+/// `17` is a run. `17.5` is the same run, continued with the faults of 5. In `L17` the faults stay. In `Y17` the cluster
+/// lives through years.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Seed(Vec<u64>, bool);
+pub struct Seed(Vec<u64>, &'static str);
 
 const LASTING: &str = "L";
+const YEARS: &str = "Y";
 
 /// The text is no seed.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay"
+    "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay. Y17 lives through years"
 )]
 pub struct InvalidSeed;
 
 impl Seed {
     pub fn new(number: u64) -> Seed {
-        Seed(vec![number], false)
+        Seed(vec![number], "")
     }
 
     /// The same, but the faults of its last number stay.
     pub fn lasting(self) -> Seed {
-        Seed(self.0, true)
+        Seed(self.0, LASTING)
     }
 
     pub fn is_lasting(&self) -> bool {
-        self.1
+        self.1 == LASTING
+    }
+
+    /// The years of its last number. They continue no other run.
+    pub fn years(self) -> Seed {
+        Seed(Vec::from_iter(self.0.last().copied()), YEARS)
+    }
+
+    pub fn has_years(&self) -> bool {
+        self.1 == YEARS
     }
 
     /// The same numbers, and then the faults of `number`. All of its faults end.
     pub fn continued(&self, number: u64) -> Seed {
-        Seed([&self.0[..], &[number]].concat(), false)
+        Seed([&self.0[..], &[number]].concat(), "")
     }
 
     /// It decides everything but the later faults.
@@ -49,7 +60,7 @@ impl Seed {
 impl fmt::Display for Seed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let numbers: Vec<String> = self.0.iter().map(u64::to_string).collect();
-        write!(f, "{}{}", if self.1 { LASTING } else { "" }, numbers.join("."))
+        write!(f, "{}{}", self.1, numbers.join("."))
     }
 }
 
@@ -57,10 +68,13 @@ impl FromStr for Seed {
     type Err = InvalidSeed;
 
     fn from_str(text: &str) -> Result<Seed, InvalidSeed> {
+        if let Some(number) = text.strip_prefix(YEARS) {
+            return Ok(Seed::new(number.parse().map_err(|_| InvalidSeed)?).years());
+        }
         let lasting = text.strip_prefix(LASTING);
         let numbers: Result<Vec<u64>, _> = lasting.unwrap_or(text).split('.').map(str::parse).collect();
         numbers
-            .map(|numbers| Seed(numbers, lasting.is_some()))
+            .map(|numbers| Seed(numbers, lasting.map_or("", |_| LASTING)))
             .map_err(|_| InvalidSeed)
     }
 }

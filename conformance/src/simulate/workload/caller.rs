@@ -85,7 +85,7 @@ pub struct Caller<'a, C> {
 
 impl<C: Fn() -> Client> Caller<'_, C> {
     async fn run(mut self, until: Instant) {
-        while Instant::now() < until {
+        while Instant::now() < until && !self.history.is_closed() {
             sleep(Duration::from_millis(self.rng.random_range(0..PAUSE_MS_MAX))).await;
             match self.rng.random_range(0..20) {
                 0 => self.exchange_session(),
