@@ -99,9 +99,9 @@ PARTS = (
         "documents",
         "every command of specs/operations.md and specs/redis.md",
         "waiting",
-        ("LOAD_MIB=64 bash .ci/follow specs/operations.md", "bash .ci/follow specs/redis.md"),
+        ("conformance/operators/runbooks", "bash .ci/follow specs/redis.md"),
         needs=("install", "release"),
-        paths=r"specs/(operations|redis)\.md|impl/(src|examples|server/src|redis/src)/",
+        paths=r"specs/(operations|redis)\.md|conformance/operators/runbooks|impl/(src|examples|server/src|redis/src)/",
     ),
     Part(
         "redis",
