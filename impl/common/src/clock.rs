@@ -107,5 +107,9 @@ mod tests {
                 [earliest, latest, error]
             );
         }
+        for (removed, latest) in [(1, 3), (2, 0)] {
+            drop(clock.vote_of(NodeId(removed)));
+            assert_eq!(ahead(clock.now().latest_ms), latest);
+        }
     }
 }

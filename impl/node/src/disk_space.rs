@@ -229,7 +229,17 @@ mod tests {
             id: EntryId::new(own, Index(1)),
             payload: Payload::Barrier,
         };
-        let answered = [append(own, vec![]), Message::Restarted { epoch: Epoch(1) }];
+        let members = katakv_core::Members::new([1, 2, 3].map(katakv_core::NodeId));
+        let dismissal = Message::Dismissed {
+            epoch: Epoch(3),
+            at: EntryId::ZERO,
+            members,
+        };
+        let answered = [
+            dismissal,
+            append(own, vec![]),
+            Message::Restarted { epoch: Epoch(1) },
+        ];
         let written = [
             append(own, vec![entry]),
             append(Epoch(3), vec![]),

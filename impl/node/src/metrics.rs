@@ -256,6 +256,16 @@ mod tests {
     }
 
     #[test]
+    fn a_partition_that_has_left_has_no_series() {
+        let (metrics, both) = (
+            Metrics::default(),
+            [3, 4].map(|held| PartitionStatus::example(Partition(held), Epoch(1))),
+        );
+        let has_it = [2, 1].map(|held| metrics.text(&both[..held]).contains("partition=\"4\""));
+        assert_eq!(has_it, [true, false]);
+    }
+
+    #[test]
     fn a_node_is_sick_only_until_it_is_found_well() {
         let metrics = Metrics::default();
         for (found, sick) in [(Some(Ailment::ALL[0]), 1), (None, 0)] {

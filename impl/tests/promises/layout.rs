@@ -265,18 +265,30 @@ async fn a_node_that_was_away_during_its_removal_hears_of_it_and_stops() {
     let cli = nodes.cli();
     cli.run(&format!("node add {new}"), 0).await;
     Cli::new("").run(&nodes.command("init", NodeId(3)), 0).await;
-    let kept = || std::fs::read(nodes.data(NodeId(3)).join("layout")).unwrap();
-    let (at_first, serve) = (kept(), nodes.command("serve", NodeId(3)));
-    let added = Process::start(&serve);
-    until("a peer has told n3 the layout", async || kept() != at_first).await;
-    drop(added);
+    let serve = nodes.command("serve", NodeId(3));
+    let (client, leave) = (
+        nodes.client(Default::default()),
+        katakv::client::LayoutChange::Leave(NodeId(3)),
+    );
+    let is_marked = async || {
+        client
+            .change_layout(leave.clone())
+            .await
+            .is_ok_and(|layout| layout.is_leaving(NodeId(3)))
+    };
+    until("n3 is marked", is_marked).await;
+    cli.run("status", 0).await.prints("leaving: n3");
+    cli.run("move p3 --from 1 --to 3", 1).await.notes("n3 is leaving");
+    cli.run("balance", 0).await.prints("evenly");
+    cli.run(&format!("node add {new}"), 0).await;
+    assert_eq!(status(&nodes).await["nodes"][3]["leaving"], false);
     cli.run("node remove 3", 0).await.prints("n3 is removed");
     let log = nodes.log("back");
     let _back = Process::start_logging(&serve, std::fs::File::create(&log).unwrap());
     let says_so = async || {
         std::fs::read_to_string(&log)
             .unwrap()
-            .contains("was removed from its cluster, and stops")
+            .contains("was removed from its cluster, and stops. Its data directory can be deleted")
     };
     until("n3 stops", says_so).await;
 

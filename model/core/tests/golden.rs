@@ -89,6 +89,7 @@ scripts! {
     life_witnesses
     move_by_stages
     move_dismissal
+    move_dismissal_by_a_stranger
     move_finished_by_the_newcomer
     move_in_a_snapshot
     move_leader_counts_itself

@@ -191,8 +191,8 @@ async fn probe(node: SocketAddr, serving: BTreeSet<String>) -> anyhow::Result<()
     );
     ensure!(
         found == serving,
-        "its metrics have {:?}",
-        found.difference(&serving)
+        "its metrics and `status` differ in {:?}",
+        &found ^ &serving
     );
     let error = metrics
         .lines()

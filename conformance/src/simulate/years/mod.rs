@@ -45,3 +45,19 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
         time: world.now,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_outlives_its_founders_slow_disks_and_wrong_clocks() {
+        let run = crate::simulate::run::run(&"Y2".parse().unwrap(), &LeftOut::new()).unwrap();
+        assert_eq!(run.violations, [""; 0]);
+        let story = crate::simulate::story::story(&run, &LeftOut::new());
+        for told in ["a sync takes", "a day ahead", "--seed Y2"] {
+            assert!(story.contains(told), "{story}");
+        }
+        assert!(run.refined > 0 && run.reached.contains(&katakv_platform::Mechanism::Dismissed));
+    }
+}

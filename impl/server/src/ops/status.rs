@@ -152,6 +152,14 @@ mod tests {
     use katakv_core::{EntryId, Index};
 
     #[test]
+    fn the_last_id_is_shown_like_any_other() {
+        let (nodes, failures) = (vec![None; katakv_common::placement::IDS_MAX], Vec::new());
+        let mut shown = json(&ClusterStatus { nodes, failures });
+        add_layout(&mut shown, None);
+        assert_eq!(shown["nodes"][254]["node"], "n254");
+    }
+
+    #[test]
     fn each_number_is_under_its_own_name() {
         let mut leader = PartitionStatus::example(Partition(3), Epoch(2));
         leader.last = EntryId::new(Epoch(2), Index(13));

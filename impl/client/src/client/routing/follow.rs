@@ -62,6 +62,17 @@ impl Cluster {
             let layout = cluster
                 .ask_at(&address, UpgradeRequest::Layout { later_than: None })
                 .await?;
+            // A list that has never changed is that of each configuration, and is not merged. The node's one may be more recent.
+            if let Answer::Reply(_, UpgradeReply::Layout(_, other)) = &layout {
+                for (node, address) in other.list().present() {
+                    cluster
+                        .routes
+                        .found
+                        .lock()
+                        .entry(node)
+                        .or_insert_with(|| address.clone());
+                }
+            }
             cluster.take_layout(layout).ok()?;
             let found = cluster.node_at(&address).await.map(|node| (node, address));
             cluster.routes.found.lock().extend(found);

@@ -1,5 +1,5 @@
 //! Where this process reaches each node. It may know several addresses: that of its configuration, that of the cluster's list, and
-//! one of `join` at which the node has answered. It keeps to one until that fails, or somebody else answers there.
+//! one that it has found through `join`. It keeps to one until that fails, or somebody else answers there.
 
 use katakv_common::Address;
 use katakv_common::connection::endpoint::Endpoint;

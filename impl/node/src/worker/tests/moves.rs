@@ -122,3 +122,52 @@ async fn a_partition_is_taken_up_only_when_the_layout_brings_it_and_shown_until_
         assert_eq!(worker.has_left(other), moving.is_none());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn no_move_begins_to_a_node_that_is_sick_or_that_the_log_marks_as_leaving() {
+    for is_sick in [true, false] {
+        let mut single =
+            SingleWorker::leading_with(|config| config.nodes.addresses.extend_from_within(..1)).await;
+        single.worker.allow_moves().unwrap();
+        let peers = [Arc::new(PeerConnection::connected(NEWCOMER, is_sick))]
+            .into_iter()
+            .collect();
+        single.worker.health = Arc::new(Health::new(peers, Arc::default()));
+        let nodes = [NEWCOMER].into_iter().filter(|_| !is_sick).collect();
+        let marks = katakv_core::node_list::Marks { version: 1, nodes };
+        single.input(
+            P,
+            Input::Regroup(katakv_common::placement::notes::keep_marks(&marks)),
+        );
+        single.acknowledge(P, &FOLLOWERS).await;
+        assert_eq!(
+            single.worker.change_layout(P, a_move(P)).unwrap().is_err(),
+            is_sick
+        );
+        assert_eq!(single.worker.driver.node(P).members().moving, None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_replica_that_the_layout_leaves_out_asks_the_members() {
+    let mut single = SingleWorker::leading().await;
+    for (at, third, questions) in [(2, 0, 0), (3, 3, 1)] {
+        let (at, members, note) = (
+            Index(at),
+            katakv_core::Members::new([1, 2, third].map(NodeId)),
+            Default::default(),
+        );
+        single
+            .worker
+            .moves
+            .layout
+            .committed(P, &katakv_core::Group { at, members, note });
+        single.worker.fire(P, Timer::Heartbeat).unwrap();
+        single.iterate([]);
+        let asked = single
+            .sent()
+            .into_iter()
+            .filter(|frame| matches!(frame.message, Message::PreVote { .. }));
+        assert_eq!(asked.count(), questions);
+    }
+}
