@@ -56,7 +56,7 @@ class Log:
         return entry.index_ <= len(self) and self.id_at(entry.index_) == entry
 
     def may_agree_at(self, other: EntryId) -> EntryId:
-        """The highest entry that a log which has `other` may share, up to that index."""
+        """The highest entry whose index and epoch do not exceed those of `other`."""
         index = min(other.index_, len(self))
         while self.id_at(index).epoch > other.epoch:
             index -= 1
@@ -231,8 +231,8 @@ class Replica:
             elif self.role is not Role.LEADER:
                 self.reply(request["id"], "not_leader", leader=self.leader)
             elif self.commit < self.barrier:
-                self.reply(request["id"], "not_leader", leader=None)
-            elif index - self.applied > self.limits["uncommitted_max"]:
+                self.reply(request["id"], "not_serving")
+            elif self.is_busy(index, request["level"]):
                 self.reply(request["id"], "busy")
             else:
                 put = {"key": request["key"], "value": request["value"]}
@@ -243,6 +243,10 @@ class Replica:
             for peer in self.peers:
                 self.replicate(peer)
 
+    def is_busy(self, index: int, level: str) -> bool:
+        limit: int = self.limits["uncommitted_max"]
+        return index - self.applied > limit or (level == "all" and len(self.pending) >= limit)
+
     def disks(self) -> list[int]:
         """How much of the leader's log each of the three disks holds."""
         return [self.durable, *(follower.matched for follower in self.followers.values())]
@@ -252,9 +256,6 @@ class Replica:
         # Entries of older epochs commit only together with one of this epoch.
         if index > self.commit and self.log.id_at(index).epoch == self.epoch:
             self.commit = index
-            if self.limits["push_commit"]:
-                for peer in self.peers:
-                    self.send_append(peer, [])
 
     def acknowledge_writes(self) -> None:
         for write in list(self.pending):
@@ -299,7 +300,7 @@ class Replica:
         self.follow(leader)
         prev = EntryId.parse(append["prev"])
         if not self.log.has(prev):
-            hint = self.log.may_agree_at(prev)
+            hint = self.log.may_agree_at(EntryId(prev.epoch, prev.index_ - 1))
             self.send(leader, "rejected", prev=prev.index_, hint=hint.json())
             return
         # A late append must not remove what has come after it.
@@ -313,15 +314,10 @@ class Replica:
     def on_appended(self, peer: int, matched: int) -> None:
         follower = self.followers[peer]
         follower.silence = 0
-        if matched < follower.matched:
-            return
-        follower.matched = matched
-        if follower.probing:
-            follower.probing = False
-            follower.in_flight = []
+        follower.probing = False
+        follower.matched = max(follower.matched, matched)
         follower.in_flight = [last for last in follower.in_flight if last > matched]
-        follower.next = max(follower.next, matched + 1)
-        self.advance_commit()
+        follower.next = max(follower.next - 1, matched, *follower.in_flight) + 1
         self.replicate(peer)
 
     def on_rejected(self, peer: int, prev: int, hint: EntryId) -> None:
@@ -349,6 +345,8 @@ class Replica:
             return
         for peer, follower in self.followers.items():
             follower.silence += 1
+            if follower.probing:
+                follower.in_flight = []
             self.send_append(peer, [])
             # Perhaps only their disks are slow. The reply to this waits for no disk.
             if patience and silence:
@@ -359,7 +357,7 @@ class Replica:
         if self.role is Role.LEADER:
             self.start_timer("election")
         for write in self.pending:
-            self.reply(write.request, "unknown")
+            self.reply(write.request, "unknown", at=self.log.id_at(write.index).json())
         self.pending = []
         self.role = Role.FOLLOWER
         self.leader = None
