@@ -271,3 +271,48 @@ fn a_line_that_a_stepped_node_cannot_take_gets_an_error() {
         );
     }
 }
+
+#[test]
+fn our_own_replica_passes_every_stage() {
+    let ours = env!("CARGO_BIN_EXE_katakv-conformance");
+    let (code, out, err) = run(&["test", "--shard", "2/10", "--json", "--", ours, "replica"]);
+    assert_eq!(code, 0, "{out}{err}");
+    let found: serde_json::Value = serde_json::from_str(&out).unwrap();
+    for stage in (0..5).map(|position| &found["stages"][position]) {
+        assert!(
+            stage["result"] == "passed" && stage["passed"] == stage["cases"],
+            "{out}"
+        );
+    }
+}
+
+#[test]
+fn a_stage_that_fails_ends_the_test_of_a_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let test = |args: &str| output(program().current_dir(&dir).arg("test").args(args.split(' ')));
+    let read = |file| std::fs::read_to_string(dir.path().join(file)).unwrap();
+    let (code, out, _) = test("--junit junit.xml -- false");
+    assert!(
+        code == 1 && out.starts_with("durable-writes    FAILED. Before step 1"),
+        "{out}"
+    );
+    assert!(
+        out.contains("explore --trace ./failure.trace") && out.ends_with("not run\n"),
+        "{out}"
+    );
+    assert!(read("junit.xml").contains(r#"tests="5" failures="1" errors="0" skipped="4""#));
+
+    let (code, out, _) = test("--json -- ./missing");
+    assert!(code == 1 && out.contains(r#""error": "cannot start"#), "{out}");
+    assert_eq!(test("--stage 1").0, 2);
+
+    let (code, out, _) = test("--stage 1 --shard 1/50 --export vectors");
+    let count = read("vectors/durable-writes.jsonl").lines().count();
+    assert_eq!(
+        (code, out),
+        (
+            0,
+            format!("durable-writes    {count} cases in vectors/durable-writes.jsonl\n")
+        )
+    );
+}

@@ -40,6 +40,7 @@ Examples:
   katakv-conformance report page          the main job, and page/index.html with tables and counterexamples
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
   katakv-conformance replay --traces FILE a counterexample or another trace, on real nodes
+  katakv-conformance test -- COMMAND...   your own implementation of a replica, stage by stage
   katakv-conformance simulate             whole clusters with faults, each from one seed
   katakv-conformance validate DIR         check what `katakv serve --record DIR` has recorded
   katakv-conformance show DIR -o why.html the steps that have led to what is wrong there
@@ -218,6 +219,10 @@ Examples:
         #[arg(long, conflicts_with = "data")]
         on_disk: bool,
     },
+    /// Test your own implementation: any program, as one replica of a partition.
+    Test(super::test::Test),
+    /// Be our own replica for `test`: JSON Lines on stdin and stdout.
+    Replica,
     /// Simulate whole clusters with faults, each decided by one seed.
     ///
     /// Three to five nodes, a router and a dozen clients run in this process, on simulated machines: the real

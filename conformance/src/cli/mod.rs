@@ -7,6 +7,7 @@
 //! | `main_job.rs` | all checks, the verdict, and the report page |
 //! | `model.rs` | the three promises, `check` and `mutants`, which need the model alone |
 //! | `replay.rs` | `generate` and `replay` |
+//! | `test.rs` | `test`: any program as a replica |
 //! | `simulate.rs` | `simulate`: whole clusters, each from one seed |
 //! | `recorded.rs` | `failover`, `lifecycle`, `validate` and `show`, which validate what nodes have recorded |
 //! | `wrong_code.rs` | `matrix` and `mutate`, which need the sources |
@@ -24,6 +25,7 @@ pub mod part;
 mod recorded;
 mod replay;
 mod simulate;
+mod test;
 mod visited_edges;
 #[doc(hidden)]
 pub mod wrong_code;
@@ -40,6 +42,7 @@ use katakv_model_search::check::Verdict;
 use katakv_model_show::junit::{self, Case};
 use katakv_model_show::report::Report;
 use recorded::print_step;
+use std::io::{stdin, stdout};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -133,6 +136,8 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
             };
             (replay::replay(selection, data_dir.path(), report)?, output.json)
         }
+        Command::Test(test) => return test.run(junit),
+        Command::Replica => return katakv_suite::adapter::serve(stdin().lock(), stdout()).map(|()| true),
         Command::Simulate { seeds, json } => (simulate::simulate(&seeds)?, json),
         Command::Validate { dir, scopes, json } => {
             let validated = recorded::validate(&dir, &scopes);

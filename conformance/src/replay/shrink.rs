@@ -46,21 +46,8 @@ pub fn shrink_on(binary: Option<&Path>, trace: &Trace, data_dir: &Path) -> Shrun
 
 /// The trace without the steps that are impossible.
 pub fn possible(trace: &Trace) -> Option<Trace> {
-    let system = trace.system().ok()?;
-    let mut state = system.initial();
-    let (mut steps, mut enabled) = (Vec::new(), Vec::new());
-    for action in &trace.steps {
-        enabled.clear();
-        system.enabled(&state, &mut enabled);
-        if enabled.contains(action)
-            && let Some(transition) = system.perform(&state, action)
-        {
-            state = transition.state;
-            steps.push(action.clone());
-        }
-    }
     Some(Trace {
-        steps,
+        steps: katakv_suite::possible_steps(&trace.system().ok()?, &trace.steps),
         ..trace.clone()
     })
 }

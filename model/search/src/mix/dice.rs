@@ -2,10 +2,10 @@
 
 use katakv_model_lib::world::digest::mix;
 
-pub(super) struct Dice(u64);
+pub struct Dice(u64);
 
 impl Dice {
-    pub(super) fn new<const N: usize>(seed: [u64; N]) -> Dice {
+    pub fn new<const N: usize>(seed: [u64; N]) -> Dice {
         Dice(mix(seed))
     }
 

@@ -10,11 +10,13 @@
 //! | `blind` | how many mutants this search catches |
 
 pub mod blind;
-mod dice;
+#[doc(hidden)]
+pub mod dice;
 mod draw;
 mod features;
 mod finding;
-mod schedule;
+#[doc(hidden)]
+pub mod schedule;
 mod walks;
 
 pub use features::{FEATURES, Features};

@@ -13,7 +13,7 @@ use std::mem::discriminant;
 /// What is held happens only if nothing else can.
 const HELD: f64 = 1e-9;
 
-pub(super) struct Schedule {
+pub struct Schedule {
     dice: Dice,
     /// Decides the weights, and what is held when.
     seed: u64,
@@ -29,7 +29,7 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    pub(super) fn new(mut dice: Dice, state: &State) -> Schedule {
+    pub fn new(mut dice: Dice, state: &State) -> Schedule {
         let nodes = Vec::from_iter(state.all().map(|replica| replica.node()));
         let leaders = nodes.iter().filter(|node| node.leader() == Some(node.id()));
         let leader = leaders
@@ -50,7 +50,7 @@ impl Schedule {
     }
 
     /// A step that changes `state`, if there is one.
-    pub(super) fn step(&mut self, system: &System, state: &State) -> Option<(Action, Transition)> {
+    pub fn step(&mut self, system: &System, state: &State) -> Option<(Action, Transition)> {
         self.steps += 1;
         let mut actions = Vec::new();
         system.enabled(state, &mut actions);

@@ -1,0 +1,147 @@
+//! `test`: any program as a replica, stage by stage.
+
+use katakv_model_lib::process::terminal::{ParallelProgress, note, say};
+use katakv_model_lib::process::text::grouped;
+use katakv_model_search::check::Verdict;
+use katakv_model_search::shard::Shard;
+use katakv_model_show::junit::{self, Case};
+use katakv_suite::{Cases, Failure, Program, Stage};
+use serde_json::{Value, json};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+const HELP: &str = "\
+The program reads one JSON object a line from stdin, and answers each with one on stdout. The suite is its network, its
+clock and its disk. specs/your-node.md describes the lines. The first stage that fails ends the run.
+
+Examples:
+  katakv-conformance test -- python3 conformance/examples/node/node.py
+  katakv-conformance test -- katakv-conformance replica    our own replica
+  katakv-conformance test --stage election -- ./my-node    one stage
+  katakv-conformance test --export vectors                 the cases, for your own test runner
+
+JSON:
+  {holds, stages: [{stage, result, cases, passed, edges, walks, seconds, failure}]}, or {holds, error}
+  result   passed, failed, not run, or exported
+  failure  null, or {summary, node, steps, expected, came, rule, reproducible, stderr, trace, files}";
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = HELP)]
+pub struct Test {
+    /// Only these stages, by name or number [default: all].
+    #[arg(long = "stage", value_name = "STAGE", value_delimiter = ',')]
+    stages: Vec<Stage>,
+    /// Only share K of N of each stage, to divide the cases among machines.
+    #[arg(long, value_name = "K/N")]
+    shard: Option<Shard>,
+    /// How long one answer may take. The first one includes the start of the program.
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
+    timeout: u32,
+    /// Where the picture, the trace and the input of a failure go.
+    #[arg(long, short, value_name = "DIR", default_value = ".")]
+    output: PathBuf,
+    /// Run nothing, and write the cases to DIR as test vectors, a file for each stage.
+    #[arg(long, value_name = "DIR", conflicts_with = "program")]
+    export: Option<PathBuf>,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    /// The program and its arguments.
+    #[arg(last = true, value_name = "COMMAND", required_unless_present = "export")]
+    program: Vec<OsString>,
+}
+
+impl Test {
+    /// Returns whether no stage has failed.
+    pub(super) fn run(&self, junit: Option<&Path>) -> anyhow::Result<bool> {
+        let (mut holds, mut results, mut tests) = (true, Vec::new(), Vec::new());
+        let is_chosen = |stage: &Stage| self.stages.is_empty() || self.stages.contains(stage);
+        for stage in Stage::ALL.into_iter().filter(is_chosen) {
+            let name = stage.name().to_owned();
+            let mut result = json!({"stage": name, "result": "not run", "failure": null});
+            let (verdict, text) = match holds {
+                true => self.stage(stage, &mut result).inspect_err(|error| {
+                    self.print_json(&json!({"holds": false, "error": format!("{error:#}")}));
+                })?,
+                false => (Verdict::NotExhausted, "not run".to_owned()),
+            };
+            if !self.json {
+                say(format_args!("{name:<17} {text}"));
+            }
+            holds &= verdict != Verdict::Fails;
+            results.push(result);
+            tests.push(Case { name, verdict, text });
+        }
+        self.print_json(&json!({"holds": holds, "stages": results}));
+        junit::write(junit, "test", &tests).map_err(anyhow::Error::msg)?;
+        Ok(holds)
+    }
+
+    fn print_json(&self, value: &Value) {
+        if self.json {
+            say(format_args!("{value:#}"));
+        }
+    }
+
+    fn stage(&self, stage: Stage, result: &mut Value) -> anyhow::Result<(Verdict, String)> {
+        let started = Instant::now();
+        let cases = Cases::of(stage).shard(self.shard.unwrap_or(Shard::first(1)))?;
+        let sizes = [
+            ("cases", cases.count()),
+            ("edges", cases.edges),
+            ("walks", cases.walks),
+        ];
+        let [count, edges, walks] = sizes.map(|(name, size)| {
+            result[name] = size.into();
+            format!("{} {name}", grouped(size))
+        });
+        if let Some(dir) = &self.export {
+            result["result"] = "exported".into();
+            return Ok((
+                Verdict::NotExhausted,
+                format!("{count} in {}", cases.export(dir)?.display()),
+            ));
+        }
+        let program = Program {
+            command: self.program.clone(),
+            timeout: Duration::from_secs(self.timeout.into()),
+        };
+        let (progress, mut passed) = (ParallelProgress::new(cases.count(), "cases"), 0);
+        let failure = cases.test(&program, || {
+            passed += 1;
+            progress.show(passed);
+        });
+        progress.clear();
+        let seconds = started.elapsed().as_secs_f64();
+        result["passed"] = passed.into();
+        result["seconds"] = seconds.into();
+        if let Some(failure) = failure? {
+            result["result"] = "failed".into();
+            return Ok((Verdict::Fails, self.tell(&failure, &mut result["failure"])));
+        }
+        result["result"] = "passed".into();
+        let share = self.shard.map_or("", |_| ", a share of those");
+        Ok((
+            Verdict::Holds,
+            format!("passed in {seconds:.1} s: {count}{share} for {edges} and {walks}"),
+        ))
+    }
+
+    /// A failure is told even if its files cannot be written.
+    fn tell(&self, failure: &Failure, json: &mut Value) -> String {
+        *json = failure.json();
+        let mut text = format!("FAILED. {failure}");
+        match failure.save(&self.output) {
+            Ok(files) => {
+                let [page, trace, stdin] = files.map(|file| file.display().to_string());
+                text += &format!(
+                    "\nthe picture       {page}\nin the Explorer   katakv-model explore --trace {trace}\nthe same input    COMMAND < {stdin}\n"
+                );
+                json["files"] = json!([page, trace, stdin]);
+            }
+            Err(error) => note(format_args!("{error:#}; choose another directory with --output")),
+        }
+        text
+    }
+}

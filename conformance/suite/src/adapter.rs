@@ -1,0 +1,123 @@
+//! Our own replica as a node of the suite: `step` and `recover`, which the server runs, behind the lines.
+
+use crate::lines::{self, Answer, Event, Output, json};
+use anyhow::{Context, ensure};
+use katakv_core::{
+    Config, Effect, Input, Limits, MemLog, MemStore, Node, NodeId, Op, Payload, Record, Sound, Timer,
+    recover, step,
+};
+use std::io::{BufRead, Write};
+
+/// Answers each line of `input` until it ends. A line that the suite would never send is an error.
+pub fn serve(input: impl BufRead, mut output: impl Write) -> anyhow::Result<()> {
+    let mut adapter = Adapter::default();
+    for (number, line) in (1u64..).zip(input.lines()) {
+        let answer = adapter.answer(&line?);
+        let answer = answer.with_context(|| format!("line {number} is no input of specs/your-node.md"))?;
+        output.write_all((answer + "\n").as_bytes())?;
+        output.flush()?;
+    }
+    Ok(())
+}
+
+#[derive(Default)]
+struct Adapter(Option<Node<MemLog, MemStore>>);
+
+impl Adapter {
+    fn answer(&mut self, line: &str) -> anyhow::Result<String> {
+        let lines::Input { seq, event } = serde_json::from_str(line)?;
+        let mut answer = Answer {
+            seq,
+            ..Answer::default()
+        };
+        for effect in self.effects(event)? {
+            if let Effect::Persist(record) = &effect {
+                answer.records = Some(vec![serde_json::to_value(record)?]);
+            }
+            match Output::of(&effect) {
+                Some(Output::Message(message)) => answer.messages.get_or_insert_default().push(message),
+                Some(Output::Reply(reply)) => answer.replies.get_or_insert_default().push(reply),
+                Some(Output::Timer { timer }) => answer.timer = Some(timer),
+                None => {}
+            }
+        }
+        Ok(json(&answer))
+    }
+
+    fn effects(&mut self, event: Event) -> anyhow::Result<Vec<Effect>> {
+        let mut effects = Vec::new();
+        let input = match event {
+            Event::Start {
+                id,
+                peers,
+                limits,
+                records,
+            } => {
+                let records: Vec<Record> = serde_json::from_value(records.into())?;
+                ensure!(
+                    records.iter().all(is_of_suite),
+                    "this node has not written these records"
+                );
+                let (log, store) = Default::default();
+                self.0 = Some(recover(
+                    config(id, peers, &limits)?,
+                    records,
+                    log,
+                    store,
+                    &mut effects,
+                )?);
+                return Ok(effects);
+            }
+            Event::Message { from, message } => {
+                let (from, message) = (NodeId(from), message.into());
+                self.node()?.validate(from, &message)?;
+                Input::Receive { from, message }
+            }
+            Event::Timeout { timer } => Input::Timeout(match timer {
+                lines::Timer::Election => Timer::Election,
+                lines::Timer::Heartbeat => Timer::Heartbeat,
+            }),
+            Event::Synced { count } => {
+                let unsynced = self.node()?.records_in_flight();
+                ensure!(count <= unsynced as usize, "only {unsynced} records are unsynced");
+                Input::Synced(count as u32)
+            }
+            Event::Requests { requests } => Input::Requests(requests.into_iter().map(Into::into).collect()),
+        };
+        step(&Sound, self.node()?, input, &mut effects);
+        Ok(effects)
+    }
+
+    fn node(&mut self) -> anyhow::Result<&mut Node<MemLog, MemStore>> {
+        self.0.as_mut().context("the first input must be `start`")
+    }
+}
+
+/// Other records would lead to messages that have no line.
+fn is_of_suite(record: &Record) -> bool {
+    let mut entries = record.tail.iter().flat_map(|tail| tail.entries.iter());
+    record.base.is_none()
+        && record.hard.is_none_or(|hard| hard.membership.is_voter())
+        && entries.all(|entry| matches!(entry.payload, Payload::Barrier | Payload::Op(Op::Put { .. })))
+}
+
+fn config(id: u8, [one, other]: [u8; 2], limits: &lines::Limits) -> anyhow::Result<Config> {
+    ensure!(
+        id != one && id != other && one != other,
+        "the three ids must differ"
+    );
+    ensure!(
+        ![limits.window, limits.append_entries_max, limits.uncommitted_max].contains(&0),
+        "`window`, `append_entries_max` and `uncommitted_max` must be at least 1"
+    );
+    let limits = Limits {
+        window: limits.window,
+        append_entries_max: limits.append_entries_max,
+        uncommitted_max: limits.uncommitted_max,
+        leader_acks_max: limits.leader_acks_max,
+        pre_vote: limits.pre_vote,
+        quorum_heartbeats: limits.quorum_heartbeats,
+        ..Limits::default()
+    };
+    Ok(Config::new(NodeId(id), [id, one, other].map(NodeId), limits))
+}

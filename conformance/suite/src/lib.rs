@@ -1,0 +1,36 @@
+//! Tests any program as one replica of a partition: `katakv-conformance test`, described in `specs/your-node.md`.
+//!
+//! A case is a path of the model, as one replica sees it. The program takes the place of that replica, and the model
+//! plays the other two. Only outputs are compared, so the program's state and records are its own.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `lines` | the JSON Lines between the suite and a node |
+//! | `translate` | the same in the types of the protocol |
+//! | `adapter` | our own replica behind those lines |
+//! | `stage` | the five stages: their scopes, and what they compare |
+//! | `expected` | what a node must and may put out in a step |
+//! | `case`, `cases` | a path as one replica sees it; all such paths of a stage |
+//! | `process` | the program, which may hang, exit or flood |
+//! | `run` | takes a node through a case, and is its disk |
+//! | `rule`, `failure` | the rule that a difference breaks; a failure, shrunk and drawn |
+
+pub mod adapter;
+mod case;
+mod cases;
+mod expected;
+mod failure;
+mod lines;
+mod process;
+mod rule;
+mod run;
+mod stage;
+#[cfg(test)]
+mod tests;
+mod translate;
+
+pub use case::possible_steps;
+pub use cases::Cases;
+pub use failure::Failure;
+pub use process::Program;
+pub use stage::Stage;

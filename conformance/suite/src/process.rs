@@ -1,0 +1,202 @@
+//! The program under test, as a process. Whatever it does, the suite waits for a bounded time and keeps a bounded amount.
+
+use anyhow::Context;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::ioctl_fionbio;
+use rustix::process::{Pid, Signal, kill_process};
+use std::ffi::OsString;
+use std::fs;
+use std::io::{Read, Write};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
+
+/// What a node may print on stdout in one case: 16 MiB.
+const PRINTED_BYTES_MAX: usize = 16 << 20;
+
+/// How much of the end of its stderr is kept.
+const STDERR_BYTES_MAX: usize = 4096;
+
+/// How long a process has to exit by itself.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A node's program.
+pub struct Program {
+    /// Its name and its arguments.
+    pub command: Vec<OsString>,
+    /// How long one answer may take.
+    pub timeout: Duration,
+}
+
+/// Why an input has no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum Broken {
+    #[error(
+        "has not answered within {0:?}. End each answer with a newline and flush stdout, or raise --timeout"
+    )]
+    Hangs(Duration),
+    #[error("has exited without an answer ({0}). It must answer each line until stdin ends")]
+    Exits(ExitStatus),
+    #[error("has closed stdout without an answer")]
+    Closes,
+    #[error("floods stdout, with more than {} MiB in one case", PRINTED_BYTES_MAX >> 20)]
+    Floods,
+    #[error(
+        "has printed a line that is no answer: {0}. Print one answer for each input, as in specs/your-node.md, and log to stderr"
+    )]
+    Garbles(String),
+}
+
+/// Dropping it kills it.
+pub struct Process {
+    child: Child,
+    timeout: Duration,
+    /// Of stdout, what is not returned yet.
+    unread: Vec<u8>,
+    printed_bytes: usize,
+    stderr: Vec<u8>,
+}
+
+impl Program {
+    pub(crate) fn start(&self) -> anyhow::Result<Process> {
+        let (name, arguments) = self.command.split_first().context("the command is empty")?;
+        let mut command = Command::new(name);
+        command
+            .args(arguments)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let cannot = || {
+            format!("cannot start {name:?}; after `--` come the program and its arguments, each as one word")
+        };
+        let process = Process {
+            child: command.spawn().with_context(cannot)?,
+            timeout: self.timeout,
+            unread: Vec::new(),
+            printed_bytes: 0,
+            stderr: Vec::new(),
+        };
+        for pipe in process.pipes(true) {
+            ioctl_fionbio(pipe, true)?;
+        }
+        Ok(process)
+    }
+}
+
+impl Process {
+    pub fn begin_case(&mut self) {
+        self.printed_bytes = 0;
+        self.stderr.clear();
+    }
+
+    /// Writes a line, and reads one.
+    pub fn ask(&mut self, line: &str) -> Result<Vec<u8>, Broken> {
+        let (line, started) = (format!("{line}\n"), Instant::now());
+        let (mut unwritten, mut searched) = (line.as_bytes(), 0);
+        loop {
+            // The pipe may be full, or closed. Then what it prints, and how it ends, say more than the error.
+            if let Some(Ok(count)) = self.child.stdin.as_mut().map(|stdin| stdin.write(unwritten)) {
+                unwritten = &unwritten[count..];
+            }
+            if self.printed_bytes > PRINTED_BYTES_MAX {
+                return Err(Broken::Floods);
+            }
+            if let Some(end) = self.unread[searched..].iter().position(|byte| *byte == b'\n') {
+                let rest = self.unread.split_off(searched + end + 1);
+                return Ok(std::mem::replace(&mut self.unread, rest));
+            }
+            searched = self.unread.len();
+            if self.child.stdout.is_none() {
+                return Err(self.exit_status().map_or(Broken::Closes, Broken::Exits));
+            }
+            let Some(left) = self.timeout.checked_sub(started.elapsed()) else {
+                // A process that it has started may keep the pipe open.
+                let status = self.child.try_wait().ok().flatten();
+                return Err(status.map_or(Broken::Hangs(self.timeout), Broken::Exits));
+            };
+            // After an error, the loop looks again.
+            let _ = poll(
+                &mut self.pipes(!unwritten.is_empty()),
+                Timespec::try_from(left).ok().as_ref(),
+            );
+            self.printed_bytes += read_available(&mut self.child.stdout, &mut self.unread);
+            self.read_stderr();
+        }
+    }
+
+    /// The end of what it has written to stderr in this case.
+    pub fn stderr(&mut self) -> String {
+        self.read_stderr();
+        String::from_utf8_lossy(&self.stderr).into_owned()
+    }
+
+    /// Ends its input, so that it can exit in good order and write its coverage or profile.
+    pub fn finish(mut self) {
+        self.child.stdin = None;
+        self.exit_status();
+    }
+
+    fn pipes(&self, with_stdin: bool) -> Vec<PollFd<'_>> {
+        let Child {
+            stdin,
+            stdout,
+            stderr,
+            ..
+        } = &self.child;
+        let pipes = [
+            stdin
+                .as_ref()
+                .filter(|_| with_stdin)
+                .map(|pipe| PollFd::new(pipe, PollFlags::OUT)),
+            stdout.as_ref().map(|pipe| PollFd::new(pipe, PollFlags::IN)),
+            stderr.as_ref().map(|pipe| PollFd::new(pipe, PollFlags::IN)),
+        ];
+        pipes.into_iter().flatten().collect()
+    }
+
+    fn read_stderr(&mut self) {
+        read_available(&mut self.child.stderr, &mut self.stderr);
+        self.stderr
+            .drain(..self.stderr.len().saturating_sub(STDERR_BYTES_MAX));
+    }
+
+    fn exit_status(&mut self) -> Option<ExitStatus> {
+        (0..EXIT_TIMEOUT.as_millis()).find_map(|_| {
+            self.read_stderr();
+            std::thread::sleep(Duration::from_millis(1));
+            self.child.try_wait().ok()?
+        })
+    }
+}
+
+/// Returns how many bytes it has read. A pipe that has ended is closed.
+fn read_available(pipe: &mut Option<impl Read>, into: &mut Vec<u8>) -> usize {
+    /// What a pipe holds.
+    const BYTES_MAX: u64 = 65_536;
+    let before = into.len();
+    pipe.take_if(|pipe| matches!(pipe.take(BYTES_MAX).read_to_end(into), Ok(0)));
+    into.len() - before
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // The id of a process that was waited for may belong to another one by now.
+        if let Ok(None) = self.child.try_wait() {
+            kill_tree(Pid::from_child(&self.child));
+            let _ = self.child.wait();
+        }
+    }
+}
+
+/// The command may be a script that starts the node. A process group of their own would hide both from Ctrl-C.
+fn kill_tree(pid: Pid) {
+    let threads = fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero()));
+    let threads = threads.into_iter().flatten().flatten();
+    let children: String = threads
+        .flat_map(|thread| fs::read_to_string(thread.path().join("children")))
+        .collect();
+    let _ = kill_process(pid, Signal::KILL);
+    let children = children.split_whitespace();
+    children
+        .filter_map(|child| Pid::from_raw(child.parse().ok()?))
+        .for_each(kill_tree);
+}

@@ -1,0 +1,186 @@
+//! Takes a node through a case, and is its disk.
+
+use crate::case::{Case, Context, Step};
+use crate::expected::Difference;
+use crate::lines::{Answer, Event, Input, Output, json};
+use crate::process::{Broken, Process};
+use serde::de::IgnoredAny;
+
+/// A node may answer each sync with further records. After so many, they wait for a later step.
+const SYNCS_MAX: usize = 3;
+
+/// Where and why a case has failed.
+pub struct Stop {
+    pub context: Context,
+    pub cause: Cause,
+    pub exchanges: Vec<Exchange>,
+    pub stderr: String,
+}
+
+pub enum Cause {
+    Differs(Difference),
+    Broken(Broken),
+}
+
+/// A line to the node, and its line back.
+pub struct Exchange {
+    pub input: String,
+    pub answer: Option<String>,
+    /// It is a question that was answered correctly, and explains nothing.
+    pub is_aside: bool,
+}
+
+pub fn run(process: &mut Process, case: &Case) -> Result<(), Box<Stop>> {
+    process.begin_case();
+    let mut run = Run {
+        process,
+        records: Vec::new(),
+        synced: 0,
+        exchanges: Vec::new(),
+    };
+    for (position, step) in case.steps.iter().enumerate() {
+        let first = run.exchanges.len();
+        let cause = match run.step(position, step) {
+            Ok(mut came) => {
+                came.retain(|output| case.compared.contains(&output.kind()));
+                let expected = step.expected.as_ref();
+                expected
+                    .and_then(|expected| expected.compare(&came))
+                    .map(Cause::Differs)
+            }
+            Err(broken) => Some(Cause::Broken(broken)),
+        };
+        if let Some(cause) = cause {
+            return Err(Box::new(Stop {
+                context: step.context.clone(),
+                cause,
+                stderr: run.process.stderr(),
+                exchanges: run.exchanges,
+            }));
+        }
+        for exchange in &mut run.exchanges[first..] {
+            exchange.is_aside = !step.context.questions.is_empty();
+        }
+    }
+    Ok(())
+}
+
+struct Run<'a> {
+    process: &'a mut Process,
+    /// Each with the position of its step, and as the node has spelled it.
+    records: Vec<(usize, String)>,
+    /// How many of them are on the disk.
+    synced: usize,
+    exchanges: Vec<Exchange>,
+}
+
+impl Run<'_> {
+    fn step(&mut self, position: usize, step: &Step) -> Result<Vec<Output>, Broken> {
+        let durable = self
+            .records
+            .partition_point(|(written, _)| *written < step.durable);
+        if let Event::Start { .. } = step.input {
+            self.records.truncate(durable);
+            self.synced = durable;
+        }
+        let mut outputs = match &step.input {
+            Event::Synced { .. } => self.sync(position, durable)?,
+            event => self.ask(position, event.clone())?,
+        };
+        if step.settle {
+            for _ in 0..SYNCS_MAX {
+                outputs.extend(self.sync(position, self.records.len())?);
+            }
+        }
+        Ok(outputs)
+    }
+
+    fn sync(&mut self, position: usize, to: usize) -> Result<Vec<Output>, Broken> {
+        match to - std::mem::replace(&mut self.synced, to) {
+            0 => Ok(Vec::new()),
+            count => self.ask(position, Event::Synced { count }),
+        }
+    }
+
+    fn ask(&mut self, position: usize, event: Event) -> Result<Vec<Output>, Broken> {
+        let seq = self.exchanges.len();
+        let mut input = json(&Input { seq, event });
+        if let Some(start) = input.strip_suffix(r#""records":[]}"#) {
+            let records = Vec::from_iter(self.records.iter().map(|(_, record)| record.as_str()));
+            input = format!(r#"{start}"records":[{}]}}"#, records.join(","));
+        }
+        let line = self.process.ask(&input);
+        let answer = line
+            .as_ref()
+            .ok()
+            .map(|line| String::from_utf8_lossy(line).trim().to_owned());
+        self.exchanges.push(Exchange {
+            input,
+            answer,
+            is_aside: false,
+        });
+        let (answer, records) = parse(&line?, seq).map_err(Broken::Garbles)?;
+        self.records
+            .extend(records.into_iter().map(|record| (position, record)));
+        Ok(answer.outputs().collect())
+    }
+}
+
+/// The answer, and the text of its records. Parsed and printed again, they would lose the order of keys and long numbers.
+fn parse(line: &[u8], seq: usize) -> Result<(Answer, Vec<String>), String> {
+    let line = str::from_utf8(line).map_err(|_| "it is not UTF-8")?.trim();
+    if !line.starts_with('{') {
+        return Err("it is no JSON object".into());
+    }
+    let answer: Answer = serde_json::from_str(line).map_err(|error| error.to_string())?;
+    if answer.seq != seq {
+        return Err(format!(
+            "its `seq` is {}, and that of the input is {seq}",
+            answer.seq
+        ));
+    }
+    let mut records = Vec::new();
+    if answer.records.iter().flatten().next().is_some() {
+        for pair in parts(line).chunks_exact(2) {
+            if serde_json::from_str::<String>(pair[0]).is_ok_and(|key| key == "records") {
+                records.extend(parts(pair[1]).into_iter().map(str::to_owned));
+            }
+        }
+    }
+    Ok((answer, records))
+}
+
+/// The elements of a valid JSON array, or the keys and values of an object.
+fn parts(text: &str) -> Vec<&str> {
+    let mut rest = &text[1..];
+    Vec::from_iter(std::iter::from_fn(|| {
+        let next = rest.trim_start_matches([',', ':', ' ', '\t', '\r']);
+        let mut values = serde_json::Deserializer::from_str(next).into_iter::<IgnoredAny>();
+        values.next()?.ok()?;
+        let part;
+        (part, rest) = next.split_at(values.byte_offset());
+        Some(part)
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_keep_their_text() {
+        let records = [
+            r#"{"z": 1, "a": [":,]"]}"#,
+            "340282366920938463463374607431768211455",
+            "1.10",
+            "null",
+            r#""é\"""#,
+        ];
+        let line = format!(
+            "{{\"x\":\"records\", \"records\" :\t[ {} ],\"seq\":3,\"y\":[1]}}\r\n",
+            records.join(" , ")
+        );
+        assert_eq!(parse(line.as_bytes(), 3).unwrap().1, records);
+        assert!(parse(br#"{"seq":3,"records":null}"#, 3).unwrap().1.is_empty());
+    }
+}

@@ -1,0 +1,70 @@
+//! What the specification says of the suite, and what the suite quotes from it.
+
+use super::*;
+use crate::case::Case;
+use crate::lines::{Answer, Input};
+use crate::rule;
+use katakv_model_lib::process::text::grouped;
+use katakv_model_lib::world::digest::digest;
+
+/// A line to a node is an `Input`, a line from it an `Answer`, and a test vector a `Case`. See your-node.md.
+#[derive(schemars::JsonSchema)]
+#[schemars(untagged)]
+#[expect(dead_code, reason = "it is only the root of the schema")]
+enum Line {
+    Input(Input),
+    Answer(Answer),
+    Case(Case),
+}
+
+#[test]
+fn the_schema_is_that_of_the_types() {
+    let file = "specs/your-node.schema.json";
+    let schema = serde_json::to_string_pretty(&schemars::schema_for!(Line)).unwrap() + "\n";
+    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        std::fs::write(path(file), &schema).unwrap();
+    }
+    assert!(read(file) == schema, "run this test with UPDATE_GOLDENFILES=1");
+}
+
+#[test]
+fn each_rule_is_quoted_from_its_section() {
+    for rule in rule::ALL {
+        let (file, anchor) = rule.section.split_once('#').unwrap();
+        let is_it = |section: &&str| {
+            section
+                .lines()
+                .next()
+                .unwrap()
+                .to_lowercase()
+                .replace('.', "")
+                .replace(' ', "-")
+                == anchor
+        };
+        let page = read(file).replace('*', "");
+        let words = page.split("\n## ").find(is_it).unwrap().split_whitespace();
+        assert!(Vec::from_iter(words).join(" ").contains(rule.text), "{rule:?}");
+    }
+}
+
+#[test]
+fn the_page_has_the_sizes_of_the_stages() {
+    let page = read("specs/your-node.md").replace('\n', " ");
+    let sum =
+        |size: fn(&Cases) -> usize| grouped(Stage::ALL.map(cases).map(size).iter().sum()).replace(' ', ",");
+    let sizes = format!(
+        "{} edges and {} walks make {} cases",
+        sum(|cases| cases.edges),
+        sum(|cases| cases.walks),
+        sum(Cases::count)
+    );
+    assert!(page.contains(&sizes), "{sizes}");
+}
+
+/// Other projects pass these cases, so they must not change by accident. To see how they have, compare two exports.
+#[test]
+fn the_vectors_stay_the_same() {
+    let dir = tempfile::tempdir().unwrap();
+    let files = Stage::ALL.map(|stage| std::fs::read(sample(stage).export(dir.path()).unwrap()).unwrap());
+    assert_eq!(digest(&files), 6062932664399922038);
+}

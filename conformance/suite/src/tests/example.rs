@@ -1,0 +1,139 @@
+//! `node.py`, its mistakes and its harmless variations.
+
+use super::*;
+use katakv_model_lib::Trace;
+use std::collections::BTreeMap;
+
+#[derive(serde::Deserialize)]
+struct Variant {
+    fails: Option<String>,
+    steps: Option<u64>,
+    rule: Option<String>,
+    edits: Vec<[String; 2]>,
+}
+
+fn variants(are_mistakes: bool) -> BTreeMap<String, Variant> {
+    let mut all: BTreeMap<String, Variant> =
+        toml::from_str(&read("conformance/examples/node/variants.toml")).unwrap();
+    all.retain(|_, variant| variant.fails.is_some() == are_mistakes);
+    assert_eq!(all.len(), if are_mistakes { 10 } else { 3 });
+    all
+}
+
+#[test]
+fn the_example_and_its_harmless_variations_pass() {
+    let variations = variants(false)
+        .into_iter()
+        .map(|(name, variant)| (name, variant.edits));
+    for (name, edits) in [("node.py".to_owned(), Vec::new())].into_iter().chain(variations) {
+        for stage in Stage::ALL {
+            assert_passes(&name, stage, &example(&edits));
+        }
+    }
+}
+
+#[test]
+fn a_node_may_write_a_record_in_every_answer() {
+    let program = example(&[[
+        "        self.apply()\n",
+        "        self.apply()\n        self.persist([])\n",
+    ]]);
+    assert_passes("it", Stage::Replication, &program);
+}
+
+#[test]
+fn each_mistake_fails_its_stage_and_no_earlier_one() {
+    for (name, variant) in variants(true) {
+        let program = example(&variant.edits);
+        let position = Stage::ALL
+            .iter()
+            .position(|stage| Some(stage.name()) == variant.fails.as_deref())
+            .unwrap();
+        for stage in &Stage::ALL[..position] {
+            assert_passes(&name, *stage, &program);
+        }
+        let failure = failure(Stage::ALL[position], &program);
+        let json = failure.json();
+        assert_eq!(json["steps"].as_u64(), variant.steps, "{name}: {failure}");
+        assert!(
+            json["rule"]["text"]
+                .as_str()
+                .unwrap()
+                .starts_with(&variant.rule.unwrap()),
+            "{name}: {failure}"
+        );
+    }
+}
+
+#[test]
+fn a_failure_is_told_drawn_and_saved() {
+    let program = example(&[[
+        "leader=self.leader)",
+        "leader=self.leader if self.log.last() < (1, 2) else 7)",
+    ]]);
+    let failure = failure(Stage::DurableWrites, &program);
+    let text = failure.to_string();
+    assert!(
+        text.starts_with("After step 2, asked to write, your node (n"),
+        "{text}"
+    );
+    assert!(
+        text.contains("\"leader\":null}\n  came      {\"type\":\"not_leader\""),
+        "{text}"
+    );
+    assert!(
+        text.contains("1. a client writes") && text.contains("> {\"seq\":8,"),
+        "{text}"
+    );
+    assert!(
+        !text.contains("stderr") && !text.contains("A new process"),
+        "{text}"
+    );
+    assert_eq!(failure.json()["came"][0]["leader"], 7);
+
+    let dir = tempfile::tempdir().unwrap();
+    let files = failure.save(&dir.path().join("new")).unwrap();
+    assert_eq!(Trace::read(&files[1]).unwrap()[0].steps.len(), 2);
+    let [page, _, stdin] = files.map(|file| std::fs::read_to_string(file).unwrap());
+    assert!(page.contains("<svg") && page.contains("specs/protocol.md#1-") && page.contains(r#"leader\":7"#));
+    assert!(stdin.starts_with("{\"seq\":0,") && stdin.lines().last().unwrap().contains("refused"));
+}
+
+#[test]
+fn an_exception_is_shrunk_and_shown() {
+    let program = example(&[[
+        "        follower.probing = True\n",
+        "        raise KeyError('rejected')\n",
+    ]]);
+    let failure = sample(Stage::Replication).test(&program, || {}).unwrap().unwrap();
+    let text = failure.to_string();
+    assert!(text.starts_with("In step 4, your node (n0) has exited"), "{text}");
+    assert!(
+        text.contains("stderr:\n  Traceback") && text.contains("KeyError: 'rejected'"),
+        "{text}"
+    );
+}
+
+#[test]
+fn state_that_outlives_a_case_is_named() {
+    let program = example(&[
+        [
+            "for line in sys.stdin:",
+            "for number, line in enumerate(sys.stdin):",
+        ],
+        [
+            "Replica(event)\n",
+            "Replica(event)\n            print(number, file=sys.stderr)\n            replica.epoch += number // 200 * 9\n",
+        ],
+    ]);
+    let failure = failure(Stage::DurableWrites, &program);
+    assert!(
+        failure.to_string().contains("keeps something across `start`"),
+        "{failure}"
+    );
+    assert_eq!(failure.json()["reproducible"], false);
+    assert!(
+        !failure.json()["stderr"].as_str().unwrap().starts_with("0\n"),
+        "that is of another case"
+    );
+}
