@@ -21,7 +21,7 @@ fn outputs(names: &str) -> Vec<Output> {
             "append" => append(&[&id], 0),
             "heartbeat" => append(&[], 0),
             "ahead" => append(&[], 1),
-            "busy" | "unknown" | "not_serving" => json!({"type": name, "id": 1, "at": id}),
+            "busy" | "unknown" | "not_serving" | "not_caught_up" => json!({"type": name, "id": 1, "at": id}),
             _ => {
                 json!({"to": 1, "message": {"type": name, "epoch": 1, "matched": 1, "prev": 1, "hint": id, "last": id}})
             }
@@ -77,6 +77,7 @@ fn a_difference_has_its_rule() {
         (Failover, "busy", "append", "`Busy`"),
         (Failover, "unknown", "", "deposed"),
         (Failover, "not_serving", "", "barrier"),
+        (Failover, "not_caught_up", "", "applied log"),
     ] {
         let rule = Rule::of(stage, &Context::default(), &difference(missing, unexpected));
         assert!(rule.text.contains(words), "{missing} / {unexpected}: {rule:?}");
