@@ -30,6 +30,7 @@ pub fn mix(is_long: bool, data_dir: &Path, report: &mut Report) -> anyhow::Resul
         shard: Shard::first(1),
         threads: threads(),
         mutant: None,
+        own: &katakv_model_search::own::NONE,
     };
     let mut progress = Progress::new();
     let mut mixed = plan.run(&mut |line| progress.show(|| line))?;

@@ -171,6 +171,8 @@ pub mod search {
         };
     }
 
+    #[doc(hidden)]
+    pub mod expression;
     pub mod question;
 
     /// Recoverability.

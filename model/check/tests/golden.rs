@@ -8,6 +8,7 @@ use katakv_model::properties::witnesses;
 use katakv_model::search::shortest;
 use katakv_model::show::golden;
 use katakv_model::{System, Trace, mutants, properties};
+use katakv_model_search::liveness::{BuiltIn, Cycle};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -54,9 +55,14 @@ fn every_mutants_trace_ends_with_the_first_violation() {
                 .any(|property| !property.holds(&system, state))
         };
         let (last, before) = states.split_last().expect("there is the initial state");
+        let is_about_liveness = BuiltIn::catching(mutant).is_some();
+        assert!(
+            !is_about_liveness
+                || Cycle::of_trace(&trace).is_some_and(|cycle| text.contains(&cycle.to_string()))
+        );
         assert_eq!(
             is_violated(last),
-            mutant.killed_by != Killer::Stuck,
+            mutant.killed_by != Killer::Stuck && !is_about_liveness,
             "{}",
             mutant.name
         );

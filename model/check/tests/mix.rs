@@ -19,6 +19,7 @@ const WALKS: Plan = Plan {
     shard: Shard::first(100),
     threads: 2,
     mutant: None,
+    own: &katakv_model_search::own::NONE,
 };
 
 fn run(plan: Plan) -> Mixed {

@@ -38,7 +38,9 @@ impl Model for System {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        vec![self.initial()]
+        let mut initial = self.initial();
+        self.judge(&mut initial, None);
+        vec![initial]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
@@ -55,7 +57,8 @@ impl Model for System {
             .watchers
             .iter()
             .find_map(|watcher| watcher.computed(state, &action));
-        let transition = computed.or_else(|| self.perform(state, &action))?;
+        let mut transition = computed.or_else(|| self.perform(state, &action))?;
+        self.judge(&mut transition.state, Some(&action)).then_some(())?;
         let step = Step {
             before: state,
             action: &action,

@@ -7,12 +7,14 @@ pub use crate::scope_report::{ScopeReport, Verdict};
 pub use katakv_model_lib::model::SystemModel;
 
 use crate::coverage::Coverage;
+use crate::own::{self, Own, Spent};
 use crate::progress::POLL;
 use crate::random_walks::{self};
 use crate::recoverability::{self, Drains, Recoverability};
 use crate::shortest;
 use katakv_core::Sound;
 use katakv_model_lib::actors::Actors;
+use katakv_model_lib::mutants::Mutant;
 use katakv_model_lib::process::{interrupt, memory};
 use katakv_model_lib::properties::{self, subjects, witnesses};
 use katakv_model_lib::{DynRules, Scope, ScopeSet, System, Trace};
@@ -20,13 +22,35 @@ use stateright::Checker;
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Checks a scope under the sound rules. After Ctrl-C, the report has what was found until then.
-pub fn run(mut scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
+pub fn run(scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
+    run_watched(scope, None, &own::NONE, None, options, progress)
+}
+
+/// The same, perhaps under a mutant's rules, and with a user's own properties.
+pub(crate) fn run_watched(
+    mut scope: Scope,
+    mutant: Option<&Mutant>,
+    own: &Own,
+    spent: Option<&Spent>,
+    options: SearchOptions,
+    progress: impl FnMut(Stage) + Send,
+) -> ScopeReport {
     scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
+    let search = |system, rules| {
+        let mut system = own.watch(system, Some(Duration::from_secs(scope.stop.seconds_max)));
+        system
+            .watchers
+            .extend(spent.map(|spent| Box::new(spent.clone()) as _));
+        search_and_explain(system, rules, &own.constraints(), options, progress)
+    };
+    if let Some(mutant) = mutant {
+        return search(System::new(scope, mutant.rules), mutant.rules);
+    }
     if !options.coverage {
-        return run_system(System::new(scope, &Sound).with_refinement(), options, progress);
+        return search(System::new(scope, &Sound).with_refinement(), &Sound);
     }
     // Rules are `'static`, and these take a few hundred bytes.
     let coverage: &'static Coverage = Box::leak(Box::default());
@@ -35,7 +59,7 @@ pub fn run(mut scope: Scope, options: SearchOptions, progress: impl FnMut(Stage)
         .with_refinement();
     system.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut report = search_and_explain(system, &Sound, options, progress);
+    let mut report = search(system, &Sound);
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
     report
 }
@@ -43,13 +67,14 @@ pub fn run(mut scope: Scope, options: SearchOptions, progress: impl FnMut(Stage)
 /// The same under any rules.
 pub fn run_system(system: System, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
     let rules = system.rules;
-    search_and_explain(system, rules, options, progress)
+    search_and_explain(system, rules, &own::NONE, options, progress)
 }
 
-/// Searches `system`. Shortest counterexamples and stuck states are then looked for under `rules`.
+/// Searches `system`. Shortest counterexamples and stuck states are then looked for under `rules` and `constraints`.
 fn search_and_explain(
     mut system: System,
     rules: &'static DynRules,
+    constraints: &Own,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
 ) -> ScopeReport {
@@ -57,7 +82,7 @@ fn search_and_explain(
     if scope.set == ScopeSet::Deep && !options.actors {
         return walk(&system, options, |so_far| progress(Stage::Search(so_far)));
     }
-    let mut afterwards = System::new(scope, rules);
+    let mut afterwards = constraints.watch(System::new(scope, rules), None);
     afterwards.checks_refinement = system.checks_refinement;
     let drains = (scope.recoverability && !options.actors).then(Drains::default);
     if let Some(drains) = &drains {
@@ -160,7 +185,7 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
         left,
         depth: checker.max_depth(),
         memory_mib: memory_mib.max(report.memory_mib),
-        exhausted: report.violated.is_empty() && left == 0,
+        exhausted: violation.is_none() && left == 0 && !system.observed.has_gaps.load(Ordering::Relaxed),
         counterexample: violation.map(|path| Trace::new(system.scope.name, None, path.into_actions())),
         ..report
     }

@@ -8,6 +8,7 @@ use katakv_model_lib::{Action, State, System};
 use std::collections::HashSet;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 /// What a search has found.
@@ -32,6 +33,12 @@ pub fn witness(system: &System, witness: &Witness, progress: impl FnMut(&Progres
     answer
 }
 
+/// Looks for a state that a user's [own](crate::own) conditions flag.
+pub fn flagged(system: &System, progress: impl FnMut(&Progress)) -> Answer {
+    let Ok(answer) = first(system, |_| Ok::<_, Infallible>(false), progress);
+    answer
+}
+
 /// Looks for a state. Of those that have the same [facts](katakv_model_lib::trace::facts), `is_it` sees only one.
 pub fn by_facts<E>(
     system: &System,
@@ -48,7 +55,7 @@ pub fn by_facts<E>(
     first(system, is_it, progress)
 }
 
-/// Searches breadth-first, until `is_it` says yes or fails, or a limit of the scope is reached.
+/// Searches breadth-first, until `is_it` says yes or fails, a state is flagged, or a limit of the scope is reached.
 fn first<E>(
     system: &System,
     mut is_it: impl FnMut(&Visit<'_>) -> Result<bool, E>,
@@ -56,26 +63,37 @@ fn first<E>(
 ) -> Result<Answer, E> {
     let scope = &system.scope;
     let (started, mut polled) = (Instant::now(), Instant::now());
-    let (mut states, mut unique, mut answer) = (0, 0, None);
+    let (mut states, mut unique, mut depth, mut answer) = (0, 0, 0, None);
+    let so_far = |unique, states, queue, depth| Progress {
+        unique,
+        states,
+        queue,
+        depth,
+        seconds: started.elapsed().as_secs_f64(),
+        seconds_max: scope.stop.seconds_max,
+        memory_mib: memory::resident_mib(),
+    };
+    let has_gaps = || system.observed.has_gaps.load(Ordering::Relaxed);
     shortest::breadth_first(system, |met| {
+        if has_gaps() {
+            return ControlFlow::Break(());
+        }
         states += 1;
         unique += usize::from(met.is_new);
         answer = is_it(&met)
-            .map(|is_it| is_it.then(|| Answer::Found(met.path())))
+            .map(|is_it| (is_it || met.state.is_flagged()).then(|| Answer::Found(met.path())))
             .transpose();
         if answer.is_none()
             && (unique > scope.stop.states_max || states % 64 == 0 && polled.elapsed() >= POLL)
         {
             polled = Instant::now();
-            let so_far = Progress {
+            let so_far = so_far(
                 unique,
                 states,
-                queue: met.step.as_ref().map(|(from, _)| unique - from),
-                depth: met.path().len(),
-                seconds: started.elapsed().as_secs_f64(),
-                seconds_max: scope.stop.seconds_max,
-                memory_mib: memory::resident_mib(),
-            };
+                met.step.as_ref().map(|(from, _)| unique - from),
+                met.path().len(),
+            );
+            depth = so_far.depth;
             progress(&so_far);
             answer = so_far
                 .exceeds(&scope.stop)
@@ -86,5 +104,8 @@ fn first<E>(
             None => ControlFlow::Continue(()),
         }
     });
-    answer.unwrap_or(Ok(Answer::Unreachable(unique)))
+    answer.unwrap_or(Ok(match has_gaps() {
+        true => Answer::NotExhausted(so_far(unique, states, None, depth)),
+        false => Answer::Unreachable(unique),
+    }))
 }

@@ -12,20 +12,26 @@
 //! | `random_walks` | random walks that a seed reproduces |
 //! | `mix`, `shrink` | features together, in scopes that it draws; shortens a path |
 //! | `recoverability` | from which states the replicas can recover |
+//! | `liveness` | what happens in every fair run |
+//! | `own`, `check_own` | a user's own properties and constraints; a check with them |
+//! | `watchdog` | limits for work that cannot be asked to stop |
 //! | `mutant_search`, `matrix` | which property catches which mutant |
 //! | `coverage`, `unseen` | what a search covers of the protocol and its faults, and what no search does |
 
 pub mod check;
+pub mod check_own;
 pub mod coverage;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod edge_class;
 pub mod find;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod graph;
+pub mod liveness;
 pub mod matrix;
 pub mod mix;
 pub mod mutant_search;
 mod options;
+pub mod own;
 mod progress;
 pub mod random_walks;
 pub mod recoverability;
@@ -35,5 +41,6 @@ pub mod shortest;
 pub mod shrink;
 pub mod unseen;
 pub mod verdicts;
+pub mod watchdog;
 
 pub use random_walks::Walks;

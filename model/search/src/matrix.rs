@@ -3,6 +3,7 @@
 //! A property that no mutant needs is decoration. So each property must be the only one that catches some
 //! mutant, or there is a reason why another one always catches the same mutants.
 
+use crate::liveness::BuiltIn;
 use crate::mutant_search::MutantResult;
 use crate::recoverability;
 use katakv_model_lib::mutants::{self, Killer};
@@ -198,6 +199,10 @@ impl Matrix<'_> {
         let note = match result.mutant.killed_by {
             _ if result.killed_by.is_empty() => "  SURVIVED".into(),
             killer if !result.as_expected() => format!("  NOT AS EXPECTED: {}", killer.name()),
+            killer if BuiltIn::catching(result.mutant).is_some() => match &result.also[..] {
+                [] => format!("  only by liveness: {}", killer.name()),
+                others => format!("  by liveness, and by: {}", others.join("; ")),
+            },
             Killer::Stuck if result.also.is_empty() => "  stuck".into(),
             Killer::Stuck => format!("  stuck, also caught by: {}", result.also.join("; ")),
             Killer::Witness(name) => format!("  never seen: {name}"),

@@ -1,5 +1,6 @@
 //! Searches for mutants. The property, or the missing witness, that a mutant names must catch it.
 
+use crate::liveness::BuiltIn;
 use crate::{check, recoverability, shortest};
 use katakv_model_lib::mutants::{Killer, Mutant};
 use katakv_model_lib::process::interrupt;
@@ -73,6 +74,7 @@ pub fn run(mutant: &'static Mutant) -> MutantResult {
         seconds: 0.0,
     };
     match mutant.killed_by {
+        _ if let Some(property) = BuiltIn::catching(mutant) => by_liveness(&mut result, property),
         Killer::Properties(names) => by_properties(&mut result, names),
         Killer::Witness(_) => by_witness(&mut result),
         Killer::Stuck => by_recoverability(&mut result),
@@ -131,6 +133,22 @@ fn by_properties(result: &mut MutantResult, names: &[&str]) {
         result.also = properties::names(all.get() & !nearest);
         result.trace = Some(Trace::new(system.scope.name, Some(result.mutant.name), steps));
     }
+}
+
+fn by_liveness(result: &mut MutantResult, property: &'static BuiltIn) {
+    let mut system = system(result.mutant);
+    let outcome = property.check(system.scope, Some(result.mutant), |_| {});
+    result
+        .killed_by
+        .extend(outcome.trace.as_ref().map(|_| property.name));
+    (result.trace, result.unique) = (outcome.trace, outcome.unique);
+    system.scope.recoverability = true;
+    let report = check::run_system(system, check::SearchOptions::with_threads(1), |_| {});
+    let stuck = report
+        .recovery
+        .and_then(|recovery| recovery.nearest)
+        .map(|_| recoverability::NAME);
+    result.also = report.violated.into_iter().chain(stuck).collect();
 }
 
 fn by_witness(result: &mut MutantResult) {

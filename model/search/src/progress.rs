@@ -1,13 +1,33 @@
 //! How far a search is.
 
 use katakv_model_lib::Stop;
-use katakv_model_lib::process::interrupt;
 use katakv_model_lib::process::text::grouped;
+use katakv_model_lib::process::{interrupt, memory};
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The time between two progress reports.
 pub(super) const POLL: Duration = Duration::from_millis(20);
+
+/// At how much memory a search ends. In a container it leaves a third, since its tables grow by doubling.
+pub(crate) fn memory_mib_max(stop: &Stop) -> u64 {
+    share(memory::container_mib(), 2, 3).min(stop.memory_mib_max)
+}
+
+/// So many `parts` of `all` of an amount, if that is known.
+pub(crate) fn share(mib: Option<u64>, parts: u64, all: u64) -> u64 {
+    mib.map_or(u64::MAX, |mib| mib / all * parts)
+}
+
+pub(crate) static HAS_LACKED_MEMORY: AtomicBool = AtomicBool::new(false);
+
+/// Whether a search has to end at so much memory.
+pub(crate) fn is_out_of_memory(mib: u64, stop: &Stop) -> bool {
+    let is_out = mib > memory_mib_max(stop);
+    HAS_LACKED_MEMORY.fetch_or(is_out, Ordering::Relaxed);
+    is_out
+}
 
 /// How far a search is.
 pub struct Progress {
@@ -32,7 +52,7 @@ impl Progress {
     pub(crate) fn exceeds(&self, stop: &Stop) -> bool {
         self.unique > stop.states_max
             || self.seconds > stop.seconds_max as f64
-            || self.memory_mib > stop.memory_mib_max
+            || is_out_of_memory(self.memory_mib, stop)
             || interrupt::requested()
     }
 }

@@ -68,7 +68,7 @@ impl RandomPath {
             let count = self.actions.len() as u64;
             self.random = mix([self.random, count]);
             let action = self.actions.swap_remove((self.random % count) as usize);
-            if let Some(transition) = system.perform(state, &action) {
+            if let Some(transition) = system.follow(state, &action) {
                 return Some((action, transition));
             }
         }
@@ -172,6 +172,9 @@ impl<P: FnMut(Progress)> Search<'_, P> {
         let mut random_path = RandomPath::new(self.seed, number);
         let mut state = self.system.initial();
         let (mut path, mut unique) = (Vec::new(), 0);
+        if self.system.judge(&mut state, None) && state.is_flagged() {
+            return (path, unique, true);
+        }
         while path.len() < STEPS_MAX
             && let Some((action, transition)) = random_path.step(self.system, &state)
         {
@@ -186,7 +189,7 @@ impl<P: FnMut(Progress)> Search<'_, P> {
             let shard = &self.seen[(state.digest() % SHARDS as u64) as usize];
             let is_new = shard.lock().expect(NO_PANIC).insert(state.digest());
             unique += usize::from(is_new);
-            if is_new && properties::observe(self.system, &state) != 0 {
+            if (is_new || state.is_flagged()) && properties::observe(self.system, &state) != 0 {
                 return (path, unique, true);
             }
         }

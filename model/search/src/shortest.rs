@@ -4,6 +4,8 @@
 //! Stateright's breadth-first search may overwrite a discovery while it finishes a block, so its
 //! counterexample need not be the shortest. A counterexample that people read should be.
 
+use crate::progress::is_out_of_memory;
+use katakv_model_lib::process::memory;
 use katakv_model_lib::properties::witnesses::{Seen, Witness};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::world::digest::Digest;
@@ -12,6 +14,7 @@ use std::cell::Cell;
 use std::collections::{HashMap, VecDeque};
 use std::hash::BuildHasherDefault;
 use std::ops::ControlFlow;
+use std::sync::atomic::Ordering;
 
 /// How many unique states a search for a mutant visits before it gives up. The frontier holds whole states,
 /// about 2 KiB each.
@@ -28,7 +31,7 @@ pub struct Search {
     pub exhausted: bool,
 }
 
-/// Looks for the nearest state for which `is_it` holds, and gives up after `unique_max` states.
+/// Looks for the nearest state for which `is_it` holds, and gives up after `unique_max` states, or at the limit of memory.
 pub fn search(system: &System, unique_max: usize, is_it: impl Fn(&State) -> bool) -> Search {
     search_beyond(system, unique_max, 0, is_it)
 }
@@ -64,7 +67,9 @@ pub fn search_beyond(
                 limit = search.unique + beyond;
             }
         }
-        match search.unique >= limit {
+        let polls = met.is_new && search.unique.is_multiple_of(1024);
+        match search.unique >= limit || polls && is_out_of_memory(memory::resident_mib(), &system.scope.stop)
+        {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }
@@ -184,7 +189,8 @@ pub(crate) fn breadth_first(
     system: &System,
     mut visit: impl FnMut(Visit<'_>) -> ControlFlow<()>,
 ) -> Reached<'_> {
-    let initial = system.initial();
+    let mut initial = system.initial();
+    system.judge(&mut initial, None);
     let mut reached = Reached {
         system,
         steps: vec![(0, 0)],
@@ -208,7 +214,7 @@ pub(crate) fn breadth_first(
         actions.clear();
         system.enabled(&before, &mut actions);
         for (choice, action) in actions.iter().enumerate() {
-            let Some(transition) = system.perform(&before, action) else {
+            let Some(transition) = system.follow(&before, action) else {
                 continue;
             };
             let next = places.len();
@@ -238,6 +244,6 @@ pub(crate) fn breadth_first(
             }
         }
     }
-    reached.exhausted = true;
+    reached.exhausted = !system.observed.has_gaps.load(Ordering::Relaxed);
     reached
 }

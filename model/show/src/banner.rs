@@ -6,12 +6,15 @@
 //! search is: Stateright writes "Done" and "Safety holds" even if the search was cut off.
 
 use crate::diagram::{self, escape};
+use crate::state_panel;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::{Action, State, System, Trace, properties};
+use katakv_model_search::liveness::Cycle;
+use katakv_model_search::own::Own;
 use std::fmt::Write;
 
 /// What a person who explores a system should know about it.
-#[derive(Clone, Debug)]
+#[derive(Default)]
 pub(crate) struct Banner {
     pub(crate) title: String,
     /// The mutant's mistake, or the scope's description.
@@ -19,13 +22,14 @@ pub(crate) struct Banner {
     pub(crate) mutant: Option<&'static str>,
     /// The properties that Stateright lists by name.
     pub(crate) properties: Vec<&'static str>,
+    pub(crate) own: Own,
     /// A search in the Explorer ends after so many states.
     pub(crate) states_max: usize,
 }
 
 impl Banner {
-    /// The markup above the last of `states`, to which `actions` have led: what holds in it, and a picture of
-    /// the path.
+    /// The markup above the last of `states`, to which `actions` have led: what holds in it, a picture of
+    /// the path, and the state.
     pub(crate) fn page(&self, system: &System, states: &[State], actions: &[Action]) -> String {
         let last = states.last().expect("a path has a state");
         let (title, about) = (escape(&self.title), escape(&self.about));
@@ -45,7 +49,34 @@ impl Banner {
             }
         }
         let violated = properties::violated(system, last);
-        let which = if violated == 0 { "No" } else { "No other" };
+        let own = self.own.always.iter().filter_map(|property| {
+            let alone = Own {
+                always: vec![property.clone()],
+                only: Vec::new(),
+            };
+            let violated = alone.violated_in(system, last, actions.last()).transpose()?;
+            Some(violated.map_or_else(|why| why, |_| format!("`{}` does not hold", property.text())))
+        });
+        let own = Vec::from_iter(
+            own.chain(
+                self.own
+                    .constraints()
+                    .violated_in(system, last, actions.last())
+                    .err(),
+            ),
+        );
+        for why in &own {
+            let _ = write!(page, "<p class=\"broken\">In this state: {}.</p>", escape(why));
+        }
+        if let Some(cycle) = Cycle::of(states, actions) {
+            let _ = write!(page, "<p class=\"cycle\">{cycle}</p>");
+        }
+        let which = if violated == 0 && own.is_empty() {
+            "No"
+        } else {
+            "No other"
+        };
+        let only = escape(&self.own.restriction());
         let path = Trace::new(system.scope.name, self.mutant, actions.to_vec()).with_violations();
         let path: String = path
             .unwrap_or_default()
@@ -54,10 +85,10 @@ impl Banner {
             .collect();
         let _ = write!(
             page,
-            "<p class=\"kept\">{which} property is violated in this state: all were evaluated here.</p>\
-             <p><a class=\"save\" download=\"path.trace\" href=\"data:text/plain;charset=utf-8,{path}\">Save this \
+            "<p class=\"kept\">{which} safety property is violated in this state: all were evaluated here. \
+             <a class=\"save\" download=\"path.trace\" href=\"data:text/plain;charset=utf-8,{path}\">Save this \
              path</a>, for <code>katakv-conformance replay --traces path.trace</code>.</p>\
-             <p class=\"search\" data-states-max=\"{}\"></p>\
+             <p class=\"search\" data-only=\"{only}\" data-states-max=\"{}\"></p>\
              <p class=\"aside\">On the left is what Stateright's search has found. A tick there says nothing \
              about this state. The search begins with \u{201c}Run to completion\u{201d} and is cut off after {} \
              states.</p></div>",
@@ -66,16 +97,12 @@ impl Banner {
         );
         let steps = format!("{} steps", actions.len());
         let steps = diagram::build_steps(system, states, actions, steps, system.scope.bounds());
-        page + &diagram::picture(&steps)
+        let (picture, state) = (diagram::picture(&steps), state_panel::of(states, actions));
+        format!(
+            "{page}<div class=\"beside\"><div class=\"picture\">{picture}<div class=\"heads\">{}</div></div>{state}</div>",
+            diagram::heads(&steps)
+        )
     }
 }
 
-/// The controls that it hides are for Stateright's marks on single states. Stateright's path has two items before the
-/// first step; they get no number, so that steps have the same numbers everywhere.
-const STYLE: &str = "\
-    .main-flex-left .heading-with-controls label{display:none}\
-    .path-list li:nth-child(-n+2){display:block}\
-    .banner{font:14px/1.45 system-ui,sans-serif;white-space:normal;max-width:80ch;padding:2px 8px 8px}\
-    .banner h3{margin:4px 0;font-size:16px}.banner p{margin:4px 0}\
-    .banner .broken{background:#fdecea;color:#8f1a13;border:1px solid #c0271f;border-radius:6px;\
-    padding:5px 9px}.banner .aside{opacity:.75;font-size:12px}.katakv{max-width:100%;height:auto}";
+const STYLE: &str = include_str!("explorer.css");

@@ -7,6 +7,7 @@ use katakv_model_lib::mutants::{self, Mutant};
 use katakv_model_lib::properties::{self, witnesses};
 use katakv_model_lib::{State, System, Trace};
 use katakv_model_search::check::SystemModel;
+use katakv_model_search::own::{self, Own};
 use stateright::{Model, Path};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
@@ -22,7 +23,7 @@ fn properties_of(system: &System, last: &State) -> Vec<&'static str> {
     names
 }
 
-fn banner(system: &System, last: &State, mutant: Option<&Mutant>, states_max: usize) -> Banner {
+fn banner(system: &System, last: &State, mutant: Option<&Mutant>, own: &Own, states_max: usize) -> Banner {
     let scope = &system.scope;
     let (title, about) = match mutant {
         Some(mutant) => (
@@ -41,6 +42,7 @@ fn banner(system: &System, last: &State, mutant: Option<&Mutant>, states_max: us
         about,
         mutant: mutant.map(|mutant| mutant.name),
         properties: properties_of(system, last),
+        own: own.clone(),
         states_max,
     }
 }
@@ -66,15 +68,27 @@ pub fn serve(
     states_max: usize,
     ready: impl FnOnce(&str),
 ) -> Result<(), ExploreError> {
+    serve_with(trace, &own::NONE, actors, port, states_max, ready)
+}
+
+/// The same with a user's own properties and constraints.
+pub fn serve_with(
+    trace: &Trace,
+    own: &Own,
+    actors: bool,
+    port: u16,
+    states_max: usize,
+    ready: impl FnOnce(&str),
+) -> Result<(), ExploreError> {
     let cannot_listen = |error| ExploreError::Port(port, error);
     // Stateright panics if the port is in use, so this asks first.
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
     drop(listener);
-    let system = trace.system().map_err(|_| ExploreError::Replay)?;
+    let system = own.watch(trace.system().map_err(|_| ExploreError::Replay)?, None);
     let mutant = trace.mutant.as_deref().and_then(mutants::find);
     let states = trace.replay(&system).map_err(|_| ExploreError::Replay)?;
-    let banner = banner(&system, &states[trace.steps.len()], mutant, states_max);
+    let banner = banner(&system, &states[trace.steps.len()], mutant, own, states_max);
     match actors {
         true => serve_model(Actors::new(system), banner, trace, address, ready),
         false => serve_model(system, banner, trace, address, ready),

@@ -2,8 +2,10 @@
 
 use crate::banner::Banner;
 use katakv_model_lib::model::SystemModel;
+use katakv_model_lib::process::panic_guard::guard_panic;
 use katakv_model_lib::{Action, State, properties};
 use stateright::{Model, Path, Property};
+use std::sync::atomic::Ordering;
 
 /// How many properties the Explorer lists by name. For each possible action and each property it replays the paths of
 /// everything that its search has found, so all of them would be slow.
@@ -16,7 +18,18 @@ pub(crate) struct Explored<M> {
 
 impl<M: SystemModel> Explored<M> {
     fn violated(&self, state: &M::State) -> Vec<&'static str> {
-        properties::names(properties::violated(self.model.system(), M::view(state)))
+        let violated = guard_panic(|| properties::violated(self.model.system(), M::view(state)));
+        properties::names(violated.unwrap_or_default())
+    }
+
+    /// Stateright takes a search whose thread has died for a complete one. So panics are caught everywhere, and this property fails.
+    fn can_go_on(&self, state: &M::State) -> bool {
+        let system = self.model.system();
+        let goes_on = guard_panic(|| {
+            properties::violated(system, M::view(state));
+            self.model.next_states(state)
+        });
+        goes_on.is_some() && !system.observed.has_gaps.load(Ordering::Relaxed)
     }
 
     /// Whether the property holds that is listed at this place.
@@ -39,11 +52,11 @@ impl<M: SystemModel> Model for Explored<M> {
     }
 
     fn actions(&self, state: &M::State, actions: &mut Vec<Action>) {
-        self.model.actions(state, actions);
+        guard_panic(|| self.model.actions(state, actions));
     }
 
     fn next_state(&self, state: &M::State, action: Action) -> Option<M::State> {
-        self.model.next_state(state, action)
+        guard_panic(|| self.model.next_state(state, action))?
     }
 
     fn format_action(&self, action: &Action) -> String {
@@ -61,9 +74,13 @@ impl<M: SystemModel> Model for Explored<M> {
             Self::holds::<5>,
         ];
         let named = self.banner.properties.iter().zip(conditions);
+        let own = Property::always("your own properties", |_, state| !M::view(state).is_flagged());
+        let has_own = !self.model.system().watchers.is_empty();
         named
             .map(|(name, holds)| Property::always(name, holds))
             .chain([Property::always("every other property", Self::the_others_hold)])
+            .chain(has_own.then_some(own))
+            .chain([Property::always("the search can go on", Self::can_go_on)])
             .collect()
     }
 
@@ -75,6 +92,44 @@ impl<M: SystemModel> Model for Explored<M> {
             .map(|(state, action)| (M::view(&state).clone(), action))
             .unzip();
         let actions: Vec<Action> = actions.into_iter().flatten().collect();
-        Some(self.banner.page(self.model.system(), &states, &actions))
+        guard_panic(|| self.banner.page(self.model.system(), &states, &actions))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::Sound;
+    use katakv_model_lib::system::{observed::Watcher, step::Step};
+    use katakv_model_lib::{Scope, System};
+    use stateright::Checker;
+
+    struct PanicsAtASync;
+
+    impl Watcher for PanicsAtASync {
+        fn stepped(&self, step: &Step<'_>) {
+            assert!(!matches!(step.action, Action::Sync { .. }));
+        }
+    }
+
+    #[test]
+    fn a_panic_in_the_search_is_a_discovery() {
+        let discoveries = |watchers| {
+            let (mut model, banner) = (System::new(Scope::BASE, &Sound), Banner::default());
+            model.watchers = watchers;
+            Vec::from_iter(
+                Explored { model, banner }
+                    .checker()
+                    .spawn_bfs()
+                    .join()
+                    .discoveries()
+                    .into_keys(),
+            )
+        };
+        assert!(discoveries(Vec::new()).is_empty());
+        assert_eq!(
+            discoveries(vec![Box::new(PanicsAtASync)]),
+            ["the search can go on"]
+        );
     }
 }

@@ -14,6 +14,7 @@ use katakv_core::Sound;
 use katakv_model_lib::mutants::{self, Killer, Mutant};
 use katakv_model_lib::properties::witnesses::{self, Witness};
 use katakv_model_lib::{ReplayError, ScopeSet, System, Trace, scopes};
+use katakv_model_search::liveness::{BuiltIn, Cycle};
 use katakv_model_search::shortest;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -133,6 +134,9 @@ fn about_mutant(mutant: &Mutant, trace: &Trace) -> Result<String, ReplayError> {
             "\nAfter the last step, “{}” is violated.",
             mutant.killed_by.name()
         );
+    }
+    if let (Some(property), Some(cycle)) = (BuiltIn::catching(mutant), Cycle::of_trace(trace)) {
+        about += &format!("\n{cycle} So “{}” is violated.", property.name);
     }
     for violation in trace.violations(&trace.system()?)? {
         about += &format!("\nAfter the last step, {violation}");

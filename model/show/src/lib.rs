@@ -3,12 +3,12 @@
 //! | file | what it makes |
 //! |---|---|
 //! | `table.rs`, `json.rs`, `junit.rs` | the results of `check`: as tables, as JSON, and for CI systems |
-//! | `mix.rs` | the results of `mix` |
+//! | `mix.rs`, `outcomes.rs` | the results of `mix`; those of liveness, and of a user's own properties |
 //! | [`diagram`], [`report`] | pictures of traces, and the page of a run |
 //! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
 //! | `trace_source.rs` | the trace that a name, a scope or a file stands for |
 //! | `golden.rs` | the traces and pictures beside the specification |
-//! | `explore.rs`, `explored.rs`, `banner.rs`, `search_status.js` | Stateright's Explorer, and what stands above its states |
+//! | `explore.rs`, `explored.rs`, `banner.rs`, `state_panel.rs` | Stateright's Explorer, and how it shows a state |
 
 mod banner;
 pub mod diagram;
@@ -19,6 +19,8 @@ pub mod json;
 pub mod junit;
 pub mod live_check;
 pub mod mix;
+pub mod outcomes;
 pub mod report;
+mod state_panel;
 pub mod table;
 pub mod trace_source;

@@ -10,9 +10,9 @@ use std::sync::mpsc;
 use std::thread;
 
 /// What the search of one scope has to say.
-enum Update {
+enum Update<R> {
     Stage(Stage),
-    Done(Box<ScopeReport>),
+    Done(R),
 }
 
 /// Checks `scopes` until Ctrl-C, and shows the progress on stderr. `on_stage` gets how far the search of a scope is.
@@ -20,16 +20,33 @@ enum Update {
 pub fn check(
     scopes: &[Scope],
     options: SearchOptions,
-    mut on_stage: impl FnMut(&Scope, &Stage),
-    mut on_report: impl FnMut(&ScopeReport),
+    on_stage: impl FnMut(&Scope, &Stage),
+    on_report: impl FnMut(&ScopeReport),
 ) -> Vec<ScopeReport> {
+    check_by(
+        |scope, options, progress| check::run(scope, options, progress),
+        scopes,
+        options,
+        on_stage,
+        on_report,
+    )
+}
+
+/// The same, where `run` searches one scope.
+pub fn check_by<R: Send>(
+    run: impl Fn(Scope, SearchOptions, &mut (dyn FnMut(Stage) + Send)) -> R + Sync,
+    scopes: &[Scope],
+    options: SearchOptions,
+    mut on_stage: impl FnMut(&Scope, &Stage),
+    mut on_report: impl FnMut(&R),
+) -> Vec<R> {
     let mut progress = Progress::new();
     let mut reports = Vec::new();
     // Two threads are faster with a scope each than with one together. Large scopes need the memory for themselves.
     let is_small = |scope: &Scope| scope.set <= ScopeSet::Standard;
     for group in scopes.chunk_by(|one, next| is_small(one) && is_small(next)) {
         let (first, mut done) = (reports.len(), BTreeMap::new());
-        side_by_side(group, options, |place, update| match update {
+        side_by_side(&run, group, options, |place, update| match update {
             Update::Stage(stage) => {
                 on_stage(&group[place], &stage);
                 if first + place == reports.len() {
@@ -42,7 +59,7 @@ pub fn check(
                 while let Some(report) = done.remove(&reports.len()) {
                     progress.clear();
                     on_report(&report);
-                    reports.push(*report);
+                    reports.push(report);
                 }
             }
         });
@@ -51,7 +68,12 @@ pub fn check(
 }
 
 /// Divides the threads among `scopes`. `on_update` also gets the place of the scope.
-fn side_by_side(scopes: &[Scope], options: SearchOptions, mut on_update: impl FnMut(usize, Update)) {
+fn side_by_side<R: Send>(
+    run: &(impl Fn(Scope, SearchOptions, &mut (dyn FnMut(Stage) + Send)) -> R + Sync),
+    scopes: &[Scope],
+    options: SearchOptions,
+    mut on_update: impl FnMut(usize, Update<R>),
+) {
     let searches = options.threads.clamp(1, scopes.len());
     let options = SearchOptions {
         threads: options.threads / searches,
@@ -64,8 +86,8 @@ fn side_by_side(scopes: &[Scope], options: SearchOptions, mut on_update: impl Fn
             let Some(scope) = scopes.get(place) else { break };
             // It fails only if the caller has panicked.
             let send = |update| drop(sender.send((place, update)));
-            let report = check::run(*scope, options, |stage| send(Update::Stage(stage)));
-            send(Update::Done(Box::new(report)));
+            let report = run(*scope, options, &mut |stage| send(Update::Stage(stage)));
+            send(Update::Done(report));
         }
     };
     thread::scope(|threads| {

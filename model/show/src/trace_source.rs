@@ -6,6 +6,7 @@ use katakv_model_lib::process::suggest;
 use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::trace::file::ReadError;
 use katakv_model_lib::{Scope, System, Trace, scopes};
+use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::{mutant_search, random_walks, shortest};
 use std::io;
 use std::path::Path;
@@ -99,11 +100,11 @@ pub fn walk(name: &str, seed: u64, number: u64, steps_max: usize) -> Result<Trac
 /// The shortest counterexample of a mutant. A mutant that only a missing witness catches has none.
 pub fn of_mutant(mutant: &'static Mutant) -> Option<Trace> {
     match mutant.killed_by {
-        Killer::Properties(_) => {
+        Killer::Properties(_) if BuiltIn::catching(mutant).is_none() => {
             shortest::counterexample(&mutant_search::system(mutant), Some(mutant.name), |_| {})
         }
         Killer::Witness(_) => None,
-        Killer::Stuck => mutant_search::run(mutant).trace,
+        Killer::Properties(_) | Killer::Stuck => mutant_search::run(mutant).trace,
     }
 }
 

@@ -1,15 +1,17 @@
 //! `check`.
 
+use super::own_args::{LivenessArgs, OwnArgs};
 use super::scope_args::{Limits, With};
-use super::{FAILURE, USAGE, code, error, find, interrupt};
-use katakv_model::process::terminal::say;
-use katakv_model::search::check::{ScopeReport, SearchOptions, Verdict};
+use super::{FAILURE, USAGE, code, error, interrupt};
+use katakv_model::mutants::Mutant;
+use katakv_model::process::terminal::{Progress, say};
+use katakv_model::search::check::{ScopeReport, SearchOptions, Stage, Verdict};
 use katakv_model::search::coverage;
-use katakv_model::search::question::{Answer, Question};
 use katakv_model::search::shard::Shard;
-use katakv_model::show::junit::{self, Case};
-use katakv_model::show::{json, live_check, table};
-use katakv_model::{Scope, ScopeSet, Trace};
+use katakv_model::show::{json, junit, table};
+use katakv_model::{Scope, ScopeSet};
+use katakv_model_search::check_own::{self, OwnReport};
+use katakv_model_show::{live_check, outcomes};
 use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -24,6 +26,9 @@ Examples:
   katakv-model check mine.toml                        a scope of your own; `scopes --keys` prints one to start from
   katakv-model check tiny --always 'n0.applied <= n0.commit'
                                                       also a property of your own; `find --help` has the variables
+  katakv-model check tiny --whenever 'crashes > 0' --eventually 'nodes.exists(n, n.serves)'
+                                                      something that must happen in every fair run
+  katakv-model check main --only 'n2.epoch < 2'       a part of a scope
   katakv-model check --actors                         the quick scopes as Stateright actors: twice as long
   katakv-model check full --seconds 60                every exhaustive scope, a minute each at most
   katakv-model check full --shard 2/8                 the second of eight shares
@@ -33,8 +38,8 @@ Examples:
 Exit codes:
   0    no property is violated in any state; the table says which were not exercised
   1    a property is violated, or a witness is missing
-  2    wrong usage
-  3    nothing was found, but not every state was seen
+  2    wrong usage, or an expression cannot be evaluated
+  3    nothing was found, but not every state was seen, or --whenever was never true
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
     /// What to check: a set (quick, standard, full, deep) or scopes by name, or TOML files.
@@ -45,9 +50,13 @@ pub(crate) struct Args {
     /// Leave out this set or scope. May be repeated.
     #[arg(long, value_name = "SET|SCOPE")]
     except: Vec<String>,
-    /// A property of your own: an expression that must be true in every state.
-    #[arg(long, value_name = "EXPRESSION")]
-    always: Vec<String>,
+    #[command(flatten)]
+    own: OwnArgs,
+    #[command(flatten)]
+    liveness: LivenessArgs,
+    /// Check this wrong protocol, to see whether a property catches it.
+    #[arg(long, value_name = "NAME", conflicts_with = "coverage")]
+    mutant: Option<String>,
     /// Search the Stateright actors instead of the faster model. Both have the same states and properties.
     #[arg(long)]
     actors: bool,
@@ -96,8 +105,11 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         Some(shard) => share(scopes, shard).map_err(|problem| error(USAGE, problem))?,
         None => scopes,
     };
-    let own: Result<Vec<_>, _> = args.always.iter().map(|text| Question::against(text)).collect();
-    let own = own.map_err(|problem| error(USAGE, problem))?;
+    let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
+    let (constraints, liveness) = (
+        args.own.own(&scopes)?.constraints(),
+        args.liveness.properties(&scopes)?,
+    );
     let options = SearchOptions {
         threads: usize::from(args.threads),
         actors: args.actors,
@@ -107,38 +119,62 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         seconds_max: None,
     };
     interrupt::ends_early();
-    // First, since an expression may turn out to be wrong.
-    let mut own_cases = Vec::new();
-    for (text, question) in args.always.iter().zip(&own) {
-        for scope in &scopes {
-            own_cases.push(own_property(text, question, *scope)?);
-        }
+    let (reports, own) = check_safety(args, &scopes, mutant, options)?;
+    let (mut outcomes, mut progress) = (own.always, Progress::new());
+    let always = outcomes.len();
+    for (property, scope) in liveness
+        .iter()
+        .flat_map(|property| scopes.iter().map(move |scope| (property, scope)))
+    {
+        let outcome = property.check(*scope, mutant, &constraints, |so_far| {
+            progress.show(|| format!("liveness in {}: {so_far}", scope.name))
+        });
+        progress.clear();
+        outcomes.push(outcome.map_err(|problem| error(USAGE, problem))?);
     }
-    let print_line = |line: String| {
-        if !args.json {
-            say(line);
-        }
-    };
-    print_line(table::scope_titles());
-    let reports = live_check::check(
-        &scopes,
-        options,
-        |_, _| {},
-        |report| print_line(table::scope(report)),
-    );
     let verdicts = reports.iter().map(ScopeReport::verdict);
-    let worst = verdicts.chain(own_cases.iter().map(|case| case.verdict)).max();
-    let worst = worst.unwrap_or(Verdict::Holds);
+    let worst = verdicts
+        .chain(outcomes.iter().map(|outcome| outcome.verdict))
+        .fold(Verdict::Holds, Ord::max);
+    let restriction = constraints.restriction();
     if args.json {
         let mut run = json::check_report(&reports);
-        let own = |case: &Case| json!({"name": case.name, "verdict": json::verdict_text(case.verdict), "text": case.text});
-        run["always"] = own_cases.iter().map(own).collect();
+        run["always"] = outcomes::json(&outcomes[..always]);
+        run["eventually"] = outcomes::json(&outcomes[always..]);
+        run["only"] = json!(args.own.only);
+        run["unused_bounds"] = json!(own.unused);
         run["verdict"] = json::verdict_text(worst).into();
         say(format_args!("{run:#}"));
     } else {
-        print(&reports, &own_cases);
+        let restricted = (!restriction.is_empty()).then(|| {
+            format!(
+                "The search was restricted: these verdicts apply{}",
+                &restriction[1..]
+            )
+        });
+        let remarks = String::from_iter(
+            restricted
+                .iter()
+                .chain(&own.unused)
+                .map(|remark| format!("\n{remark}.\n")),
+        );
+        // The paths come last, so that the output is a file of traces.
+        let paths = reports
+            .iter()
+            .filter_map(|report| report.counterexample.as_ref()?.with_violations().ok());
+        let paths = String::from_iter(paths.map(|path| format!("\nA path to the violation:\n{path}")));
+        say([
+            table::scopes_summary(&reports),
+            remarks,
+            outcomes::text(&outcomes),
+            paths,
+        ]
+        .concat()
+        .trim_end());
     }
-    let cases = Vec::from_iter(junit::of_check(&reports).into_iter().chain(own_cases));
+    let mut cases = junit::of_check(&reports);
+    cases.iter_mut().for_each(|case| case.name += &restriction);
+    cases.extend(outcomes.iter().map(outcomes::case));
     junit::write(args.junit.as_deref(), "check", &cases).map_err(|problem| error(FAILURE, problem))?;
     if let Some(code) = interrupt::code() {
         return Ok(code);
@@ -161,37 +197,59 @@ fn share(scopes: Vec<Scope>, shard: Shard) -> Result<Vec<Scope>, String> {
     }
 }
 
-fn own_property(expression: &str, question: &Question, scope: Scope) -> Result<Case, ExitCode> {
-    let (verdict, text) = match find::ask(question, scope, None)? {
-        Answer::Unreachable(unique) => (
-            Verdict::Holds,
-            format!("true in all {} states", table::grouped(unique)),
-        ),
-        Answer::NotExhausted(so_far) => (Verdict::NotExhausted, format!("not exhausted: {so_far}")),
-        Answer::Found(steps) => (
-            Verdict::Fails,
-            format!("VIOLATED\n{}", text_of(&Trace::new(scope.name, None, steps))),
-        ),
+/// Searches the scopes, and prints the line of each as soon as it is done.
+fn check_safety(
+    args: &Args,
+    scopes: &[Scope],
+    mutant: Option<&'static Mutant>,
+    options: SearchOptions,
+) -> Result<(Vec<ScopeReport>, OwnReport), ExitCode> {
+    let print_line = |line: String| {
+        if !args.json {
+            say(line);
+        }
     };
-    let name = format!("`{expression}` in {}", scope.name);
-    Ok(Case { name, verdict, text })
-}
-
-fn text_of(trace: &Trace) -> String {
-    let text = trace
-        .with_violations()
-        .expect("the search has just taken these steps");
-    text.trim_end().to_owned()
-}
-
-/// The paths come last, so that the output is a file of traces.
-fn print(reports: &[ScopeReport], own_cases: &[Case]) {
-    say(table::scopes_summary(reports).trim_end());
-    let (failed, others): (Vec<&Case>, _) = own_cases.iter().partition(|case| case.verdict == Verdict::Fails);
-    for case in others.into_iter().chain(failed) {
-        say(format_args!("\n{}: {}", case.name, case.text));
+    print_line(table::scope_titles());
+    let search = |scope, options, progress: &mut (dyn FnMut(Stage) + Send)| {
+        // Each scope has to exercise the expressions by itself.
+        let own = args.own.own(scopes).expect("they were read before");
+        let (report, found) = check_own::run(scope, mutant, own, options, progress);
+        if found.error.is_some() {
+            katakv_model::process::interrupt::request();
+        }
+        (report, found)
+    };
+    let restricted = if args.own.only.is_empty() {
+        ""
+    } else {
+        " (restricted by --only)"
+    };
+    let results = live_check::check_by(
+        search,
+        scopes,
+        options,
+        |_, _| {},
+        |(report, _)| print_line(table::scope(report) + restricted),
+    );
+    let (mut reports, mut all) = (Vec::new(), OwnReport::default());
+    for (report, found) in results {
+        if let Some(problem) = found.error {
+            return Err(error(USAGE, problem));
+        }
+        all.always.extend(found.always);
+        all.unused.extend(
+            found
+                .unused
+                .iter()
+                .map(|bound| format!("In {}, {bound}", report.scope.name)),
+        );
+        reports.push(report);
     }
-    for trace in reports.iter().filter_map(|report| report.counterexample.as_ref()) {
-        say(format_args!("\nA path to the violation:\n{}", text_of(trace)));
-    }
+    all.always.sort_by_key(|it| {
+        args.own
+            .always
+            .iter()
+            .position(|text| it.name.starts_with(&format!("`{text}`")))
+    });
+    Ok((reports, all))
 }

@@ -1,7 +1,7 @@
 //! `diagram`.
 
 use super::output::Output;
-use super::scope_args::With;
+use super::scope_args::{Limits, With};
 use super::{USAGE, error};
 use katakv_model::process::terminal::say;
 use katakv_model::show::trace_source;
@@ -19,7 +19,8 @@ Examples:
 Exit codes:
   0    the file is written
   1    the file cannot be written
-  2    wrong usage, or no such trace")]
+  2    wrong usage, or no such trace
+  3    the trace needs more than --seconds or --memory-mib")]
 pub(crate) struct Args {
     /// A mutant, a scope, or a file with traces.
     trace: String,
@@ -49,6 +50,8 @@ pub(crate) struct Args {
     /// .itf.json for the trace itself.
     #[arg(long, short, value_name = "FILE", value_parser = Output::parse)]
     output: Output,
+    #[command(flatten)]
+    limits: Limits,
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
@@ -58,7 +61,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     };
     let found = match args.walk {
         Some(number) => trace_source::walk(name, args.seed, number, args.steps),
-        None => trace_source::find(name, args.witness.as_deref(), args.number),
+        None => args.limits.load(name, || {
+            trace_source::find(name, args.witness.as_deref(), args.number)
+        }),
     };
     let trace = found.map_err(|problem| error(USAGE, problem))?;
     args.output.write(&trace)?;

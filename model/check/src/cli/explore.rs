@@ -1,11 +1,14 @@
 //! `explore`.
 
-use super::scope_args::With;
+use super::own_args::OwnArgs;
+use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, error, interrupt};
 use katakv_model::process::terminal::{ParallelProgress, say};
 use katakv_model::search::shortest;
-use katakv_model::show::{explore, trace_source};
 use katakv_model::{ScopeSet, System, Trace, scopes};
+use katakv_model_search::liveness::BuiltIn;
+use katakv_model_search::own::Own;
+use katakv_model_show::{explore, trace_source};
 use std::process::ExitCode;
 
 pub(super) const PORT: u16 = 3000;
@@ -21,11 +24,13 @@ Examples:
   katakv-model explore tiny                           from the beginning; every possible action is a link
   katakv-model explore tiny --actors                  the same with Stateright's actors, network and timers
   katakv-model explore --mutant vote-not-persisted    a mutant, at the end of its counterexample
+  katakv-model explore tiny --always 'n1.epoch == 0'  with a property of your own
   katakv-model explore --trace divergence.json        at the end of a trace from a file
 
 Exit codes:
   1    the port cannot be used
   2    wrong usage, or no such trace
+  3    the file needs more than --seconds or --memory-mib
   130  ended with Ctrl-C, which is the normal way to end it")]
 pub(crate) struct Args {
     /// The scope: a name, or a TOML file.
@@ -52,23 +57,29 @@ pub(crate) struct Args {
     /// "Run to completion" ends after so many states. It keeps its queue in memory.
     #[arg(long, value_name = "N", default_value_t = STATES)]
     states: usize,
+    #[command(flatten)]
+    own: OwnArgs,
+    #[command(flatten)]
+    limits: Limits,
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let (trace, about) = target(args)?;
     interrupt::ends_with("the Explorer is stopped");
-    serve(&trace, &about, args.actors, args.port, args.states)
+    let own = args.own.own(scopes::find(&trace.scope).as_slice())?;
+    serve(&trace, &own, &about, args.actors, args.port, args.states)
 }
 
 /// Serves until the process ends.
 pub(super) fn serve(
     trace: &Trace,
+    own: &Own,
     about: &str,
     actors: bool,
     port: u16,
     states: usize,
 ) -> Result<ExitCode, ExitCode> {
-    let served = explore::serve(trace, actors, port, states, |address| {
+    let served = explore::serve_with(trace, own, actors, port, states, |address| {
         say(format_args!("Open {address}\n{about}"));
         if scopes::find(&trace.scope).is_some_and(|scope| scope.set != ScopeSet::Quick) {
             let scope = &trace.scope;
@@ -79,21 +90,31 @@ pub(super) fn serve(
         }
         say("End it with Ctrl-C.");
     });
-    served.map_err(|problem| error(FAILURE, problem))?;
+    served.map_err(|problem| match problem {
+        explore::ExploreError::Replay if own.always.len() + own.only.len() > 0 => error(
+            USAGE,
+            "the trace is no path under these expressions: leave out the trace, or them",
+        ),
+        problem => error(FAILURE, problem),
+    })?;
     Ok(ExitCode::SUCCESS)
 }
 
 /// The path to the state on which the Explorer opens, and a sentence about it; or the exit code.
 fn target(args: &Args) -> Result<(Trace, String), ExitCode> {
     if let Some(file) = &args.trace {
-        let found = trace_source::find(file, None, args.number);
+        let found = args
+            .limits
+            .load(file, || trace_source::find(file, None, args.number));
         let trace = found.map_err(|problem| error(USAGE, problem))?;
         let about = format!("It shows the end of a trace of {} steps.", trace.steps.len());
         return Ok((trace, about));
     }
     let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
     let named = args.scope.as_deref().or(mutant.map(|mutant| mutant.scope));
-    let scope = args.with.scope(named.expect("clap asks for one of them"))?;
+    let scope = args
+        .limits
+        .on(args.with.scope(named.expect("clap asks for one of them"))?);
     let beginning = Trace::new(scope.name, args.mutant.as_deref(), Vec::new());
     let Some(mutant) = mutant else {
         let about = "It opens at the start. Every possible action is a link.";
@@ -103,7 +124,14 @@ fn target(args: &Args) -> Result<(Trace, String), ExitCode> {
     let progress = ParallelProgress::new(shortest::UNIQUE_MAX, "states at most, for a counterexample");
     let system = System::new(scope, mutant.rules);
     let golden = trace_source::golden_counterexample(mutant).filter(|trace| trace.scope == scope.name);
-    let search = || shortest::counterexample(&system, Some(mutant.name), |unique| progress.show(unique));
+    let search = || match BuiltIn::catching(mutant) {
+        Some(property) => {
+            property
+                .check(scope, Some(mutant), |so_far| progress.show(so_far.unique))
+                .trace
+        }
+        None => shortest::counterexample(&system, Some(mutant.name), |unique| progress.show(unique)),
+    };
     let counterexample = golden.or_else(search);
     progress.clear();
     let (name, description) = (mutant.name, mutant.description);

@@ -2,13 +2,12 @@
 
 use super::output::Output;
 use super::scope_args::{Limits, With};
-use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, explore, interrupt};
+use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, explore, interrupt, own_args};
 use katakv_core::Sound;
-use katakv_model::mutants::Mutant;
 use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::question::{Answer, Question};
 use katakv_model::show::table::{self, grouped};
-use katakv_model::{Scope, Trace};
+use katakv_model::{System, Trace};
 use serde_json::json;
 use std::process::ExitCode;
 
@@ -22,11 +21,19 @@ Examples:
 
 An expression is in CEL (https://cel.dev). Its variables:
   n0, n1, n2    id, role (follower, pre-candidate, candidate, leader), serves, is_voter, epoch, vote, leader, value,
-                the indexes last, synced, commit, applied, compacted, and log: a list with epoch, index, is_write
-  nodes         the list of these three
+                the indexes last, synced, commit, applied, compacted, and log: a list with epoch, index, is_write;
+                members (a list of ids), is_moving, is_away. With moves there are also n4, n5, n6
+  nodes         the list of all nodes; members is the list of those that belong to the group
+  messages      what is in flight: from, to, epoch, index (where an Append ends, what an Appended confirms), and kind:
+                PreVote, PreVoted, RequestVote, Vote, Append, Appended, Rejected, LearnerAppended, LearnerRejected,
+                Snapshot, Confirm, Confirmed, TimeoutNow, Restarted, Promised, Dismissed, Request, Reply
+  last          the last step: node, the delivered message, and kind: deliver, timeout, heartbeat, sync, write, read,
+                register, request, handover, crash, loss, transfer, compact, move, tick, expire, router, no-op
   acks          the acknowledged writes: value, level, node, epoch, index, copies (on synced disks), and answers:
                 what its session gets from each replica (value, not caught up, LOST)
   writes, crashes, losses    how many there have been
+Where there is nothing, a text is empty. The functions are all, exists, exists_one, filter, map, has, size, contains,
+startsWith, endsWith, int, uint, double and string.
 
 Exit codes:
   0    found
@@ -41,6 +48,9 @@ pub(crate) struct Args {
     question: String,
     #[command(flatten)]
     with: With,
+    /// Take only steps after which this is true.
+    #[arg(long, value_name = "EXPRESSION")]
+    only: Vec<String>,
     /// Search under this wrong protocol.
     #[arg(long)]
     mutant: Option<String>,
@@ -68,26 +78,41 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         true => interrupt::ends_with("it is stopped"),
         false => interrupt::ends_early(),
     }
-    let (code, answer, text, trace) = match ask(&question, scope, mutant)? {
+    let (mut own, mut progress) = (own_args::own(&[], &args.only, &[scope])?, Progress::new());
+    let system = System::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
+    let answer = question.ask_within(system, args.mutant.as_deref(), &mut own, |so_far| {
+        progress.show(|| so_far.to_string())
+    });
+    progress.clear();
+    let ((answer, scope), restriction) = (
+        answer.map_err(|problem| error(USAGE, problem))?,
+        own.restriction(),
+    );
+    let (code, answer, text, trace) = match answer {
         Answer::Found(steps) => {
             let trace = Trace::new(scope.name, args.mutant.as_deref(), steps);
             let steps = trace
                 .with_violations()
                 .expect("the search has just taken these steps");
-            let text = format!("The shortest path has {} steps.\n{steps}", trace.steps.len());
+            let text = format!(
+                "The shortest path has {} steps{restriction}.\n{steps}",
+                trace.steps.len()
+            );
             (0, "found", text, Some(trace))
         }
         Answer::Unreachable(unique) => {
+            let idle = own.always.iter().filter_map(|question| question.never_applied());
             let text = format!(
-                "Unreachable in this scope: it is true in none of its {} states.",
-                grouped(unique)
+                "Unreachable in this scope: it is true in none of its {} states{restriction}.{}",
+                grouped(unique),
+                String::from_iter(idle.map(|part| format!("\n`{part}` never applied.")))
             );
             (FAILURE, "unreachable", text, None)
         }
         Answer::NotExhausted(so_far) => {
             let advice = table::too_large(&scope, so_far.unique, so_far.seconds, so_far.memory_mib);
             let text = format!(
-                "Not found, not exhausted: no path of under {} steps leads there.\n{advice}",
+                "Not found, not exhausted: no path of under {} steps leads there{restriction}.\n{advice}",
                 so_far.depth
             );
             (NOT_EXHAUSTED, "not exhausted", text, None)
@@ -96,7 +121,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     match args.json {
         true => say(format_args!(
             "{:#}",
-            json!({"answer": answer, "scope": scope.name, "trace": trace})
+            json!({"answer": answer, "scope": scope.name, "only": args.only, "trace": trace})
         )),
         false => say(text.trim_end()),
     }
@@ -106,6 +131,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     match trace.filter(|_| args.explore) {
         Some(trace) => explore::serve(
             &trace,
+            &own.constraints(),
             "It shows the end of this path.",
             false,
             args.port,
@@ -113,12 +139,4 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         ),
         None => Ok(interrupt::code().unwrap_or(code.into())),
     }
-}
-
-/// Searches, and shows the progress.
-pub(super) fn ask(question: &Question, scope: Scope, mutant: Option<&Mutant>) -> Result<Answer, ExitCode> {
-    let (rules, mut progress) = (mutant.map_or(&Sound as _, |mutant| mutant.rules), Progress::new());
-    let answer = question.ask(scope, rules, |so_far| progress.show(|| so_far.to_string()));
-    progress.clear();
-    answer.map_err(|problem| error(USAGE, problem))
 }

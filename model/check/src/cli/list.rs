@@ -47,6 +47,16 @@ pub(crate) fn properties() -> ExitCode {
             ),
         }
     }
+    say("Liveness, which `katakv-model liveness` checks:\n");
+    for property in &katakv_model_search::liveness::BUILT_IN {
+        item(
+            property.name,
+            &[
+                property.description,
+                &format!("checked in {}", property.scope().name),
+            ],
+        );
+    }
     say("Mutants:\n");
     for mutant in mutants::ALL {
         let (scope, name) = (mutant.scope, mutant.killed_by.name());

@@ -1,11 +1,11 @@
 //! `mix`.
 
-use super::{USAGE, code, error, interrupt, mutant};
-use katakv_model::process::terminal::{Progress, say};
+use super::{USAGE, code, error, interrupt, mutant, own_args};
+use katakv_model::process::terminal::{Progress, note, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::search::shard::Shard;
 use katakv_model::{Trace, mutants};
-use katakv_model_search::mix::{Plan, blind};
+use katakv_model_search::mix::{Mixed, OWN, Plan, blind};
 use katakv_model_show::mix as show;
 use serde_json::json;
 use std::fs;
@@ -50,6 +50,9 @@ pub(crate) struct Args {
     /// Search this wrong protocol.
     #[arg(long, value_name = "NAME")]
     mutant: Option<String>,
+    /// A property of your own: an expression that must be true in every state. `find --help` has the variables.
+    #[arg(long, value_name = "EXPRESSION", conflicts_with = "mutants")]
+    always: Vec<String>,
     /// Measure the search: try every wrong protocol, or these, and say which are caught.
     #[arg(long, value_name = "NAME", num_args = 0.., conflicts_with = "mutant")]
     mutants: Option<Vec<String>>,
@@ -70,6 +73,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         shard: args.shard,
         threads: args.threads.into(),
         mutant: args.mutant.as_deref().map(mutant).transpose()?,
+        own: Box::leak(Box::new(own_args::own(&args.always, &[], &[])?)),
     };
     let write_samples = |traces: &[Trace]| {
         let Some(file) = &args.samples else { return Ok(()) };
@@ -94,14 +98,37 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         };
         (verdict, show::hunts_text(&hunts), show::hunts_json(&hunts))
     } else {
-        let mixed = plan.run(show_progress).map_err(|problem| error(USAGE, problem))?;
+        let mut mixed = plan.run(show_progress).map_err(|problem| error(USAGE, problem))?;
+        name_own(&plan, &mut mixed)?;
         write_samples(&mixed.samples)?;
         (mixed.verdict(), show::text(&mixed), show::json(&mixed))
     };
     progress.clear();
+    for part in plan.own.always.iter().filter_map(|own| own.never_applied()) {
+        note(format_args!("not exercised: `{part}` never applied"));
+    }
     match args.json {
         true => say(format_args!("{json:#}")),
         false => say(text.trim_end()),
     }
     Ok(interrupt::code().unwrap_or(code(verdict)))
+}
+
+/// Shortens the path to a violation of the user's own properties, and names the one that is violated.
+fn name_own(plan: &Plan, mixed: &mut Mixed) -> Result<(), ExitCode> {
+    for finding in mixed
+        .findings
+        .iter_mut()
+        .filter(|finding| finding.property == OWN)
+    {
+        let found = finding.trace.clone();
+        let system = || found.system().expect("it was just searched");
+        finding.trace.steps = plan.own.shorten(system(), found.steps.clone());
+        let violated = plan
+            .own
+            .violated(&system(), &finding.trace)
+            .map_err(|problem| error(USAGE, problem))?;
+        finding.property = violated.map_or(OWN, |violated| plan.own.always[violated].text());
+    }
+    Ok(())
 }

@@ -11,9 +11,11 @@ mod find;
 mod golden;
 mod interrupt;
 mod list;
+mod liveness;
 mod mix;
 mod mutants;
 mod output;
+mod own_args;
 mod prove;
 mod report;
 mod scope_args;
@@ -45,6 +47,7 @@ Examples:
   katakv-model check full                             check all scopes that can be exhausted
   katakv-model check deep --seconds 60 --seed 7       random walks: they find mistakes, and prove nothing
   katakv-model check tiny --with writes=2,crashes=1   a scope with your own bounds
+  katakv-model liveness                               what must happen in the end, such as a failover
   katakv-model mix                                    every two and three features together
   katakv-model find tiny 'n0.commit < n1.commit'      the shortest path to where this is true
   katakv-model prove                                  the proof for every size, with z3
@@ -63,6 +66,8 @@ pub(crate) struct Args {
 enum Command {
     /// Search scopes, and print which properties hold.
     Check(check::Args),
+    /// Check that failovers, replication, reads and moves finish in every fair run.
+    Liveness(liveness::Args),
     /// Check features and faults together, in scopes that it draws by itself.
     Mix(mix::Args),
     /// Find the shortest path to a state that you describe, or show that there is none.
@@ -94,6 +99,7 @@ enum Command {
 pub(crate) fn run(args: Args) -> ExitCode {
     let ended = match args.command {
         Command::Check(args) => check::run(&args),
+        Command::Liveness(args) => liveness::run(&args),
         Command::Mix(args) => mix::run(&args),
         Command::Find(args) => find::run(&args),
         Command::Mutants(args) => mutants::run(&args),

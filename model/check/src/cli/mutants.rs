@@ -10,6 +10,7 @@ use katakv_model::search::mutant_search::{self, MutantResult};
 use katakv_model::search::recoverability;
 use katakv_model::show::junit::{self, Case};
 use katakv_model::{ReplayError, Trace, properties};
+use katakv_model_search::liveness::{BuiltIn, Cycle};
 use std::fmt::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -203,6 +204,12 @@ fn counterexample(result: &MutantResult) -> Result<String, ReplayError> {
         text += &trace.with_violations()?;
     }
     let mut reasons = Vec::new();
+    if let (Some(property), Some(cycle)) = (
+        BuiltIn::catching(mutant),
+        result.trace.as_ref().and_then(Cycle::of_trace),
+    ) {
+        reasons.push(format!("# {cycle} So “{}” is violated.", property.name));
+    }
     if killed_by.contains(&recoverability::NAME) {
         reasons.push(format!(
             "After this, the replicas cannot recover, even if every message arrives and {} timers fire.",

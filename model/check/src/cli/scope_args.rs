@@ -1,7 +1,8 @@
 //! The flags that change a scope, and those that end its search.
 
-use super::{USAGE, error};
+use super::{NOT_EXHAUSTED, USAGE, error};
 use katakv_model::{Scope, scopes};
+use katakv_model_search::watchdog;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
@@ -27,20 +28,24 @@ impl With {
 
 #[derive(clap::Args)]
 pub(super) struct Limits {
-    /// Seconds for each scope at most, instead of the scope's own limit.
+    /// Seconds at most for each search, or for reading a file [default: the scope's own limit].
     #[arg(long)]
     seconds: Option<u64>,
-    /// Stop at so much memory [default: 12 GiB, or three quarters of what is free].
+    /// Stop at so much memory [default: 12 GiB, or three quarters of what is free, or two thirds of a container].
     #[arg(long, value_name = "MIB")]
     memory_mib: Option<u64>,
 }
 
 impl Limits {
-    pub(super) fn on(&self, mut scope: Scope) -> Scope {
-        let stop = &mut scope.stop;
-        let room = katakv_model::process::memory::free_mib().map_or(u64::MAX, |free| free / 4 * 3);
+    pub(super) fn on(&self, scope: Scope) -> Scope {
+        let mut stop = watchdog::within_free_memory(scope.stop);
         stop.seconds_max = self.seconds.unwrap_or(stop.seconds_max);
-        stop.memory_mib_max = self.memory_mib.unwrap_or(stop.memory_mib_max.min(room));
-        scope
+        stop.memory_mib_max = self.memory_mib.unwrap_or(stop.memory_mib_max);
+        Scope { stop, ..scope }
+    }
+
+    /// Reads or searches the trace called `name`. The process ends if that exceeds a limit.
+    pub(super) fn load<T>(&self, name: &str, load: impl FnOnce() -> T) -> T {
+        watchdog::within(self.on(Scope::BASE).stop, name, NOT_EXHAUSTED, load)
     }
 }

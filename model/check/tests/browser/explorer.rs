@@ -122,3 +122,36 @@ fn the_explorer_opens_a_trace_from_a_file_and_ends_with_ctrl_c() {
     let ended = explorer.child.wait().expect("it ends");
     assert_eq!(ended.code(), Some(130));
 }
+
+#[test]
+fn a_cycle_and_ones_own_property_are_in_sight_with_what_the_step_has_changed() {
+    let Some(browser) = Browser::start() else { return };
+    let explorer = Explorer::start(&[
+        "--mutant",
+        "heartbeat-hides-a-gap",
+        "--always",
+        "n2.last == n0.last",
+        "--states",
+        "500",
+    ]);
+    browser.look(1440, 900, false);
+    browser.open(&explorer.address);
+    for (shown, text) in [
+        (".banner .cycle", "A cycle: steps 9 to 13"),
+        (".banner .broken", "`n2.last == n0.last` does not hold"),
+        (".banner .kept", "No other"),
+        (".state h3", "After step 13"),
+        (".state .new", "n2: matched 1"),
+        (".state del", "missed heartbeats: 1"),
+        ("svg .cycle", ""),
+    ] {
+        browser.wait_for(&format!(
+            "((it) => it?.textContent.includes('{text}') && it.getBoundingClientRect().bottom < innerHeight)(document.querySelector('{shown}')) === true"
+        ));
+    }
+    browser.value("document.querySelector('button').click()");
+    browser.wait_for(
+        "[...document.querySelectorAll('nav a')].some((link) => link.textContent.includes('your own'))",
+    );
+    browser.keep("explorer-cycle");
+}

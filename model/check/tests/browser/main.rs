@@ -107,6 +107,17 @@ fn no_text_overlaps_another_or_is_cut_off() {
 }
 
 #[test]
+fn four_nodes_keep_their_size_and_their_labels() {
+    let Some(browser) = Browser::start() else { return };
+    browser.look(1600, 900, false);
+    browser.open(&format!("file://{}#9999", page("no-joint-stage").display()));
+    assert_eq!(browser.value(UNREADABLE), json!([]));
+    let is_whole = "((svg) => [svg.clientWidth >= svg.viewBox.baseVal.width, !svg.textContent.includes('…')])(document.querySelector('#picture > svg'))";
+    assert_eq!(browser.value(is_whole), json!([true, true]));
+    browser.keep("four-nodes");
+}
+
+#[test]
 fn long_and_short_random_walks_are_readable() {
     let Some(browser) = Browser::start() else { return };
     for (scope, number, steps) in [("storm", 1, 20), ("duplicating", 4, 200)] {

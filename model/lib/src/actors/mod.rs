@@ -183,13 +183,15 @@ impl Model for Actors {
             let mut view = self.view(&actors);
             view.update_digest(self.system.scope.symmetry);
             let prelude = self.system.prelude();
-            prelude
+            let mut initial = prelude
                 .iter()
                 .fold(ActorsState { actors, view }, |state, action| {
                     let (actors, transition) = self.perform(&state, action).expect("the prelude is possible");
                     let view = transition.state;
                     ActorsState { actors, view }
-                })
+                });
+            self.system.judge(&mut initial.view, None);
+            initial
         };
         self.inner.init_states().into_iter().map(begin).collect()
     }
@@ -219,7 +221,10 @@ impl Model for Actors {
     }
 
     fn next_state(&self, state: &ActorsState, action: Action) -> Option<ActorsState> {
-        let (actors, transition) = self.perform(state, &action)?;
+        let (actors, mut transition) = self.perform(state, &action)?;
+        self.system
+            .judge(&mut transition.state, Some(&action))
+            .then_some(())?;
         let step = Step {
             before: &state.view,
             action: &action,

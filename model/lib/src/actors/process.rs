@@ -108,6 +108,11 @@ impl Actor for Process {
     fn on_random(&self, _: Id, state: &mut Cow<'_, ProcessState>, incident: &Incident, out: &mut Out<Self>) {
         match (incident, &**state) {
             (Incident::Replica(event), _) => self.happen(state, event, out),
+            (Incident::Request(CLIENT), ProcessState::Client(client)) => {
+                let mut client = client.clone();
+                client.hand_over(self.0.rules);
+                *state = Cow::Owned(ProcessState::Client(client));
+            }
             (Incident::Request(replica), ProcessState::Client(client)) => {
                 let mut client = client.clone();
                 let request = Msg::Request(self.0.next_request(&mut client));

@@ -8,6 +8,7 @@ mod durability;
 mod expiry;
 mod fates;
 mod leadership;
+mod liveness;
 mod moves;
 pub mod protocol;
 mod reads;
@@ -44,7 +45,7 @@ pub struct Mutant {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Killer {
     /// Properties that it violates in this scope. The last state of the shortest counterexample violates the
-    /// first of them.
+    /// first of them. Or one liveness property, whose counterexample ends in a cycle.
     Properties(&'static [&'static str]),
     /// A witness that occurs in no state of the scope: the mutant is safe, but something never happens.
     Witness(&'static str),
@@ -187,6 +188,10 @@ pub const ALL: &[Mutant] = &[
     expiry::clock_rounded_up::MUTANT,
     expiry::time_before_barrier::MUTANT,
     expiry::expiries_pile_up::MUTANT,
+    liveness::WAITS_FOR_EVERY_PEER,
+    liveness::HEARTBEAT_HIDES_A_GAP,
+    liveness::TOKEN_MUST_BE_PASSED,
+    liveness::NEWCOMER_ASKED_ONCE,
 ];
 
 /// The mutant called `name`.

@@ -6,9 +6,13 @@ const LISTED_MAX: usize = 16;
 /// Says that `name` is no `what`, and which of the `known` names may be meant. The command `listed_by` has them all.
 pub fn unknown(what: &str, name: &str, known: &[&str], listed_by: &str) -> String {
     let typed = name.to_lowercase();
-    let likeness = |known: &str| match typed.len() > 3 && known.contains(&typed) {
-        true => 0.8,
-        false => strsim::normalized_damerau_levenshtein(&typed, &known.to_lowercase()),
+    let likeness = |known: &str| {
+        let least = if typed.len() > 3 && known.contains(&typed) {
+            0.8
+        } else {
+            0.0
+        };
+        strsim::normalized_damerau_levenshtein(&typed, &known.to_lowercase()).max(least)
     };
     let alike = known.iter().map(|known| (likeness(known), known));
     let nearest = alike.max_by(|one, other| one.0.total_cmp(&other.0));

@@ -154,14 +154,14 @@ pub fn violated(system: &System, state: &State) -> u64 {
     violated
 }
 
-/// The same. It also records them with the system, and the witnesses that the state shows.
+/// The same. It also records them with the system, and the witnesses that the state shows. The highest bit is for a flagged state.
 pub fn observe(system: &System, state: &State) -> u64 {
     let violated = violated(system, state);
     for place in (0..ALL.len()).filter(|place| violated >> place & 1 == 1) {
         system.observed.violated.set(place);
     }
     witnesses::observe_state(system, state);
-    violated
+    violated | u64::from(state.is_flagged()) << 63
 }
 
 /// Why these properties are violated, a sentence for each.

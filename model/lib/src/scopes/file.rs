@@ -29,6 +29,11 @@ struct File {
 
 pub(super) fn read(path: &Path) -> Result<Scope, ScopeError> {
     let text = text_file::read(path, |_| BYTES_MAX).map_err(|error| ScopeError(error.to_string()))?;
+    if text.parse::<toml::Table>().is_ok_and(|keys| keys.is_empty()) {
+        return Err(ScopeError(
+            "it has no keys; `katakv-model scopes --keys` prints a file to start from".to_owned(),
+        ));
+    }
     parse(&text, |name| {
         super::by_name(name).map(|parent| without_claims(parent, &parent))
     })

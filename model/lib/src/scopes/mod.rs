@@ -17,7 +17,7 @@ macro_rules! files {
 
 /// A scope comes after the one that it extends.
 const FILES: &[(&str, &str)] = &files! {
-    "tiny" "takeover" "epochs" "votes" "succession" "client" "client-writes" "reader" "push" "failover"
+    "tiny" "takeover" "epochs" "votes" "succession" "client" "client-writes" "reader" "two-clients" "push" "failover"
     "pipeline" "duplicating" "overtaken" "heartbeats" "catchup" "main" "three-epochs" "bounded" "storm"
     "streams" "pre-vote" "quorum" "quorum-disks" "compaction" "compaction-crash" "snapshot" "transactions"
     "versions" "fate" "reads" "read-rounds" "read-maintenance" "read-crash" "transfer"

@@ -42,7 +42,7 @@ pub enum Action {
         level: AckLevel,
         expects: Option<EntryId>,
     },
-    /// The client actor sends its next request to a replica.
+    /// The client actor sends its next request to a replica. At [`CLIENT`], it hands its token to the other client.
     ClientRequest { node: NodeId },
     /// A leader is asked to transfer leadership.
     Transfer { node: NodeId, to: NodeId },
@@ -197,6 +197,9 @@ impl fmt::Display for Action {
                 write!(f, "done to {done}, to be acknowledged at level {level}")
             }
             Action::Register { .. } => write!(f, "a client registers at {node}"),
+            Action::ClientRequest { node: CLIENT } => {
+                write!(f, "the client hands its token to the other client")
+            }
             Action::ClientRequest { .. } => write!(f, "the client asks {node}"),
             Action::NotifyRouter { result } => {
                 let Elected { leader, epoch } = result;

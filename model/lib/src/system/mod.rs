@@ -18,6 +18,7 @@ use crate::world::client::{Client, FIRST_READ};
 use crate::world::network::NetworkKind;
 use crate::world::replica::DynRules;
 use crate::world::scope::Scope;
+use crate::world::state::State;
 use katakv_core::{Bytes, Op, Reply, Request, RequestId};
 use observed::{Observed, Watcher};
 use property_cache::PropertyCache;
@@ -64,6 +65,14 @@ impl System {
     /// The actions of the proved protocol that its steps have been so far.
     pub fn refined_actions(&self) -> Vec<&'static str> {
         self.observed.actions()
+    }
+
+    /// Shows a state to the watchers, which have a user's own properties and constraints. Returns whether a search enters it.
+    #[doc(hidden)]
+    pub fn judge(&self, state: &mut State, last: Option<&action::Action>) -> bool {
+        self.watchers
+            .iter()
+            .all(|watcher| watcher.admits(self, state, last))
     }
 
     /// The key that every scope writes.

@@ -16,6 +16,11 @@ pub trait Watcher: Send + Sync {
     /// The search has reached `state`, in which `actions` are possible.
     fn reached(&self, _system: &System, _state: &State, _actions: &[Action]) {}
 
+    /// Whether the search enters `state` after the step `last`. The watcher may [flag](State::flag) the state.
+    fn admits(&self, _system: &System, _state: &mut State, _last: Option<&Action>) -> bool {
+        true
+    }
+
     /// The transition by `action` from `state`, if the watcher has just computed it.
     fn computed(&self, _state: &State, _action: &Action) -> Option<Transition> {
         None
@@ -39,6 +44,8 @@ pub struct Observed {
     pub expanded: AtomicUsize,
     /// Set when the search gives up. It expands no state any more.
     pub stop: AtomicBool,
+    /// Set when a step was left out because an expression ran out of time.
+    pub has_gaps: AtomicBool,
     /// After how many states it does so by itself, however seldom it is watched.
     pub expanded_max: OnceLock<usize>,
 }

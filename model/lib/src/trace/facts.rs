@@ -12,7 +12,7 @@ pub const NAMES: [&str; 8] = ["n0", "n1", "n2", "nodes", "acks", "writes", "cras
 
 /// The value of one of [`NAMES`]. It depends only on what properties read, and on what is spent of the budgets.
 pub fn of(system: &System, state: &State, name: &str) -> Value {
-    let (ledger, node) = (&state.ledger, |id| node(system, state, id));
+    let (ledger, node) = (&state.ledger, |id| node(system, state, id, |_| true));
     match name {
         "n0" => node(NodeId(0)),
         "n1" => node(NodeId(1)),
@@ -26,14 +26,20 @@ pub fn of(system: &System, state: &State, name: &str) -> Value {
     }
 }
 
-fn node(system: &System, state: &State, id: NodeId) -> Value {
+/// The fields of one replica that are wanted.
+pub fn node(system: &System, state: &State, id: NodeId, is_wanted: impl Fn(&str) -> bool) -> Value {
     let (replica, name) = (state.replica(id), |id: Option<NodeId>| {
         id.map_or(String::new(), |id| id.to_string())
     });
     let node = replica.node();
     let entry = |entry: &Entry| json!({"epoch": entry.id.epoch, "index": entry.id.index, "is_write": !entry.payload.ops().is_empty()});
     let value = node.store().get(system.key());
-    json!({
+    macro_rules! wanted {
+        ({$($field:literal: $value:expr,)*}) => {
+            [$(is_wanted($field).then(|| ($field, json!($value)))),*].into_iter().flatten().collect()
+        };
+    }
+    wanted!({
         "id": id.to_string(),
         "role": match node.role() {
             Role::Follower { .. } => "follower",
@@ -46,6 +52,8 @@ fn node(system: &System, state: &State, id: NodeId) -> Value {
         "epoch": node.epoch(),
         "vote": name(node.hard().vote),
         "leader": name(node.leader()),
+        "members": Vec::from_iter(node.members().all().filter(|_| !node.is_vacant()).map(|id| id.to_string())),
+        "is_moving": node.members().moving.is_some(),
         "log": Vec::from_iter(node.log().all().iter().map(entry)),
         "last": node.log().last().index,
         "synced": replica.disk().log().last().index,

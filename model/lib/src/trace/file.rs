@@ -86,7 +86,21 @@ pub fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// One after the other, in a list, or as `check --json` prints them.
+/// A trace, a list of them, or those in what a command prints with `--json`.
+fn traces_in(json: &Value) -> Vec<&Value> {
+    if let Value::Array(list) = json {
+        return list.iter().collect();
+    }
+    let lists = ["scopes", "always", "eventually", "findings"].map(|key| json[key].as_array());
+    if lists.iter().all(Option::is_none) && json.get("answer").is_none() {
+        return vec![json];
+    }
+    let results = lists.into_iter().flatten().flatten().chain([json]);
+    let found = results.flat_map(|result| [&result["counterexample"], &result["trace"]]);
+    found.filter(|found| !found.is_null()).collect()
+}
+
+/// Any number of values, one after the other.
 fn parse_json(text: &str) -> Result<Vec<Trace>, Unreadable> {
     let (mut stream, mut traces) = (serde_json::Deserializer::from_str(text).into_iter(), Vec::new());
     loop {
@@ -97,15 +111,7 @@ fn parse_json(text: &str) -> Result<Vec<Trace>, Unreadable> {
             return Ok(traces);
         };
         let json = json.map_err(|error| wrong(error.line(), &error))?;
-        let each: Vec<&Value> = match (&json, &json["scopes"]) {
-            (Value::Array(list), _) => list.iter().collect(),
-            (_, Value::Array(scopes)) => {
-                let found = scopes.iter().map(|scope| &scope["counterexample"]);
-                found.filter(|found| !found.is_null()).collect()
-            }
-            _ => vec![&json],
-        };
-        for json in each {
+        for json in traces_in(&json) {
             if json["steps"]
                 .as_array()
                 .is_some_and(|steps| steps.len() > STEPS_MAX)

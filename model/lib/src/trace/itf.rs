@@ -7,6 +7,13 @@ use serde_json::{Map, Value, json};
 
 const ACTION: &str = "mbt::actionTaken";
 
+/// The types of a replica and of the acknowledged writes, as Apalache writes them.
+const NODE: &str = "{ applied: Int, commit: Int, compacted: Int, epoch: Int, id: Str, is_moving: Bool, is_voter: Bool, \
+    last: Int, leader: Str, log: Seq({ epoch: Int, index: Int, is_write: Bool }), members: Seq(Str), role: Str, \
+    serves: Bool, synced: Int, value: Str, vote: Str }";
+const ACKS: &str =
+    "Seq({ answers: Seq(Str), copies: Int, epoch: Int, index: Int, level: Str, node: Str, value: Str })";
+
 impl Trace {
     /// The states along the trace, each with the step that has led there.
     pub fn to_itf(&self) -> Result<Value, ReplayError> {
@@ -28,8 +35,12 @@ impl Trace {
             variables
         };
         let mutant = self.mutant.as_deref().unwrap_or("none");
+        let types = json!({
+            "n0": NODE, "n1": NODE, "n2": NODE, "nodes": format!("Seq({NODE})"), "acks": ACKS,
+            "writes": "Int", "crashes": "Int", "losses": "Int", ACTION: "Str",
+        });
         Ok(json!({
-            "#meta": {"format": "ITF", "description": format!("scope: {}; mutant: {mutant}", self.scope)},
+            "#meta": {"format": "ITF", "varTypes": types, "description": format!("scope: {}; mutant: {mutant}", self.scope)},
             "vars": Vec::from_iter(facts::NAMES.into_iter().chain([ACTION])),
             "states": Vec::from_iter(states.iter().zip(steps).enumerate().map(state)),
         }))

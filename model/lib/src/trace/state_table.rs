@@ -113,11 +113,11 @@ pub const NODE_ROWS: [NodeRow; 7] = [
 #[derive(Serialize)]
 pub struct StateTable {
     /// The cells of each of [`ROWS`].
-    rows: Vec<Vec<String>>,
+    pub rows: Vec<Vec<String>>,
     /// The messages in flight.
-    network: Vec<String>,
+    pub network: Vec<String>,
     /// What clients and the router know.
-    clients: Vec<String>,
+    pub clients: Vec<String>,
 }
 
 impl StateTable {
@@ -162,6 +162,8 @@ impl StateTable {
             ));
         }
         clients.extend(state.client.as_deref().map(client));
+        let other = state.client.as_ref().and_then(|client| client.other.as_deref());
+        clients.extend(other.map(|other| client(other).replacen("client", "other client", 1)));
         clients.extend(state.router.as_ref().map(|it| router(it, &ledger.published)));
         StateTable {
             rows: ROWS.map(|(_, cell)| cells(cell)).into(),

@@ -64,6 +64,8 @@ enum Line<'a> {
     Step(&'a str),
     /// Words about the next trace, or a step without a number.
     Words(&'a str),
+    /// Words between two traces. They are a step only if they describe one.
+    Title(&'a str),
 }
 
 impl Line<'_> {
@@ -92,22 +94,45 @@ impl Line<'_> {
 pub(super) fn parse(text: &str) -> Result<Vec<Trace>, Unreadable> {
     let lines = (1..).zip(text.lines());
     let lines = lines.filter_map(|(number, line)| Some((number, Line::of(line)?)));
-    let lines: Vec<Numbered<'_>> = lines.collect();
-    let is_scope = |place: &usize| matches!(lines[*place].1, Line::Scope(_));
-    let words_before = |place: usize| {
-        let before = lines[..place].iter().rev();
-        place
-            - before
-                .take_while(|(_, line)| matches!(line, Line::Words(_)))
-                .count()
-    };
+    let mut lines: Vec<Numbered<'_>> = lines.collect();
+    let starts = (0..lines.len()).filter_map(|place| match lines[..=place] {
+        [
+            ..,
+            (_, Line::Step(_) | Line::Words(_)),
+            (_, Line::Mutant(_)),
+            (_, Line::Scope(_)),
+        ] => Some(place - 1),
+        [.., (_, Line::Scope(_))] => Some(place),
+        _ => None,
+    });
     let (mut traces, mut from) = (Vec::new(), 0);
-    for to in (0..lines.len()).filter(is_scope).skip(1).map(words_before) {
+    for to in Vec::from_iter(starts.skip(1)) {
+        mark_titles(&mut lines[from..to]);
         traces.push(parse_one(&lines[from..to])?);
         from = to;
     }
     traces.push(parse_one(&lines[from..])?);
     Ok(traces)
+}
+
+/// The words at the end of a trace are its last steps, or are about the next trace. In a trace without numbers, a paragraph in
+/// which a line begins like a step must consist of steps.
+fn mark_titles(lines: &mut [Numbered<'_>]) {
+    let has_numbers = lines.iter().any(|(_, line)| matches!(line, Line::Step(_)));
+    let is_like_a_step = |(_, line): &Numbered<'_>| {
+        let subjects = "n0 n1 n2 n3 n4 n5 n6 aclient alinearizable theclient therouter thedisk theclock";
+        matches!(line, Line::Words(words) if subjects.split(' ').any(|it| essence(unnumbered(words)).starts_with(it)))
+    };
+    let paragraphs = lines.chunk_by_mut(|one, next| one.0 + 1 == next.0).rev();
+    let titles = paragraphs.take_while(|lines| has_numbers || !lines.iter().any(is_like_a_step));
+    for (_, line) in titles.flat_map(|lines| lines.iter_mut().rev()) {
+        let Line::Words(words) = *line else { break };
+        *line = Line::Title(words);
+    }
+}
+
+fn unnumbered(sentence: &str) -> &str {
+    sentence.trim_start_matches(|letter: char| letter.is_ascii_digit() || "-*".contains(letter))
 }
 
 /// A trace may be from 0.2.0. Without a mutant it then gets the one with the rules of that release. With one, its sentences may
@@ -144,6 +169,7 @@ fn parse_under(lines: &[Numbered<'_>], rules: Option<&str>, essence: Essence) ->
         let (sentence, is_sure) = match line {
             Line::Step(sentence) => (sentence, true),
             Line::Words(words) => (words, number > scope_line),
+            Line::Title(words) => (words, false),
             Line::Scope(_) | Line::Mutant(_) => continue,
         };
         let step = trace.steps.len() + 1;
@@ -185,7 +211,7 @@ fn mutant(lines: &[Numbered<'_>]) -> Result<Option<&'static str>, Unreadable> {
                     return Err(wrong(name, "a trace has one mutant".to_owned()));
                 }
             }
-            Line::Words(words) => {
+            Line::Words(words) | Line::Title(words) => {
                 if let [_, name] = words.split_whitespace().collect::<Vec<_>>()[..]
                     && mutants::find(name).is_some()
                 {
@@ -203,9 +229,7 @@ fn mutant(lines: &[Numbered<'_>]) -> Result<Option<&'static str>, Unreadable> {
 
 /// The one action that a sentence describes: in full, or as the Explorer abbreviates it.
 fn meant<'a>(sentence: &str, enabled: &'a [Action], state: &State, essence: Essence) -> Option<&'a Action> {
-    let unnumbered =
-        sentence.trim_start_matches(|letter: char| letter.is_ascii_digit() || "-*".contains(letter));
-    let typed = essence(unnumbered);
+    let typed = essence(unnumbered(sentence));
     let is_meant = |action: &&Action| {
         [action.describe(state), action.to_string()]
             .iter()

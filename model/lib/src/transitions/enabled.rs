@@ -2,6 +2,7 @@
 
 use crate::system::System;
 use crate::system::action::Action;
+use crate::world::client::CLIENT;
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::ledger::Ledger;
 use crate::world::losses::Loss;
@@ -39,6 +40,10 @@ impl System {
                 let no_ops = self.no_ops_at(replica, state).into_iter();
                 actions.extend(no_ops.map(|input| Action::NoOp { node, input }));
             }
+        }
+        if (state.client.as_ref()).is_some_and(|it| it.handovers < self.scope.handovers && it.can_hand_over())
+        {
+            actions.push(Action::ClientRequest { node: CLIENT });
         }
         if self.scope.losses.0 > 0 {
             actions.retain(|action| self.assumes(state, action));

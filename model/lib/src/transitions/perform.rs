@@ -64,9 +64,18 @@ impl System {
         Some(self.complete(before, next, action, step.as_deref()))
     }
 
+    /// The same as a search takes it: see [`System::judge`].
+    #[doc(hidden)]
+    pub fn follow(&self, before: &State, action: &Action) -> Option<Transition> {
+        let mut transition = self.perform(before, action)?;
+        self.judge(&mut transition.state, Some(action))
+            .then_some(transition)
+    }
+
     /// The client and its router take their step together, as if they ran on one machine.
     fn perform_at_client(&self, next: &mut State, action: &Action) {
         match (action, &mut next.client, &mut next.router) {
+            (Action::ClientRequest { node: CLIENT }, Some(client), _) => client.hand_over(self.rules),
             (Action::ClientRequest { node }, Some(client), _) => {
                 let request = Msg::Request(self.next_request(client));
                 next.network.send(Envelope::new(CLIENT, *node, request));

@@ -3,6 +3,8 @@
 //! It checks what a session promises from outside, by the replies alone. The token follows the rules of
 //! `specs/sessions.md`, implemented a second time: a write that is acknowledged in another epoch does not prove
 //! that an earlier one has survived. So the earlier position stays *in doubt* until a read under it is answered.
+//!
+//! With `handovers` there is a second client, with a session and requests of its own. The two share one address and one script.
 
 use crate::world::replica::DynRules;
 use katakv_core::{AckLevel, Bytes, EntryId, NodeId, Op, REPLICAS, Reply, Request, RequestBody, RequestId};
@@ -48,6 +50,11 @@ pub struct Client {
     sent_reads: u8,
     /// The request whose reply it waits for.
     awaited: Option<RequestId>,
+    /// The client from which it has last received a token. That one sends nothing now, but may wait for a reply.
+    pub(crate) other: Option<Box<Client>>,
+    /// How often a token was handed over.
+    #[doc(hidden)]
+    pub handovers: u8,
 }
 
 impl Client {
@@ -63,6 +70,49 @@ impl Client {
 
     pub(crate) fn can_send(&self, script: &Script) -> bool {
         self.awaited.is_none() && !self.saw_lost && self.sent_reads < script.reads
+    }
+
+    /// The positions in the tokens of both clients, the latest first.
+    fn positions(&self) -> Vec<EntryId> {
+        let both = [self].into_iter().chain(self.other.as_deref());
+        let mut positions =
+            Vec::from_iter(both.flat_map(|client| client.in_doubt.into_iter().chain([client.seen])));
+        positions.retain(|at| *at != EntryId::ZERO);
+        positions.sort_by(|one, other| other.cmp(one));
+        positions.dedup_by_key(|at| at.epoch);
+        positions
+    }
+
+    /// Whether the other client is between two requests, and the merged token would have one position or two.
+    pub(crate) fn can_hand_over(&self) -> bool {
+        self.other.as_ref().is_none_or(|other| other.awaited.is_none())
+            && matches!(self.positions().len(), 1 | 2)
+    }
+
+    /// The other client merges this one's token into its own, and takes its place. It must now see what this one has seen.
+    pub(crate) fn hand_over(&mut self, rules: &DynRules) {
+        let mut positions = self.positions().into_iter();
+        let (seen, receiver) = (
+            positions.next().unwrap_or_default(),
+            *self.other.take().unwrap_or_default(),
+        );
+        *self = Client {
+            seen,
+            in_doubt: positions.find(|lower| rules.leaves_in_doubt(*lower, seen)),
+            wrote: self.wrote | receiver.wrote,
+            has_read: self.has_read | receiver.has_read,
+            saw_lost: receiver.saw_lost,
+            awaited: None,
+            other: Some(Box::new(Client {
+                sent_writes: 0,
+                sent_reads: 0,
+                answered: 0,
+                handovers: 0,
+                ..self.clone()
+            })),
+            handovers: self.handovers + 1,
+            ..*self
+        };
     }
 
     /// Whether its write is acknowledged and it has not read yet.
@@ -105,12 +155,17 @@ impl Client {
         write: &Op,
         has_router: bool,
     ) {
+        if let Some(other) = &mut self.other {
+            other.receive(rules, (to, reply), write, has_router);
+            self.stale |= other.stale;
+            self.non_monotonic |= other.non_monotonic;
+        }
         if self.awaited.take_if(|awaited| *awaited == to).is_none() {
             return;
         }
         match reply {
             Reply::Written { at, .. } => {
-                self.wrote |= self.sent_writes == 1;
+                self.wrote |= to.0 == 0;
                 let (lower, higher) = (self.seen.min(*at), self.seen.max(*at));
                 if lower != EntryId::ZERO && rules.leaves_in_doubt(lower, higher) {
                     self.in_doubt = Some(lower);
@@ -147,6 +202,39 @@ impl Client {
 mod tests {
     use super::*;
     use katakv_core::Sound;
+
+    #[test]
+    fn a_received_token_is_merged_and_the_giver_still_gets_its_reply() {
+        let at = |epoch| EntryId::new(katakv_core::Epoch(epoch), katakv_core::Index(2));
+        let mut client = Client {
+            seen: at(1),
+            wrote: true,
+            has_read: true,
+            awaited: Some(RequestId(7)),
+            ..Client::default()
+        };
+        client.hand_over(&Sound);
+        assert!(client.wrote && client.has_read && client.in_doubt.is_none() && !client.can_hand_over());
+        let reply = Reply::Value {
+            value: None,
+            version: None,
+            at: at(2),
+            expires_ms: None,
+        };
+        client.receive(
+            &Sound,
+            (RequestId(7), &reply),
+            &Op::Delete { key: "k".into() },
+            false,
+        );
+        assert!(client.stale && client.non_monotonic && client.can_hand_over());
+        client.hand_over(&Sound);
+        assert_eq!(
+            (client.seen, client.in_doubt, client.handovers),
+            (at(2), Some(at(1)), 2)
+        );
+        assert!(client.wrote && client.has_read);
+    }
 
     /// A duplicating network delivers a reply again and again.
     #[test]

@@ -172,6 +172,15 @@ impl Network {
         }
     }
 
+    /// Only the messages that `stays` selects, on a network that repeats nothing.
+    #[doc(hidden)]
+    pub fn keep_once(&mut self, stays: impl Fn(&Envelope) -> bool) {
+        self.drop_where(|envelope| !stays(envelope));
+        if self.kind == NetworkKind::Duplicating {
+            self.kind = NetworkKind::Unordered;
+        }
+    }
+
     /// Drops the messages that `is_dead` selects.
     pub(crate) fn drop_where(&mut self, is_dead: impl Fn(&Envelope) -> bool) {
         // Mostly there is none.

@@ -111,6 +111,9 @@ pub struct Scope {
     pub registrations: u8,
     /// The client actor's script, if there is one.
     pub client: Option<Script>,
+    /// How often a client hands its token to a second one, or back. The receiver sends the script's next requests.
+    #[serde(default)]
+    pub handovers: u8,
     /// If there is a router: how often it forgets everything.
     pub router: Option<u8>,
     /// Whether a state and its renamings count as one.
@@ -254,6 +257,7 @@ impl Scope {
         retries: 0,
         registrations: 0,
         client: None,
+        handovers: 0,
         router: None,
         symmetry: true,
         drop_dead_messages: true,

@@ -44,6 +44,10 @@ impl Scope {
                 "a `router` needs a `client`",
             ),
             (
+                self.handovers == 0 || (self.client.is_some() && self.router.is_none()),
+                "`handovers` need a `client`, and no `router`",
+            ),
+            (
                 script.0 == 0 || (writes == script.0 && self.writes == 0 && !is_registered),
                 "a `client` that writes is the only writer: its `writes` are a list, as in client={writes=[Quorum],reads=1}",
             ),

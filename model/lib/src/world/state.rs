@@ -19,6 +19,9 @@ use katakv_core::{NodeId, REPLICAS};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+/// The digest of a state that is [flagged](State::flag).
+const FLAGGED: u64 = u64::MAX;
+
 /// Everything at one moment. Clones share what a step does not change.
 #[derive(Clone, PartialEq, Eq)]
 pub struct State {
@@ -80,6 +83,17 @@ impl State {
     /// Identifies the state, up to renaming if the scope says so.
     pub fn digest(&self) -> u64 {
         self.digest
+    }
+
+    /// Makes a search end here as at a violation, even if another step has led to the same state before.
+    #[doc(hidden)]
+    pub fn flag(&mut self) {
+        self.digest = FLAGGED;
+    }
+
+    #[doc(hidden)]
+    pub fn is_flagged(&self) -> bool {
+        self.digest == FLAGGED
     }
 
     /// The digest of what properties read. It is the key of their cache.

@@ -163,6 +163,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         // The client actor and its router see only replies, and every scope evaluates the same promises at
         // every replica.
         client: _,
+        handovers: _,
         router: _,
         // Clocks matter to TTLs alone.
         ticks: _,

@@ -21,6 +21,7 @@ pub use features::{FEATURES, Features};
 pub use finding::Finding;
 
 use crate::check::{self, SearchOptions, Verdict};
+use crate::own::Own;
 use crate::shard::Shard;
 use crate::{recoverability, shortest};
 use dice::Dice;
@@ -43,6 +44,9 @@ const DOUBLINGS: u32 = 7;
 /// The results of so many scopes are collected at a time, and so many paths are kept as samples.
 const BATCH: usize = 64;
 
+/// The property of a finding at which one of [`Plan::own`] is false, or cannot be evaluated.
+pub const OWN: &str = "your own property";
+
 /// What to search.
 #[derive(Clone, Copy)]
 pub struct Plan {
@@ -60,6 +64,8 @@ pub struct Plan {
     pub threads: usize,
     /// The wrong protocol to search, in place of the sound one.
     pub mutant: Option<&'static Mutant>,
+    /// A user's own properties.
+    pub own: &'static Own,
 }
 
 /// The search of two features in their small scope.
@@ -168,14 +174,19 @@ impl Plan {
     }
 
     fn system(&self, scope: Scope) -> System {
-        match self.mutant {
+        let system = match self.mutant {
             Some(mutant) => System::new(scope, mutant.rules),
             None => System::new(scope, &Sound).with_refinement(),
-        }
+        };
+        self.own.watch(system, Some(self.time))
     }
 
     fn trace(&self, scope: &Scope, steps: Vec<Action>) -> Trace {
-        Trace::new(scope.name, self.mutant.map(|mutant| mutant.name), steps)
+        Trace::new(
+            self.own.fit(*scope).name,
+            self.mutant.map(|mutant| mutant.name),
+            steps,
+        )
     }
 
     fn exhaust(&self, features: Features, time: Duration) -> Mixed {
@@ -238,9 +249,11 @@ impl Plan {
         let violated = states
             .last()
             .map_or(0, |last| properties::violated(&system, last));
-        let property = *properties::names(violated)
-            .first()
-            .unwrap_or(&recoverability::NAME);
+        let otherwise = match self.own.violated(&system, &trace) {
+            Ok(None) => recoverability::NAME,
+            _ => OWN,
+        };
+        let property = *properties::names(violated).first().unwrap_or(&otherwise);
         Finding { property, trace }
     }
 }

@@ -63,7 +63,7 @@ impl Schedule {
             });
             weights.swap_remove(place.unwrap_or(0));
             let action = actions.swap_remove(place.unwrap_or(0));
-            let transition = system.perform(state, &action);
+            let transition = system.follow(state, &action);
             if let Some(transition) = transition.filter(|next| next.state.digest() != state.digest()) {
                 return Some((action, transition));
             }

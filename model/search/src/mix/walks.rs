@@ -85,12 +85,13 @@ impl Archive {
 
 /// Walks until a property is violated, or `goes_on` is false of the number of steps.
 pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> bool) -> Walked {
-    let start = End {
+    let mut start = End {
         state: system.initial(),
         step: None,
         depth: 0,
         features: Features::default(),
     };
+    system.judge(&mut start.state, None);
     let mut walked = Walked {
         violated: properties::observe(system, &start.state),
         ..Walked::default()

@@ -1,6 +1,6 @@
 //! The page: the picture, the whole state beside it, and keys to go from step to step.
 
-use super::svg::{heads, picture};
+use super::svg::{heads, picture, width};
 use super::text::escape;
 use super::trace_steps::TraceSteps;
 use serde_json::json;
@@ -23,10 +23,14 @@ pub fn page(trace_steps: &TraceSteps) -> String {
     });
     // Nothing is escaped in a script element, and `</script>` would end it.
     let data = data.to_string().replace('<', "\\u003c");
+    let (network, hides_clients) = match trace_steps.is_of_proof {
+        true => ("Facts that hold before the action", " hidden"),
+        false => ("Messages in flight", ""),
+    };
     format!(
         include_str!("page.html"),
         title = escape(&trace_steps.title),
-        css = include_str!("page.css"),
+        css = include_str!("page.css").replace("PICTURE", &format!("{}px", width(trace_steps))),
         heads = heads(trace_steps),
         picture = picture(trace_steps),
         members = trace_steps
@@ -35,6 +39,8 @@ pub fn page(trace_steps: &TraceSteps) -> String {
             .map(|member| format!("<th>{member}</th>"))
             .collect::<Vec<_>>()
             .concat(),
+        network = network,
+        hides_clients = hides_clients,
         data = data,
         js = include_str!("page.js")
     )

@@ -90,6 +90,8 @@ impl TraceSteps {
             steps,
             sent_messages: Vec::new(),
             has_client: false,
+            repeats_from: None,
+            is_of_proof: true,
         }
     }
 }

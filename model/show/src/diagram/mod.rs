@@ -25,6 +25,7 @@ mod trace_steps;
 
 pub use html::page;
 pub use recorded::{RecordedStep, effect_text};
+pub(crate) use svg::heads;
 pub use svg::{Point, Svg, picture};
 pub(crate) use text::escape;
 pub use text::wrap;

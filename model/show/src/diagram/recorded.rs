@@ -9,7 +9,7 @@ use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::trace::records::record_text;
 use katakv_model_lib::trace::state_table::{NODE_ROWS, StateTable};
-use katakv_model_lib::{Action, Msg};
+use katakv_model_lib::{Action, CLIENT, Msg};
 
 /// A real value may have a megabyte.
 const LETTERS_MAX: usize = 160;
@@ -124,6 +124,8 @@ impl TraceSteps {
                     delivered here may have arrived later."
                 .to_owned(),
             divergence: None,
+repeats_from: None,
+is_of_proof: false,
             members: members.into(),
             rows: NODE_ROWS.map(|(name, _)| name).into(),
             has_client: sent_messages.iter().any(|sent| sent.is_clients()),
@@ -140,7 +142,12 @@ impl TraceSteps {
                 text += &format!("{number:>4}. {}\n", step.description);
             }
             let changes = joined(step.changes.iter().map(|change| change.text()), "; ");
-            for line in [&changes]
+            let replies = self
+                .sent_messages
+                .iter()
+                .filter(|sent| (sent.sent, sent.to) == (number, CLIENT));
+            let replies = short(&joined(replies.map(|reply| reply.text()), "; "));
+            for line in [&changes, &replies]
                 .into_iter()
                 .chain(&step.violations)
                 .filter(|line| !line.is_empty())

@@ -69,7 +69,7 @@ fn label(message: &Msg) -> String {
         };
     }
     let text = message.to_string();
-    let details = [", ", " last ", " hint ", " of "];
+    let details = [", ", " last ", " hint ", " of ", " rebuild ", ": "];
     let end = details.iter().filter_map(|details| text.find(details)).min();
     text[..end.unwrap_or(text.len())].to_owned()
 }
@@ -79,6 +79,8 @@ pub(super) struct SentMessages {
     pub(super) all: Vec<SentMessage>,
     /// Whether a message stays on the network after its delivery.
     duplicates: bool,
+    /// Whether of two equal messages the later one is delivered. On the way into a cycle, the earlier one was lost.
+    pub(super) delivers_latest: bool,
     /// Of real nodes: each lane, and the node in it.
     lanes: Vec<(NodeId, NodeId)>,
 }
@@ -88,6 +90,7 @@ impl SentMessages {
         SentMessages {
             all: Vec::new(),
             duplicates: network == NetworkKind::Duplicating,
+            delivers_latest: false,
             lanes: Vec::new(),
         }
     }
@@ -139,8 +142,14 @@ impl SentMessages {
         let mut open = self
             .all
             .iter_mut()
-            .filter(|sent| self.duplicates || sent.delivered.is_empty());
-        if let Some(sent) = open.find(|sent| sent.is(from, to, message)) {
+            .filter(|sent| self.duplicates || sent.delivered.is_empty())
+            .filter(|sent| sent.is(from, to, message));
+        let sent = if self.delivers_latest {
+            open.next_back()
+        } else {
+            open.next()
+        };
+        if let Some(sent) = sent {
             sent.delivered.push(number);
         }
     }
@@ -173,7 +182,9 @@ impl SentMessages {
             }
         }
         // The client actor's request is no effect of a replica.
-        if let Action::ClientRequest { node } = step.action {
+        if let Action::ClientRequest { node } = step.action
+            && *node != CLIENT
+        {
             let is_request = |envelope: &&Envelope| (envelope.from, envelope.to) == (CLIENT, *node);
             let mut in_flight = step.transition.state.network.envelopes();
             let request = in_flight.rfind(is_request).map(|request| request.msg.clone());

@@ -9,6 +9,7 @@ use katakv_model_lib::system::step::Step;
 use katakv_model_lib::trace::state_table::{ROWS, StateTable};
 use katakv_model_lib::world::nodes::NODES;
 use katakv_model_lib::{Ack, Action, CLIENT, ReplayError, State, System, Trace, mutants, properties};
+use katakv_model_search::liveness::Cycle;
 use serde::Serialize;
 
 /// A trace, prepared for drawing.
@@ -28,6 +29,10 @@ pub struct TraceSteps {
     pub(super) sent_messages: Vec<SentMessage>,
     /// Whether there are requests or replies.
     pub(super) has_client: bool,
+    /// The step to which the last one leads back, if the trace ends in a cycle.
+    pub(super) repeats_from: Option<usize>,
+    /// Whether it is a counterexample of the proof, which has facts in place of a network and clients.
+    pub(super) is_of_proof: bool,
 }
 
 /// How a real node differs from the model at the end of a trace.
@@ -109,6 +114,8 @@ pub(crate) fn build_steps(
     about: String,
 ) -> TraceSteps {
     let mut sent_messages = SentMessages::new(system.scope.network);
+    let cycle = Cycle::of(states, actions);
+    sent_messages.delivers_latest = cycle.is_some();
     let mut violated_before = 0;
     let (mut steps, departs) = (Vec::new(), departure(system, states, actions));
     for (number, state) in states.iter().enumerate() {
@@ -150,7 +157,12 @@ pub(crate) fn build_steps(
     for (number, step) in steps.iter_mut().enumerate() {
         step.sends = sends(sent_messages.iter().filter(|sent| sent.sent == number));
     }
+    steps[actions.len()]
+        .violations
+        .extend(cycle.as_ref().map(Cycle::to_string));
     TraceSteps {
+        repeats_from: cycle.map(|cycle| cycle.first),
+        is_of_proof: false,
         title,
         about,
         divergence: None,

@@ -50,6 +50,10 @@ pub struct PartResult {
 }
 
 impl PartResult {
+    /// How the summary of a part begins that the machine has kept from running.
+    #[doc(hidden)]
+    pub const TROUBLE: &str = "trouble with this machine";
+
     /// The result of a part that has left nothing out.
     pub fn whole(name: &'static str, holds: bool, summary: String) -> PartResult {
         PartResult {
@@ -63,6 +67,7 @@ impl PartResult {
     /// The result in a few words. A part "holds" only if all of it ran.
     pub fn verdict(&self) -> &'static str {
         match (self.holds, &self.left_out) {
+            (false, _) if self.summary.starts_with(PartResult::TROUBLE) => "COULD NOT RUN",
             (false, _) => "DOES NOT HOLD",
             (true, None) => "holds",
             (true, Some(_)) => "no failure",

@@ -1,7 +1,8 @@
 //! Where everything stands. Text is not measured: every letter counts as wide as those of wide fonts.
 
 use super::legend;
-use crate::diagram::text::wrap;
+use crate::diagram::changes::Change;
+use crate::diagram::text::{shortened, wrap};
 use crate::diagram::trace_steps::{DrawnStep, TraceSteps};
 use katakv_core::NodeId;
 use katakv_model_lib::CLIENT;
@@ -21,6 +22,10 @@ pub(super) const TO_DISK_LABELS: i32 = 114;
 /// Room for the descriptions of the steps, and the letters in a line of them.
 const DESCRIPTIONS: i32 = 344;
 const DESCRIPTION_LETTERS: usize = 50;
+/// Letters in a line of a change in memory, and on the disk; and in a whole change, which may have a real value.
+const MEMORY_LETTERS: usize = 13;
+const DISK_LETTERS: usize = 15;
+const CHANGE_LETTERS: usize = 160;
 /// The height of a line of text.
 pub(super) const LINE: i32 = 16;
 const LETTER_WIDTH_TENTHS: i32 = 68;
@@ -142,12 +147,14 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
         Some(_) => arrives + LINE,
         None => top + 5,
     };
-    let on_disk = step
-        .changes
-        .iter()
-        .filter(|change| change.kind.is_on_disk())
-        .count();
-    let lines = on_disk.max(step.changes.len() - on_disk) as i32;
+    let lines = |on_disk| {
+        step.changes
+            .iter()
+            .filter(|change| change.kind.is_on_disk() == on_disk)
+            .flat_map(label_lines)
+            .count()
+    };
+    let lines = lines(true).max(lines(false)) as i32;
     let below_arrival = if arrival.is_some() { arrives + 10 } else { arrives };
     let stubs = below_arrival.max(changes + LINE * lines);
     let is_stub_here = trace_steps
@@ -169,6 +176,16 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
         sends,
         violations: Vec::new(),
     }
+}
+
+/// The label of a change, in lines that fit beside its lane.
+pub(super) fn label_lines(change: &Change) -> Vec<String> {
+    let letters = if change.kind.is_on_disk() {
+        DISK_LETTERS
+    } else {
+        MEMORY_LETTERS
+    };
+    wrap(&shortened(&change.label, CHANGE_LETTERS), letters)
 }
 
 /// Whether a message goes from the left to the right. The clients' lane is the first.

@@ -55,11 +55,19 @@ pub fn picture(trace_steps: &TraceSteps) -> String {
                 .filter(|sent| sent.sent == number),
         );
     }
+    if let (Some(first), Some(last)) = (trace_steps.repeats_from, layout.rows.last()) {
+        svg.cycle(&layout, layout.rows[first].top, last.top + last.height);
+    }
     svg.finish()
 }
 
+/// How many pixels wide the picture is.
+pub(super) fn width(trace_steps: &TraceSteps) -> i32 {
+    Layout::of(trace_steps).width
+}
+
 /// The names of the lanes alone, as wide as the picture. The page keeps them in sight.
-pub(super) fn heads(trace_steps: &TraceSteps) -> String {
+pub(crate) fn heads(trace_steps: &TraceSteps) -> String {
     let layout = Layout::of(trace_steps);
     let mut svg = Svg::default();
     svg.begin(layout.width, HEAD_HEIGHT, "aria-hidden=\"true\"");
@@ -87,6 +95,15 @@ impl Svg {
             "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" \
              height=\"{height}\" class=\"katakv\" {attributes}>\n\
              <rect class=\"ground\" width=\"{width}\" height=\"{height}\"/>"
+        ));
+    }
+
+    /// A frame around the steps that repeat, and an arrow from their end back to their beginning.
+    fn cycle(&mut self, layout: &Layout, top: i32, bottom: i32) {
+        let right = layout.width - MARGIN / 2;
+        self.put(format_args!(
+            "<g class=\"cycle\" style=\"fill:none;stroke:var(--bad)\"><path stroke-dasharray=\"5 4\" d=\"M22 {top}H{right}V{bottom}H22\"/>\
+             <path stroke-width=\"2.5\" d=\"M22 {bottom}H8V{top}H22m-7 -5l7 5l-7 5\"/></g>"
         ));
     }
 

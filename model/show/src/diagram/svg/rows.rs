@@ -1,15 +1,11 @@
 //! The row of a step: its description, what it changed, and why properties are violated after it.
 
-use super::layout::{LINE, Layout, MARGIN, Row, TO_DISK, TO_DISK_LABELS, TO_MEMORY};
+use super::layout::{LINE, Layout, MARGIN, Row, TO_DISK, TO_DISK_LABELS, TO_MEMORY, label_lines};
 use super::shapes::Svg;
 use crate::diagram::changes::{Change, Kind};
-use crate::diagram::text::{escape, shortened};
+use crate::diagram::text::escape;
 use crate::diagram::trace_steps::DrawnStep;
 use katakv_model_lib::CLIENT;
-
-/// Letters of a change in memory, and on the disk.
-const MEMORY_LETTERS: usize = 12;
-const DISK_LETTERS: usize = 16;
 
 impl Svg {
     pub(super) fn step(&mut self, layout: &Layout, number: usize, row: &Row, step: &DrawnStep) {
@@ -50,18 +46,24 @@ impl Svg {
                         "change"
                     }
                 };
-                let label = shortened(&change.label, DISK_LETTERS);
-                self.label(class, (lane + TO_DISK_LABELS, on_disk + 4), &label);
-                on_disk += LINE;
+                on_disk = self.lines(
+                    class,
+                    (lane + TO_DISK_LABELS, on_disk + 4),
+                    LINE,
+                    &label_lines(change),
+                ) - 4;
             } else {
                 let class = match change.kind {
                     Kind::Role => "change role",
                     Kind::Fault => "change fault",
                     _ => "change",
                 };
-                let label = shortened(&change.label, MEMORY_LETTERS);
-                self.label(class, (lane + TO_MEMORY, in_memory + 4), &label);
-                in_memory += LINE;
+                in_memory = self.lines(
+                    class,
+                    (lane + TO_MEMORY, in_memory + 4),
+                    LINE,
+                    &label_lines(change),
+                ) - 4;
             }
             self.put(format_args!("</g>"));
         }

@@ -1,15 +1,20 @@
 //! A user's own scopes, questions and traces.
 
+mod expressions;
+mod liveness;
+
 use katakv_core::Sound;
+use katakv_model::actors::Actors;
 use katakv_model::search::check::{self, ScopeReport};
 use katakv_model::search::question::{Answer, Question};
+use katakv_model::search::shortest;
 use katakv_model::search::verdicts::PropertyVerdict;
-use katakv_model::{Scope, System, Trace, scopes};
+use katakv_model::{Action, CLIENT, Scope, State, System, Trace, diagram, mutants, scopes};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
 
-const COUNTEREXAMPLE: &str = include_str!("../../../specs/traces/mutants/vote-not-persisted.trace");
+const COUNTEREXAMPLE: &str = include_str!("../../../../specs/traces/mutants/vote-not-persisted.trace");
 
 fn scope(name: &str) -> Scope {
     scopes::chosen(name, "").expect("it is a scope")
@@ -30,13 +35,14 @@ fn read(bytes: impl AsRef<[u8]>) -> Result<Vec<Trace>, String> {
     in_file(bytes, |path| Trace::read(path).map_err(|error| error.to_string()))
 }
 
+/// What the program prints, or its error if `code` is that of wrong usage.
 fn run(args: &[&str], code: i32) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_katakv-model"))
         .args(args)
         .output();
     let output = output.expect("the binary runs");
     assert_eq!(output.status.code(), Some(code), "{args:?}: {output:?}");
-    String::from_utf8(output.stdout).expect("it is text")
+    String::from_utf8(if code == 2 { output.stderr } else { output.stdout }).expect("it is text")
 }
 
 #[test]
@@ -70,6 +76,7 @@ fn a_file_and_flags_give_the_same_scope_and_its_name_gives_it_again() {
         ("writes=many", "writes: "),
         ("writes=9", "at most 8 writes"),
         ("writes", "as in `writes=3"),
+        ("handovers=1", "need a `client`"),
         ("retries=1", "start=Registered"),
     ] {
         let error = scopes::chosen("tiny", bounds).unwrap_err().to_string();
@@ -252,4 +259,95 @@ fn two_disks_that_are_lost_together_are_beyond_the_promise() {
     };
     assert!(violated(false).is_empty());
     assert!(violated(true).contains(&"quorum acknowledgements durable"));
+}
+
+#[test]
+fn two_traces_in_one_file_keep_their_steps() {
+    let (one, other) = ("n0 hears no leader\n", "scope: tiny\nn1 hears no leader\n");
+    let lengths = |text: String| {
+        read(text).map(|traces| Vec::from_iter(traces.iter().map(|it| (it.steps.len(), it.mutant.is_some()))))
+    };
+    for first in [
+        one,
+        &format!("{one}\nThe next one:\n"),
+        &format!("1. {one}n1 is next:\n"),
+    ] {
+        assert_eq!(
+            lengths(format!("scope: base\n{first}{other}")),
+            Ok(vec![(1, false); 2]),
+            "{first}"
+        );
+    }
+    assert_eq!(
+        lengths(format!("scope: base\n{one}mutant: no-token-check\n{other}")),
+        Ok(vec![(1, false), (1, true)])
+    );
+    for slip in ["no dances", "\n- n0 dances"] {
+        assert!(
+            lengths(format!("scope: base\n{one}{slip}\n\n{other}"))
+                .unwrap_err()
+                .contains("step 2")
+        );
+    }
+    assert_eq!(
+        lengths(run(&["find", "base", "n1.epoch == 1", "--json"], 0)),
+        Ok(vec![(1, false)])
+    );
+    let empty = in_file("# nothing\n", |path| scopes::chosen(&path.to_string_lossy(), ""));
+    assert!(empty.unwrap_err().to_string().contains("no keys"));
+}
+
+#[test]
+fn the_types_in_itf_are_those_of_its_values() {
+    fn type_of(value: &Value) -> String {
+        match value {
+            Value::Bool(_) => "Bool".to_owned(),
+            Value::Array(items) => format!("Seq({})", type_of(&items[0])),
+            Value::Object(fields) if fields.contains_key("#bigint") => "Int".to_owned(),
+            Value::Object(fields) => {
+                let mut fields = Vec::from_iter(
+                    fields
+                        .iter()
+                        .map(|(name, field)| format!("{name}: {}", type_of(field))),
+                );
+                fields.sort();
+                format!("{{ {} }}", fields.join(", "))
+            }
+            _ => "Str".to_owned(),
+        }
+    }
+    let itf = read(run(&["find", "takeover", "acks.size() > 0"], 0)).unwrap()[0]
+        .to_itf()
+        .unwrap();
+    for name in itf["vars"].as_array().unwrap().iter().filter_map(Value::as_str) {
+        assert_eq!(itf["#meta"]["varTypes"][name], type_of(&itf["states"][2][name]));
+    }
+}
+
+/// The first client writes, the second one gets its token, and only that one reads.
+#[test]
+fn a_token_carries_its_promises_to_another_client() {
+    let small = scope("two-clients with client={writes=[Leader],reads=1},epochs=1");
+    let (plain, actors) = (
+        checked(small),
+        check::exhaust(Actors::new(System::new(small, &Sound)), 1, |_| {}),
+    );
+    assert!(plain.passes() && plain.unique == actors.unique);
+    let mut counts = [0, 1, 2]
+        .map(|handovers| checked(Scope { handovers, ..small }).unique)
+        .to_vec();
+    counts.dedup();
+    assert_eq!(counts.len(), 3, "each handover adds states");
+    let system = System::new(small, mutants::find("no-token-check").unwrap().rules);
+    let second = |state: &State| state.client.clone().filter(|client| client.handovers == 1);
+    let (mut steps, _) = shortest::search(&system, 10_000, |state| state.client.as_ref().unwrap().stale)
+        .found
+        .unwrap();
+    steps.insert(3, Action::ClientRequest { node: CLIENT });
+    let trace = Trace::new(small.name, Some("no-token-check"), steps);
+    let states = trace.replay(&system).unwrap();
+    assert!(second(&states[4]).unwrap().seen.index.0 == 2 && second(states.last().unwrap()).unwrap().stale);
+    assert!(
+        diagram::page(&diagram::TraceSteps::of(&trace).unwrap()).contains("other client's token is e1:2")
+    );
 }

@@ -1,0 +1,76 @@
+//! `liveness`.
+
+use super::scope_args::{Limits, With};
+use super::{code, interrupt, no_such};
+use katakv_model::process::terminal::{Progress, say};
+use katakv_model::search::check::Verdict;
+use katakv_model::show::json::verdict_text;
+use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
+use katakv_model_show::outcomes;
+use serde_json::json;
+use std::process::ExitCode;
+
+#[derive(clap::Args)]
+#[command(after_help = "\
+A fair run is any path through the scope, after which the faults end: what is in flight between replicas is lost, and
+clients, operators and clocks do nothing new. From then on every message arrives and every disk syncs. Timers fire one after
+the other, when nothing else is left to do, and without a budget. A follower that hears heartbeats does not time out.
+
+Examples:
+  katakv-model liveness                               all built-in properties, with the limits of a server
+  katakv-model liveness 'a move ends' --with undos=1  one of them, with other bounds
+  katakv-model explore --mutant waits-for-every-peer  a counterexample in the Explorer
+  katakv-model check tiny --eventually 'nodes.exists(n, n.serves)'
+                                                      a property of your own
+
+Exit codes:
+  0    each holds in every fair run
+  1    a fair run ends in a cycle or a standstill without it
+  2    wrong usage
+  3    nothing was found, but not every run was seen, or a property was not exercised
+  130  ended with Ctrl-C")]
+pub(crate) struct Args {
+    /// The properties to check; all of them by default. `properties` lists them.
+    #[arg(value_name = "PROPERTY")]
+    names: Vec<String>,
+    #[command(flatten)]
+    with: With,
+    #[command(flatten)]
+    limits: Limits,
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    let known = BUILT_IN.each_ref().map(|known| known.name);
+    let find = |name: &String| BuiltIn::find(name).ok_or_else(|| no_such("liveness property", name, &known));
+    let chosen = match args.names.is_empty() {
+        true => Vec::from_iter(&BUILT_IN),
+        false => args.names.iter().map(find).collect::<Result<_, _>>()?,
+    };
+    let scopes = chosen
+        .iter()
+        .map(|property| args.with.scope(property.scope().name))
+        .collect::<Result<Vec<_>, _>>()?;
+    interrupt::ends_early();
+    let (mut progress, mut found) = (Progress::new(), Vec::new());
+    for (property, scope) in chosen.into_iter().zip(scopes) {
+        found.push(property.check(args.limits.on(scope), None, |so_far| {
+            progress.show(|| format!("{}: {so_far}", property.name))
+        }));
+    }
+    progress.clear();
+    let worst = found
+        .iter()
+        .map(|outcome| outcome.verdict)
+        .fold(Verdict::Holds, Ord::max);
+    match args.json {
+        true => say(format_args!(
+            "{:#}",
+            json!({"verdict": verdict_text(worst), "eventually": outcomes::json(&found)})
+        )),
+        false => say(outcomes::text(&found).trim()),
+    }
+    Ok(interrupt::code().unwrap_or(code(worst)))
+}

@@ -1,0 +1,81 @@
+//! The flags with a user's own expressions.
+
+use super::{USAGE, error};
+use katakv_model::Scope;
+use katakv_model::search::expression::Expression;
+use katakv_model_search::liveness::{BUILT_IN, BuiltIn, Liveness};
+use katakv_model_search::own::{Condition, Own};
+use std::process::ExitCode;
+use std::sync::Arc;
+
+fn condition(text: &str, scopes: &[Scope], names: &[&str]) -> Result<Arc<dyn Condition>, ExitCode> {
+    Ok(Arc::new(
+        Expression::new(text, scopes, names).map_err(|problem| error(USAGE, problem))?,
+    ))
+}
+
+/// The expressions, checked for `scopes`.
+pub(super) fn own(always: &[String], only: &[String], scopes: &[Scope]) -> Result<Own, ExitCode> {
+    let all = |texts: &[String]| {
+        texts
+            .iter()
+            .map(|text| condition(text, scopes, &[]))
+            .collect::<Result<_, _>>()
+    };
+    Ok(Own {
+        always: all(always)?,
+        only: all(only)?,
+    })
+}
+
+#[derive(clap::Args)]
+pub(super) struct OwnArgs {
+    /// A property of your own: an expression that must be true in every state. `find --help` has the variables.
+    #[arg(long, value_name = "EXPRESSION")]
+    pub(super) always: Vec<String>,
+    /// Take only steps after which this is true. The verdict then says nothing about other paths.
+    #[arg(long, value_name = "EXPRESSION")]
+    pub(super) only: Vec<String>,
+}
+
+impl OwnArgs {
+    pub(super) fn own(&self, scopes: &[Scope]) -> Result<Own, ExitCode> {
+        own(&self.always, &self.only, scopes)
+    }
+}
+
+#[derive(clap::Args)]
+pub(super) struct LivenessArgs {
+    /// What must become true in every fair run: an expression, or the name of a liveness property. `liveness --help` says what is fair.
+    #[arg(long, value_name = "EXPRESSION")]
+    eventually: Vec<String>,
+    /// Each --eventually must be true then or later, every time that this is true.
+    #[arg(long, value_name = "EXPRESSION", requires = "eventually")]
+    whenever: Option<String>,
+    /// When the faults end, any one node may stay away for good. Its field `is_away` is then true.
+    #[arg(long, requires = "eventually")]
+    one_away: bool,
+}
+
+impl LivenessArgs {
+    pub(super) fn properties(&self, scopes: &[Scope]) -> Result<Vec<Liveness>, ExitCode> {
+        let property = |text: &String| {
+            let mut property = match BuiltIn::find(text) {
+                Some(built_in) => built_in.property(),
+                None => Liveness {
+                    name: format!("eventually `{text}`"),
+                    whenever: None,
+                    eventually: condition(text, scopes, &BUILT_IN.each_ref().map(|known| known.name))?,
+                    one_stays_away: false,
+                },
+            };
+            if let Some(text) = &self.whenever {
+                property.name = format!("whenever `{text}`, {}", property.name);
+                property.whenever = Some(condition(text, scopes, &[])?);
+            }
+            property.one_stays_away |= self.one_away;
+            Ok(property)
+        };
+        self.eventually.iter().map(property).collect()
+    }
+}

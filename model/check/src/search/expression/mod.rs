@@ -1,0 +1,245 @@
+//! An expression in [CEL](https://cel.dev) as a [`Condition`] of a search.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `variables` | what an expression can see |
+//! | `types`, `typing` | the check of names, types and words before the search |
+//! | `parts` | the text of a part, and probes for the parts that an evaluation reaches |
+
+mod parts;
+mod types;
+mod typing;
+mod variables;
+
+use cel::common::{types::CelBool, value::CowVal};
+use cel::context::VariableResolver;
+use cel::parser::Parser;
+use cel::{Context, IdedExpr, Value};
+use katakv_model_lib::process::{interrupt, panic_guard::guard_panic, suggest};
+use katakv_model_lib::world::digest::digest;
+use katakv_model_lib::{Action, Scope};
+use katakv_model_search::own::{Condition, Moment, Trouble};
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock};
+use std::thread;
+use std::time::{Duration, Instant};
+
+const BYTES_MAX: usize = 1_000;
+const DEPTH_MAX: u16 = 32;
+const LOOPS_MAX: usize = 6;
+const COMMAS_MAX: usize = 24;
+const LOOPS: [&str; 4] = [".all", ".exists", ".map", ".filter"];
+
+/// How many results are remembered.
+const SLOTS: usize = 1 << 18;
+
+static FUNCTIONS: LazyLock<Arc<cel::Env>> = LazyLock::new(|| Arc::new(cel::Env::stdlib()));
+
+/// An expression whose names, types and words are right.
+pub struct Expression {
+    text: String,
+    probed: IdedExpr,
+    variables: Vec<String>,
+    tells_replicas_apart: bool,
+    pub(super) is_negated: bool,
+    /// The text of each part that can be skipped, and whether an evaluation has reached it.
+    probes: Vec<(String, AtomicBool)>,
+    /// Digests of what evaluations have seen, with the result in the lowest bit. Most states differ from an earlier one only in
+    /// what the expression does not see.
+    results: Box<[AtomicU64]>,
+}
+
+impl Expression {
+    /// Parses `text`, and checks it for `scopes`, or for any scope if there is none. If it is words and no expression, the error
+    /// suggests one of `names`.
+    pub fn new(text: &str, scopes: &[Scope], names: &[&str]) -> Result<Expression, String> {
+        let dense: String = text.split_whitespace().collect();
+        let loops: usize = LOOPS.iter().map(|word| dense.matches(word).count()).sum();
+        if text.len() > BYTES_MAX || loops > LOOPS_MAX || text.matches(',').count() > COMMAS_MAX {
+            return Err(format!(
+                "an expression has at most {BYTES_MAX} bytes, {LOOPS_MAX} loops and {COMMAS_MAX} commas"
+            ));
+        }
+        // The parser takes much stack for each bracket, so it gets a thread with room for all of them.
+        thread::scope(|threads| {
+            let thread = thread::Builder::new()
+                .stack_size(256 << 20)
+                .spawn_scoped(threads, || Expression::parse(text, scopes, names));
+            let parsed = thread.map_err(|error| error.to_string())?.join();
+            parsed.unwrap_or_else(|_| Err("cannot read the expression: the parser has given up".to_owned()))
+        })
+    }
+
+    fn parse(text: &str, scopes: &[Scope], names: &[&str]) -> Result<Expression, String> {
+        let mut parsed = Parser::new()
+            .max_recursion_depth(DEPTH_MAX)
+            .parse(text)
+            .map_err(|errors| {
+                match names.is_empty() || text.contains(['=', '<', '>', '(', '.', '&', '|']) {
+                    true => format!("cannot read the expression:\n{errors}"),
+                    false => suggest::unknown("name", text, names, "`katakv-model properties`"),
+                }
+            })?;
+        let types = variables::types(scopes);
+        let tells_replicas_apart = typing::check(&parsed, types.clone())?;
+        let variables = types
+            .into_iter()
+            .map(|(name, _)| name)
+            .filter(|name| parsed.references().has_variable(name))
+            .collect();
+        let mut probes = Vec::new();
+        parts::add_probes(&mut parsed, &mut probes);
+        Ok(Expression {
+            text: text.to_owned(),
+            probed: parsed,
+            variables,
+            tells_replicas_apart,
+            is_negated: false,
+            probes: probes
+                .into_iter()
+                .map(|text| (text, AtomicBool::default()))
+                .collect(),
+            results: (0..SLOTS).map(|_| AtomicU64::default()).collect(),
+        })
+    }
+
+    fn sees(&self, variable: &str) -> bool {
+        self.variables.iter().any(|name| name == variable)
+    }
+
+    /// The digest of all that it can see.
+    fn digest(
+        &self,
+        Moment {
+            system,
+            state,
+            last,
+            away,
+            ..
+        }: &Moment<'_>,
+    ) -> u64 {
+        digest(&(
+            (system.scope.name, state.property_digest(), state.ledger.spent()),
+            self.sees("messages").then(|| state.digest()),
+            self.sees("last").then(|| {
+                (
+                    variables::step_kind(*last),
+                    last.map(Action::node),
+                    variables::delivered(*last),
+                )
+            }),
+            away.map(|away| state.canonical_renaming(system.scope.symmetry).name(away)),
+        ))
+    }
+
+    /// The result for what has the digest `seen`.
+    fn remembered(
+        &self,
+        seen: u64,
+        evaluate: impl FnOnce() -> Result<bool, Trouble>,
+    ) -> Result<bool, Trouble> {
+        let slot = &self.results[seen as usize % SLOTS];
+        match slot.load(Relaxed) ^ seen {
+            result @ (0 | 1) => Ok(result == 1),
+            _ => evaluate().inspect(|is_true| slot.store(seen ^ u64::from(*is_true), Relaxed)),
+        }
+    }
+
+    fn evaluate(&self, values: Vec<serde_json::Value>, time: Duration) -> Result<bool, Trouble> {
+        let probes = Probes {
+            parts: &self.probes,
+            started: Instant::now(),
+            time,
+            is_late: AtomicBool::default(),
+        };
+        let mut context = Context::with_env(Arc::clone(&FUNCTIONS));
+        context.set_variable_resolver(&probes);
+        for (name, json) in self.variables.iter().zip(values) {
+            context.add_variable_from_value(name, value(json));
+        }
+        let why = match guard_panic(|| context.resolve(&self.probed)) {
+            _ if probes.is_late.load(Relaxed) => return Err(Trouble::Time),
+            Some(Ok(Value::Bool(is_true))) => return Ok(is_true),
+            Some(Err(error)) => error.to_string(),
+            _ => "it is neither true nor false".to_owned(),
+        };
+        Err(Trouble::Error(format!("cannot evaluate `{}`: {why}", self.text)))
+    }
+}
+
+impl Condition for Expression {
+    fn text(&self) -> &str {
+        &self.text
+    }
+
+    fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble> {
+        let is_true = self.remembered(self.digest(moment), || {
+            let values = Vec::from_iter(
+                self.variables
+                    .iter()
+                    .map(|name| variables::value(name, moment, &self.text)),
+            );
+            self.remembered(digest(&values), || self.evaluate(values, moment.time))
+        })?;
+        Ok(is_true != self.is_negated)
+    }
+
+    fn fit(&self, scope: &mut Scope) {
+        scope.symmetry &= !self.tells_replicas_apart;
+        if ["message", "deliver"].iter().any(|word| self.text.contains(word)) {
+            // The name changes with these, since a trace needs them.
+            let bounds = "drop_dead_messages=false,skip_no_op_deliveries=false";
+            *scope = katakv_model_lib::scopes::with(*scope, bounds).unwrap_or(*scope);
+        }
+    }
+
+    fn never_applied(&self) -> Option<&str> {
+        let idle = self
+            .probes
+            .iter()
+            .find(|(_, is_reached)| !is_reached.load(Relaxed));
+        idle.map(|(text, _)| text.as_str())
+    }
+}
+
+/// Answers the variables of [`parts::add_probes`] during one evaluation.
+struct Probes<'a> {
+    parts: &'a [(String, AtomicBool)],
+    started: Instant,
+    time: Duration,
+    is_late: AtomicBool,
+}
+
+impl VariableResolver for Probes<'_> {
+    fn resolve<'b>(&'b self, variable: &str) -> Option<CowVal<'b, 'b>> {
+        match variable {
+            parts::HAS_TIME => self.is_late.store(
+                self.started.elapsed() >= self.time || interrupt::requested(),
+                Relaxed,
+            ),
+            _ => self
+                .parts
+                .get(variable.strip_prefix('@')?.parse::<usize>().ok()?)?
+                .1
+                .store(true, Relaxed),
+        }
+        Some(CowVal::owned(CelBool::from(!self.is_late.load(Relaxed))))
+    }
+}
+
+/// Every number is an `int`, so that `n0.commit + 1` needs no conversion.
+fn value(json: serde_json::Value) -> Value {
+    use serde_json::Value as Json;
+    match json {
+        Json::Null => Value::Null,
+        Json::Bool(is) => Value::Bool(is),
+        Json::Number(number) => Value::Int(number.as_i64().expect("facts are small integers")),
+        Json::String(text) => text.into(),
+        Json::Array(values) => Vec::from_iter(values.into_iter().map(value)).into(),
+        Json::Object(fields) => {
+            let fields = fields.into_iter().map(|(key, field)| (key, value(field)));
+            fields.collect::<HashMap<_, _>>().into()
+        }
+    }
+}

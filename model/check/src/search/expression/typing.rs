@@ -1,0 +1,199 @@
+//! Checks names, types and words before a search. CEL itself finds `1 != "e1"` true, and never sees a branch that is not taken.
+
+use super::parts::text;
+use super::types::Type::{self, Bool, List, Map, Nothing, Number, Quoted, Record, Text, Word};
+use super::types::{HELP, named};
+use super::variables::ID;
+use cel::common::ast::{
+    CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators as op,
+};
+use katakv_model_lib::process::suggest;
+
+/// The largest [size](Type::size) of any value on the way. It bounds the memory of an evaluation.
+const SIZE_MAX: usize = 50_000;
+
+const FUNCTIONS: &str =
+    "all exists exists_one filter map has size contains startsWith endsWith int uint double string";
+
+/// Returns whether `expression` can tell replicas apart: by their ids, or by their order in a list.
+pub(super) fn check(expression: &IdedExpr, variables: Vec<(String, Type)>) -> Result<bool, String> {
+    let mut typing = Typing {
+        variables,
+        tells_apart: false,
+        wrong_part: None,
+    };
+    match typing.of(expression) {
+        Ok(Bool) => Ok(typing.tells_apart),
+        Ok(other) => Err(format!(
+            "`{}` is {other}, so it is neither true nor false",
+            text(expression)
+        )),
+        Err(why) => Err(format!("in `{}`: {why}", typing.wrong_part.unwrap_or_default())),
+    }
+}
+
+struct Typing {
+    /// Those of loops come last.
+    variables: Vec<(String, Type)>,
+    tells_apart: bool,
+    /// The smallest part with an error, of those that the user has written.
+    wrong_part: Option<String>,
+}
+
+impl Typing {
+    fn of(&mut self, part: &IdedExpr) -> Result<Type, String> {
+        let found = self.of_any_size(&part.expr).and_then(|found| match found.size() {
+            ..=SIZE_MAX => Ok(found),
+            _ => Err(format!("it can grow to more than {SIZE_MAX} values")),
+        });
+        if found.is_err()
+            && self
+                .wrong_part
+                .as_ref()
+                .is_none_or(|part| part.contains("@result"))
+        {
+            self.wrong_part = Some(text(part));
+        }
+        self.tells_apart |= matches!(found, Ok(Word(ID, _)));
+        found
+    }
+
+    fn of_any_size(&mut self, part: &Expr) -> Result<Type, String> {
+        match part {
+            Expr::Literal(LiteralValue::Boolean(_)) => Ok(Bool),
+            Expr::Literal(LiteralValue::Int(_) | LiteralValue::UInt(_) | LiteralValue::Double(_)) => {
+                Ok(Number)
+            }
+            Expr::Literal(LiteralValue::String(text)) => Ok(Quoted(vec![text.inner().to_owned()])),
+            Expr::Ident(name) => {
+                self.tells_apart |= name.ends_with(|letter: char| letter.is_ascii_digit());
+                named("variable", name, &self.variables)
+            }
+            Expr::Select(select) => self
+                .of(&select.operand)?
+                .field(&select.field)
+                .map(|field| if select.test { Bool } else { field }),
+            Expr::List(list) => Ok(self.of_any(list.elements.iter())?.list(list.elements.len())),
+            Expr::Map(map) => {
+                let entries = map.entries.iter().filter_map(|entry| match &entry.expr {
+                    EntryExpr::MapEntry(entry) => Some(entry),
+                    EntryExpr::StructField(_) => None,
+                });
+                let keys = self
+                    .of_any(entries.clone().map(|entry| &entry.key))?
+                    .list(map.entries.len());
+                Ok(Map(
+                    keys.into(),
+                    self.of_any(entries.map(|entry| &entry.value))?.into(),
+                ))
+            }
+            Expr::Comprehension(each) => self.of_loop(each),
+            Expr::Call(call) => self.of_call(call),
+            _ => Err(
+                "no field has such a value; where there is no vote, leader or value, the text is \"\""
+                    .to_owned(),
+            ),
+        }
+    }
+
+    fn of_any<'a>(&mut self, mut parts: impl Iterator<Item = &'a IdedExpr>) -> Result<Type, String> {
+        parts.try_fold(Nothing, |any, part| any.or(&self.of(part)?))
+    }
+
+    /// The parser has turned `all`, `map` and the like into a fold.
+    fn of_loop(&mut self, each: &ComprehensionExpr) -> Result<Type, String> {
+        let (range, start, outer) = (
+            self.of(&each.iter_range)?,
+            self.of(&each.accu_init)?,
+            self.variables.len(),
+        );
+        let (item, length) = range.items()?;
+        self.variables.extend([
+            (each.iter_var.clone(), item.clone()),
+            (each.accu_var.clone(), start),
+        ]);
+        let step = self.of(&each.loop_step)?;
+        self.variables.truncate(outer);
+        Ok(match step {
+            List(item, _) => List(item, length),
+            _ => Bool,
+        })
+    }
+
+    fn of_call(&mut self, call: &CallExpr) -> Result<Type, String> {
+        let (name, known) = (call.func_name.as_str(), Vec::from_iter(FUNCTIONS.split(' ')));
+        if name.starts_with(char::is_alphabetic) && !known.contains(&name) {
+            return Err(suggest::unknown("function", name, &known, HELP));
+        }
+        let operands = call.target.as_deref().into_iter().chain(&call.args);
+        let operands = operands
+            .map(|operand| self.of(operand))
+            .collect::<Result<Vec<_>, _>>()?;
+        let is_ordered =
+            |of: &Type| matches!(of, Bool | Number | Text(_) | Quoted(_) | Word(ID | "value", _));
+        self.tells_apart |= matches!(
+            (name, &operands[..]),
+            (
+                op::INDEX | op::EQUALS | op::NOT_EQUALS | op::IN,
+                [List(..) | Map(..) | Record(..), _]
+            )
+        );
+        match (name, &operands[..]) {
+            (op::LOGICAL_AND | op::LOGICAL_OR, [Bool, Bool]) | (op::LOGICAL_NOT, [Bool]) => Ok(Bool),
+            (op::CONDITIONAL, [Bool, one, other]) => one.or(other),
+            (op::EQUALS | op::NOT_EQUALS, [one, other]) => one.can_equal(other).map(|()| Bool),
+            (op::IN, [item, list]) => item.can_equal(list.items()?.0).map(|()| Bool),
+            (op::LESS | op::LESS_EQUALS | op::GREATER | op::GREATER_EQUALS, [one, other]) => {
+                match operands.iter().all(is_ordered) {
+                    true => one.can_equal(other).map(|()| Bool),
+                    false => Err("these have no order; compare them with `==` or `in`".to_owned()),
+                }
+            }
+            (op::ADD | op::SUBSTRACT | op::MULTIPLY | op::DIVIDE | op::MODULO, [Number, Number])
+            | (op::NEGATE, [Number]) => Ok(Number),
+            (op::ADD, [List(one, length), List(other, more)]) => Ok(one.or(other)?.list(length + more)),
+            (op::ADD, [one, other]) if operands.iter().all(Type::is_text) => {
+                Ok(Text(one.size() + other.size()))
+            }
+            (op::INDEX, [List(item, _), Number]) => Ok((**item).clone()),
+            (op::INDEX, [Map(keys, value), key]) => {
+                key.can_equal(keys.items()?.0).map(|()| (**value).clone())
+            }
+            (op::INDEX, [record, Quoted(names)]) => names
+                .iter()
+                .try_fold(Nothing, |any, name| any.or(&record.field(name)?)),
+            ("size", [List(..) | Map(..) | Text(_) | Quoted(_) | Word(..)]) => Ok(Number),
+            ("int" | "uint" | "double", [Number | Text(_) | Quoted(_)]) => Ok(Number),
+            ("string", [Bool | Number]) => Ok(Text(4)),
+            ("string", [text]) if text.is_text() => Ok(text.clone()),
+            ("contains" | "startsWith" | "endsWith", [Word(what, words), Quoted(pieces)]) => {
+                let fits = |word: &str, piece: &str| match name {
+                    "startsWith" => word.starts_with(piece),
+                    "endsWith" => word.ends_with(piece),
+                    _ => word.contains(piece),
+                };
+                match pieces
+                    .iter()
+                    .all(|piece| words.iter().any(|word| fits(word, piece)))
+                {
+                    true => Ok(Bool),
+                    false => Err(format!("it is never true: each {what} is one of {words:?}")),
+                }
+            }
+            ("contains" | "startsWith" | "endsWith", [_, _]) if operands.iter().all(Type::is_text) => {
+                Ok(Bool)
+            }
+            (op::LOGICAL_AND | op::LOGICAL_OR | op::LOGICAL_NOT | op::CONDITIONAL, _) => {
+                Err("a condition is neither true nor false".to_owned())
+            }
+            _ => {
+                let operands = Vec::from_iter(operands.iter().map(Type::to_string));
+                Err(format!(
+                    "`{}` does not take {}",
+                    name.trim_matches('_'),
+                    operands.join(" and ")
+                ))
+            }
+        }
+    }
+}

@@ -1,0 +1,262 @@
+//! A user's own properties and constraints. They watch a [`System`], so every search of that system has them.
+//!
+//! A step that makes a constraint false is not taken. A state is flagged where a property is false or cannot be evaluated, and
+//! a search ends there as at any violation. [`Own::violated`] then says what it was.
+
+mod bounds;
+mod condition;
+
+pub(crate) use bounds::Spent;
+pub use condition::{Condition, Moment, Trouble};
+
+use crate::scope_report::Verdict;
+use crate::{shortest, shrink};
+use katakv_model_lib::system::observed::Watcher;
+use katakv_model_lib::{Action, Scope, State, System, Trace};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+/// How long one evaluation may take where the search has no limit, and how long a shorter path is looked for.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Among so many states, a shortest counterexample is looked for.
+const SHORTEST_AMONG: usize = 300_000;
+
+/// What a user adds to a search.
+#[derive(Clone, Default)]
+pub struct Own {
+    /// What must be true in every state.
+    pub always: Vec<Arc<dyn Condition>>,
+    /// The search enters only states in which all of these are true.
+    pub only: Vec<Arc<dyn Condition>>,
+}
+
+/// Nothing of one's own.
+pub static NONE: Own = Own {
+    always: Vec::new(),
+    only: Vec::new(),
+};
+
+/// What is known of one property in one scope.
+pub struct Outcome {
+    /// The property and the scope.
+    pub name: String,
+    /// It may hold although it was not exercised.
+    pub verdict: Verdict,
+    /// Whether each of its conditions has applied somewhere.
+    pub is_exercised: bool,
+    /// The verdict in words. A counterexample follows them as a trace.
+    pub text: String,
+    /// That counterexample.
+    pub trace: Option<Trace>,
+    /// Unique states.
+    pub unique: usize,
+    /// How long the search took.
+    pub seconds: f64,
+}
+
+impl Own {
+    /// Only the constraints.
+    pub fn constraints(&self) -> Own {
+        Own {
+            always: Vec::new(),
+            only: self.only.clone(),
+        }
+    }
+
+    /// The constraints as the end of a sentence about states.
+    pub fn restriction(&self) -> String {
+        let texts = Vec::from_iter(self.only.iter().map(|only| format!("`{}`", only.text())));
+        match texts.is_empty() {
+            true => String::new(),
+            false => format!(", only on paths where {}", texts.join(" and ")),
+        }
+    }
+
+    /// `scope` without the reductions and claims that these conditions would make wrong.
+    pub fn fit(&self, mut scope: Scope) -> Scope {
+        for condition in self.always.iter().chain(&self.only) {
+            condition.fit(&mut scope);
+        }
+        if !self.only.is_empty() {
+            (scope.shows, scope.recoverability) = (&[], false);
+        }
+        scope
+    }
+
+    /// Lets every search of `system` evaluate the conditions, for so long if there is a `time`.
+    pub fn watch(&self, mut system: System, time: Option<Duration>) -> System {
+        if self.always.len() + self.only.len() > 0 {
+            system.scope = self.fit(system.scope);
+            system.watchers.push(Box::new(Watching {
+                own: self.clone(),
+                started: Instant::now(),
+                time,
+            }));
+        }
+        system
+    }
+
+    /// The first of `always` that is false in `state`, after the step `last`.
+    ///
+    /// # Errors
+    /// A sentence, if a condition cannot be evaluated there, or a constraint is false.
+    pub fn violated_in(
+        &self,
+        system: &System,
+        state: &State,
+        last: Option<&Action>,
+    ) -> Result<Option<usize>, String> {
+        let mut state = state.clone();
+        state.update_digest(self.fit(system.scope).symmetry);
+        let moment = Moment {
+            system,
+            state: &state,
+            last,
+            away: None,
+            time: PATIENCE,
+        };
+        match first_false(&self.only, &moment).map_err(|trouble| trouble.to_string())? {
+            Some(only) => Err(format!(
+                "`--only` leaves no state: `{}` is false",
+                self.only[only].text()
+            )),
+            None => first_false(&self.always, &moment).map_err(|trouble| trouble.to_string()),
+        }
+    }
+
+    /// The same at the end of a path that a search of `system` has taken. The error has the path.
+    pub fn violated(&self, system: &System, path: &Trace) -> Result<Option<usize>, String> {
+        let states = path.replay(system).map_err(|error| error.to_string())?;
+        let violated = self.violated_in(system, &states[path.steps.len()], path.steps.last());
+        violated.map_err(|why| with_path(&why, path))
+    }
+
+    /// A path to a flagged state that is no longer than `steps`: the shortest, if that is near.
+    pub fn shorten(&self, system: System, steps: Vec<Action>) -> Vec<Action> {
+        let nearby = self.watch(System::new(system.scope, system.rules), Some(PATIENCE));
+        if let Some((shortest, _)) = shortest::search(&nearby, SHORTEST_AMONG, State::is_flagged).found {
+            return shortest;
+        }
+        let system = self.watch(system, Some(PATIENCE));
+        shrink::fewer_steps(steps, |steps| until_flagged(&system, steps))
+    }
+}
+
+/// Those of `steps` that are possible, up to the first flagged state.
+fn until_flagged(system: &System, steps: Vec<Action>) -> Option<Vec<Action>> {
+    let (mut state, mut taken, mut steps) = (system.initial(), Vec::new(), steps.into_iter());
+    while !state.is_flagged() {
+        let (action, mut enabled) = (steps.next()?, Vec::new());
+        system.enabled(&state, &mut enabled);
+        if let Some(transition) = enabled
+            .contains(&action)
+            .then(|| system.follow(&state, &action))
+            .flatten()
+        {
+            state = transition.state;
+            taken.push(action);
+        }
+    }
+    Some(taken)
+}
+
+/// An error, and where it happens.
+pub(crate) fn with_path(why: &str, path: &Trace) -> String {
+    let place = if path.steps.is_empty() {
+        "in the first state"
+    } else {
+        "at the end of this path"
+    };
+    format!(
+        "{why}, {place}:\n{}",
+        path.with_violations().unwrap_or_default().trim_end()
+    )
+}
+
+fn first_false(conditions: &[Arc<dyn Condition>], moment: &Moment<'_>) -> Result<Option<usize>, Trouble> {
+    for (number, condition) in conditions.iter().enumerate() {
+        if !condition.is_true(moment)? {
+            return Ok(Some(number));
+        }
+    }
+    Ok(None)
+}
+
+struct Watching {
+    own: Own,
+    started: Instant,
+    time: Option<Duration>,
+}
+
+impl Watcher for Watching {
+    fn admits(&self, system: &System, state: &mut State, last: Option<&Action>) -> bool {
+        let time = self
+            .time
+            .map_or(PATIENCE, |time| time.saturating_sub(self.started.elapsed()));
+        let moment = Moment {
+            system,
+            state,
+            last,
+            away: None,
+            time,
+        };
+        let violated = match first_false(&self.own.only, &moment) {
+            Ok(None) => first_false(&self.own.always, &moment),
+            Ok(Some(_)) if last.is_some() => return false,
+            // A constraint that excludes the first state is an error.
+            other => other,
+        };
+        match violated {
+            Ok(None) => {}
+            Ok(Some(_)) | Err(Trouble::Error(_)) => state.flag(),
+            Err(Trouble::Time) => {
+                system.observed.has_gaps.store(true, Ordering::Relaxed);
+                return false;
+            }
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{NodeId, Sound, Timer};
+
+    struct NoSync;
+
+    impl Condition for NoSync {
+        fn text(&self) -> &str {
+            "no sync"
+        }
+
+        fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble> {
+            Ok(!matches!(moment.last, Some(Action::Sync { .. })))
+        }
+    }
+
+    #[test]
+    fn a_shrunk_path_has_only_possible_steps_and_ends_at_the_violation() {
+        let own = Own {
+            always: vec![Arc::new(NoSync)],
+            only: Vec::new(),
+        };
+        let (system, node) = (own.watch(System::new(Scope::BASE, &Sound), None), NodeId(0));
+        let steps = [
+            Action::Timeout {
+                node,
+                timer: Timer::Election,
+            },
+            Action::Sync { node },
+        ];
+        let taken = |numbers: &[usize]| {
+            until_flagged(&system, numbers.iter().map(|step| steps[*step].clone()).collect())
+        };
+        assert_eq!(
+            [taken(&[1, 0, 1, 0]), taken(&[1, 0])],
+            [Some(steps.to_vec()), None]
+        );
+    }
+}

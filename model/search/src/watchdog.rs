@@ -1,0 +1,64 @@
+//! Limits for work that cannot be asked to stop, such as parsing a large file.
+
+use crate::progress::{HAS_LACKED_MEMORY, POLL, is_out_of_memory, memory_mib_max, share};
+use katakv_model_lib::Stop;
+use katakv_model_lib::process::{memory, terminal::note};
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Instant;
+use std::{process, thread};
+
+/// `stop` with no more memory than three quarters of what is free.
+pub fn within_free_memory(stop: Stop) -> Stop {
+    let room = share(memory::free_mib(), 3, 4);
+    Stop {
+        memory_mib_max: stop.memory_mib_max.min(room),
+        ..stop
+    }
+}
+
+/// Whether any search of this process has ended for lack of memory.
+pub fn has_lacked_memory() -> bool {
+    HAS_LACKED_MEMORY.load(Ordering::Relaxed)
+}
+
+/// Runs `work`. If it exceeds the time or the memory of `stop`, this says so of `what`, and ends the process with `code`.
+pub fn within<T>(stop: Stop, what: &str, code: u8, work: impl FnOnce() -> T) -> T {
+    let (started, (working, done)) = (Instant::now(), mpsc::channel::<()>());
+    thread::scope(|threads| {
+        threads.spawn(move || {
+            while done.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
+                let (seconds, mib) = (stop.seconds_max, memory_mib_max(&stop));
+                if started.elapsed().as_secs() >= seconds || is_out_of_memory(memory::resident_mib(), &stop) {
+                    note(format_args!(
+                        "error: {what} needs more than {seconds} s or {mib} MiB. Allow more, or split it"
+                    ));
+                    process::exit(code.into());
+                }
+            }
+        });
+        let _working = working;
+        work()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_model_lib::{System, scopes};
+
+    #[test]
+    fn a_search_ends_within_its_share_of_the_memory() {
+        let mut tiny = scopes::find("tiny").unwrap();
+        tiny.stop.memory_mib_max = u64::MAX;
+        assert!(within_free_memory(tiny.stop).memory_mib_max < 1 << 24);
+        assert_eq!([Some(120), None].map(|mib| share(mib, 2, 3)), [80, u64::MAX]);
+        tiny.stop.memory_mib_max = 1;
+        assert!(!is_out_of_memory(1, &tiny.stop) && !has_lacked_memory());
+        let search = crate::shortest::search(&System::new(tiny, &katakv_core::Sound), usize::MAX, |_| false);
+        assert_eq!(
+            (search.unique, search.exhausted, has_lacked_memory()),
+            (1024, false, true)
+        );
+    }
+}

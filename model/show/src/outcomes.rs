@@ -1,0 +1,44 @@
+//! The verdicts on a user's own properties, and on liveness.
+
+use crate::json::verdict_text;
+use crate::junit::Case;
+use katakv_model_search::check::Verdict;
+use katakv_model_search::own::Outcome;
+use serde_json::{Value, json};
+
+/// A paragraph for each. Those with a counterexample come last, so that the text is a file of traces.
+pub fn text(outcomes: &[Outcome]) -> String {
+    let (failed, others): (Vec<_>, Vec<_>) = outcomes.iter().partition(|outcome| outcome.trace.is_some());
+    others
+        .iter()
+        .chain(&failed)
+        .map(|outcome| format!("\n{}: {}\n", outcome.name, outcome.text))
+        .collect()
+}
+
+/// A list with an object for each.
+pub fn json(outcomes: &[Outcome]) -> Value {
+    let one = |it: &Outcome| {
+        let verdict = if it.is_exercised {
+            verdict_text(it.verdict)
+        } else {
+            "not exercised"
+        };
+        json!({"name": it.name, "verdict": verdict, "text": it.text, "counterexample": it.trace, "unique": it.unique, "seconds": it.seconds})
+    };
+    outcomes.iter().map(one).collect()
+}
+
+/// A test for CI systems. What was not exercised is skipped.
+pub fn case(outcome: &Outcome) -> Case {
+    let verdict = if outcome.is_exercised {
+        outcome.verdict
+    } else {
+        Verdict::NotExhausted
+    };
+    Case {
+        name: outcome.name.clone(),
+        verdict,
+        text: outcome.text.clone(),
+    }
+}
