@@ -3,6 +3,7 @@
 use anyhow::Context;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use tempfile::TempDir;
 
 /// How much space there must be in memory. With less, nodes would fail.
@@ -15,17 +16,31 @@ const MEMORY_BYTES_MIN: u64 = 32 << 20;
 /// There is no temporary directory on the disk, either.
 pub fn temporary_in_memory() -> io::Result<TempDir> {
     let memory = "/dev/shm";
-    let has_room = rustix::fs::statvfs(memory)
-        .is_ok_and(|stat| stat.f_bavail.saturating_mul(stat.f_frsize) >= MEMORY_BYTES_MIN);
-    match has_room {
+    match free_bytes(Path::new(memory)) >= Some(MEMORY_BYTES_MIN) {
         true => tempfile::tempdir_in(memory).or_else(|_| tempfile::tempdir()),
         false => tempfile::tempdir(),
     }
 }
 
+pub(crate) fn free_bytes(dir: &Path) -> Option<u64> {
+    rustix::fs::statvfs(dir)
+        .ok()
+        .map(|stat| stat.f_bavail.saturating_mul(stat.f_frsize))
+}
+
+/// The directories that an error has named.
+static KEPT: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+
+/// The temporary directory that `dir` is in will not be removed.
+pub(crate) fn keep(dir: &Path) {
+    KEPT.lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .push(dir.to_owned());
+}
+
 pub enum DataDir {
     Named(PathBuf),
-    /// Removed when it is dropped.
+    /// Removed when it is dropped, unless it has the logs of a failure.
     Temporary(TempDir),
 }
 
@@ -53,6 +68,15 @@ impl DataDir {
         match self {
             DataDir::Named(dir) => dir,
             DataDir::Temporary(dir) => dir.path(),
+        }
+    }
+}
+
+impl Drop for DataDir {
+    fn drop(&mut self) {
+        if let DataDir::Temporary(dir) = self {
+            let kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
+            dir.disable_cleanup(kept.iter().any(|kept| kept.starts_with(dir.path())));
         }
     }
 }

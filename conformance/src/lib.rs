@@ -19,6 +19,7 @@
 pub mod cli;
 #[doc(hidden)]
 pub mod data_dir;
+mod machine;
 mod processes;
 pub mod replay;
 #[doc(hidden)]

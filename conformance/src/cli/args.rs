@@ -115,9 +115,15 @@ pub struct TraceSelection {
 pub struct Excerpt {
     /// The directory that `katakv serve --record DIR` was given.
     pub dir: PathBuf,
-    /// The event, such as 52528, n1:52528 or n1-00000002:52528 [default: the one that is wrong].
+    /// The event, such as 52528, n1:52528 or n1-00000002:52528 [default: the one that is wrong, or else the last].
     #[arg(long, value_name = "EVENT")]
     pub at: Option<Place>,
+    /// The steps of this partition, such as p7 [default: that of the event].
+    #[arg(long, value_parser = katakv_validate::excerpt::partition)]
+    pub partition: Option<katakv_core::Partition>,
+    /// Only what clients have done with this key, how it was replicated, and who has led its partition.
+    #[arg(long, conflicts_with = "partition")]
+    pub key: Option<String>,
     /// How many steps of its partition.
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u16).range(1..=1000))]
     pub steps: u16,

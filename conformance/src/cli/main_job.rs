@@ -6,18 +6,23 @@ use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
 use super::part::Part;
 use super::{mix, model, recorded, replay, simulate};
 use crate::data_dir::DataDir;
+use crate::machine::{self, Trouble};
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::matrix::Matrix;
 use anyhow::Context;
 use katakv_model_lib::process::terminal::{note, say};
 use katakv_model_lib::{Scope, ScopeSet, scopes};
 use katakv_model_proof as proof;
+use katakv_model_search::check::Verdict;
+use katakv_model_show::diagram::wrap;
 use katakv_model_show::junit::{self, Case};
 use katakv_model_show::report::{PartResult, Report};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
+
+const COLUMNS: usize = 100;
 
 const KILLS: usize = 3;
 
@@ -59,14 +64,18 @@ impl MainJob {
         run: impl FnOnce(&mut Report) -> anyhow::Result<Part>,
     ) {
         let say = |text: &str| if self.json { note(text) } else { say(text) };
+        let title = hanging(&format!("== {name}: "), title);
         match self.verbose {
-            true => say(&format!("\n== {name}: {title}\n")),
-            false => say(&format!("== {name}: {title}")),
+            true => say(&format!("\n{title}")),
+            false => say(title.trim_end()),
         }
         let started = Instant::now();
         let part = run(&mut self.report).unwrap_or_else(|error| Part {
             text: format!("{error:#}"),
-            summary: format!("could not run: {error}"),
+            summary: match Trouble::in_text(&format!("{error:#}")) {
+                Some(trouble) => trouble.to_string(),
+                None => format!("could not run: {error}"),
+            },
             holds: false,
             json: Value::Null,
         });
@@ -89,10 +98,16 @@ impl MainJob {
 
     /// Prints the verdict, writes the files, and returns whether all parts hold.
     fn finish(self, page_dir: Option<&Path>, junit: Option<&Path>) -> anyhow::Result<bool> {
-        let (parts, (details, cases)) = (
+        let (parts, (details, mut cases)) = (
             &self.report.parts,
             self.details.into_iter().unzip::<_, _, Vec<_>, Vec<_>>(),
         );
+        let (name, text) = ("prove".to_owned(), format!("not run: {NO_PROOF}"));
+        cases.extend(self.lacks_proof.then_some(Case {
+            name,
+            verdict: Verdict::NotExhausted,
+            text,
+        }));
         let holds = parts.iter().all(|part| part.holds);
         if self.json {
             let parts = parts.iter().zip(details).zip(&self.took).map(|((part, details), took)| {
@@ -142,6 +157,7 @@ pub fn run(
         // Now, and not after minutes.
         fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     }
+    machine::allow_open_files();
     let (memory, disk) = (DataDir::in_memory(None)?, DataDir::new(None)?);
     let mut job = MainJob {
         verbose,
@@ -250,8 +266,16 @@ fn larger_scopes(set: ScopeSet) -> String {
     let larger = scopes::of(ScopeSet::Full)
         .into_iter()
         .filter(|scope| scope.set > set);
-    let names: Vec<&str> = larger.map(|scope| scope.name).collect();
-    format!("{} larger scopes: {}", names.len(), names.join(", "))
+    format!(
+        "{} larger scopes, which `katakv-model scopes` lists",
+        larger.count()
+    )
+}
+
+/// `text` after `head`, in lines of at most [`COLUMNS`] that begin below each other.
+fn hanging(head: &str, text: &str) -> String {
+    let lines = Vec::from_iter(text.lines().flat_map(|line| wrap(line, COLUMNS - head.len())));
+    format!("{head}{}\n", lines.join(&format!("\n{}", " ".repeat(head.len()))))
 }
 
 /// A line for each part, what was left out, and whether everything holds.
@@ -260,7 +284,7 @@ fn verdict(parts: &[PartResult], took: &[Duration], is_long: bool, lacks_proof: 
     for (part, took) in parts.iter().zip(took) {
         let (name, verdict, seconds, summary) =
             (part.name, part.verdict(), took.as_secs_f64(), &part.summary);
-        text += &format!("{name:<16} {verdict:<14} {seconds:>6.1} s  {summary}\n");
+        text += &hanging(&format!("{name:<16} {verdict:<14} {seconds:>6.1} s  "), summary);
     }
     let rest = match is_long {
         true => "`cargo run --release -- check full` runs these, too.",
@@ -275,7 +299,7 @@ fn verdict(parts: &[PartResult], took: &[Duration], is_long: bool, lacks_proof: 
         let left_out: String = parts
             .iter()
             .filter(|part| (part.name == MATRIX) == runs_matrix)
-            .filter_map(|part| Some(format!("  {:<9} {}\n", part.name, part.left_out.as_ref()?)))
+            .filter_map(|part| Some(hanging(&format!("  {:<9} ", part.name), part.left_out.as_ref()?)))
             .collect();
         if !left_out.is_empty() {
             text += &format!("\nNot run:\n{left_out}{rest}\n");
@@ -285,7 +309,10 @@ fn verdict(parts: &[PartResult], took: &[Duration], is_long: bool, lacks_proof: 
         text += &format!("\nNot run:\n  prove     {NO_PROOF}\n");
     }
     let is_whole = !lacks_proof && parts.iter().all(|part| part.left_out.is_none());
+    let mut failed = parts.iter().filter(|part| !part.holds);
+    let is_only_trouble = failed.all(|part| part.summary.starts_with(PartResult::TROUBLE));
     text + match (parts.iter().all(|part| part.holds), is_whole) {
+        (false, _) if is_only_trouble => "\nNOT everything could run on this machine: see above.",
         (false, _) => "\nNOT everything holds: see above.",
         (true, true) => "\nEverything holds.",
         (true, false) => "\nEverything that was run holds.",

@@ -5,12 +5,13 @@ use katakv_model_lib::mutants::{self, Mutant};
 use katakv_model_lib::process::terminal::{ParallelProgress, say};
 use katakv_model_lib::{Scope, scopes};
 use katakv_model_proof as proof;
-use katakv_model_search::check::{self, ScopeReport, SearchOptions};
+use katakv_model_search::check::{self, ScopeReport, SearchOptions, Verdict};
+use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::matrix::Matrix;
-use katakv_model_search::mutant_search;
 use katakv_model_search::verdicts::{self, PropertyVerdict};
-use katakv_model_show::report::Report;
-use katakv_model_show::{json, live_check, table};
+use katakv_model_search::{mutant_search, watchdog};
+use katakv_model_show::report::{PartResult, Report};
+use katakv_model_show::{json, live_check, outcomes, table};
 use serde_json::json;
 
 /// Checks `scopes` exhaustively. Prints the line of a scope as soon as it is done, with `verbose`.
@@ -42,7 +43,16 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
         holds: reports.iter().all(ScopeReport::passes),
         json: json::check_report(&reports),
     };
+    let worst = reports.iter().map(ScopeReport::verdict).max();
     report.checked = reports;
+    unless_cut_off(part, worst, watchdog::has_lacked_memory())
+}
+
+/// A search that has found nothing wrong before memory ran out says nothing about the protocol.
+fn unless_cut_off(mut part: Part, worst: Option<Verdict>, has_lacked_memory: bool) -> Part {
+    if worst == Some(Verdict::NotExhausted) && has_lacked_memory {
+        part.summary = format!("{}: too little memory. {}", PartResult::TROUBLE, part.summary);
+    }
     part
 }
 
@@ -69,6 +79,8 @@ pub struct Promise {
     shows: &'static [&'static str],
     /// The properties that say it. Each must be exercised.
     properties: &'static [&'static str],
+    /// Its other half: what must happen in every fair run.
+    liveness: &'static [&'static str],
 }
 
 const FAILOVER: &str = "a later epoch's leader serves";
@@ -85,6 +97,7 @@ pub const PROMISES: [Promise; 3] = [
             "state machine safety",
             "quorum acknowledgements durable",
         ],
+        liveness: &["a committed write reaches every replica", "a move ends"],
     },
     Promise {
         name: "failover",
@@ -101,6 +114,7 @@ pub const PROMISES: [Promise; 3] = [
             "leader completeness",
             "quorum acknowledgements durable",
         ],
+        liveness: &["after a leader dies, another serves"],
     },
     Promise {
         name: "read-your-writes",
@@ -113,11 +127,12 @@ pub const PROMISES: [Promise; 3] = [
             "monotonic reads",
             "no silent loss",
         ],
+        liveness: &["a session's read is answered"],
     },
 ];
 
 impl Promise {
-    /// Checks it exhaustively, on the Stateright actors.
+    /// Checks it exhaustively: its safety on the Stateright actors, and its liveness with the limits of a server.
     pub fn check(&self) -> Part {
         let scope = Scope {
             shows: self.shows,
@@ -131,15 +146,33 @@ impl Promise {
         let [report] = &reports;
         let holds = |name: &&str| PropertyVerdict::of(name, &reports) == PropertyVerdict::Holds;
         let script = scope.client.expect("it has a client");
-        Part {
-            text: text(&reports, false),
+        let properties = self
+            .liveness
+            .iter()
+            .map(|name| BuiltIn::find(name).expect("it is built in"));
+        let live = Vec::from_iter(properties.map(|property| property.check(property.scope(), None, |_| {})));
+        let lines = self
+            .liveness
+            .iter()
+            .zip(&live)
+            .map(|(name, it)| format!("\nliveness, {} states: {name}", it.unique));
+        let mut json = json::check_report(&reports);
+        json["eventually"] = outcomes::json(&live);
+        let worst = live
+            .iter()
+            .map(|outcome| outcome.verdict)
+            .chain([report.verdict()])
+            .max();
+        let part = Part {
+            text: text(&reports, false) + &outcomes::text(&live),
             summary: format!(
-                "{} states of the actors: epochs {}, crashes {}, a write at {:?}, reads {}",
+                "safety, {} states of the actors: epochs {}, crashes {}, a write at {:?}, reads {}",
                 report.unique, scope.epochs, scope.crashes, script.writes[0], script.reads
-            ),
-            holds: report.passes() && self.properties.iter().all(holds),
-            json: json::check_report(&reports),
-        }
+            ) + &String::from_iter(lines),
+            holds: worst == Some(Verdict::Holds) && self.properties.iter().all(holds),
+            json,
+        };
+        unless_cut_off(part, worst, watchdog::has_lacked_memory())
     }
 }
 
@@ -170,15 +203,50 @@ pub fn mutants(scopes: &[Scope], report: &mut Report) -> Part {
     report.mutant_results = mutant_search::run_all(&chosen, threads(), |done, _| progress.show(done));
     progress.clear();
     let matrix = Matrix::of(&report.mutant_results);
-    Part {
+    let part = Part {
         text: matrix.render(),
         summary: format!("{} of {} killed", matrix.killed(), chosen.len()),
         holds: matrix.holds(),
         json: json!(matrix),
-    }
+    };
+    let worst = if part.holds {
+        Verdict::Holds
+    } else {
+        Verdict::NotExhausted
+    };
+    unless_cut_off(part, Some(worst), watchdog::has_lacked_memory())
 }
 
 /// One for each core.
 pub fn threads() -> usize {
     std::thread::available_parallelism().map_or(1, |cores| cores.get())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_promise_has_two_halves_and_lack_of_memory_excuses_no_violation() {
+        let promise = Promise {
+            scope: "client with crashes=0,epochs=1",
+            shows: &[],
+            properties: &[],
+            ..PROMISES[2]
+        };
+        let mut part = promise.check();
+        assert!(
+            part.holds && part.summary.contains("\nliveness, "),
+            "{}",
+            part.text
+        );
+        for (worst, lacks, is_trouble) in [
+            (Verdict::Fails, true, false),
+            (Verdict::NotExhausted, false, false),
+            (Verdict::NotExhausted, true, true),
+        ] {
+            part = unless_cut_off(part, Some(worst), lacks);
+            assert_eq!(part.summary.starts_with(PartResult::TROUBLE), is_trouble);
+        }
+    }
 }

@@ -4,20 +4,22 @@ use super::args::Excerpt;
 use super::former;
 use super::part::Part;
 use super::visited_edges::VisitedEdges;
+use crate::machine::with_logs;
 use crate::processes::{failover, lifecycle};
 use anyhow::{Context, anyhow, ensure};
 use katakv_model_lib::Scope;
 use katakv_model_lib::process::terminal::{note, say};
 use katakv_model_show::diagram;
-use katakv_validate::excerpt::Place;
+use katakv_validate::excerpt::{Place, Selection};
 use katakv_validate::{Report, ValidateError};
 use serde_json::json;
 use std::path::Path;
 
 /// Kills the leader of three real processes `kills` times.
 pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Result<Part> {
-    let (mut unavailable_ms, report) =
-        failover::run(data_dir, kills, on_step).context("the failover failed")?;
+    let (mut unavailable_ms, report) = failover::run(data_dir, kills, on_step)
+        .context("the failover failed")
+        .map_err(|error| with_logs(data_dir, error))?;
     let json = json!({"unavailable_ms": unavailable_ms, "validated": report});
     unavailable_ms.sort();
     let (median, worst) = (unavailable_ms[kills / 2], unavailable_ms[kills - 1]);
@@ -35,7 +37,9 @@ pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Res
 
 /// Runs three real processes through everything that happens to a cluster.
 pub fn lifecycle(data_dir: &Path, scopes: &[Scope], on_step: fn(&str)) -> anyhow::Result<Part> {
-    let report = lifecycle::run(data_dir, on_step).context("the cluster failed")?;
+    let report = lifecycle::run(data_dir, on_step)
+        .context("the cluster failed")
+        .map_err(|error| with_logs(data_dir, error))?;
     ensure!(
         report.refined() > 0,
         "NOTHING CHECKED: no recorded step was compared with the proof"
@@ -63,7 +67,12 @@ pub fn validate(dir: &Path, scopes: &[Scope]) -> anyhow::Result<Part> {
 /// Lists the steps that have led to an event, and draws them.
 pub fn show(excerpt: Excerpt) -> anyhow::Result<()> {
     ensure_directory(&excerpt.dir)?;
-    let steps = katakv_validate::excerpt::excerpt(&excerpt.dir, excerpt.at, excerpt.steps.into())?;
+    let selection = Selection {
+        partition: excerpt.partition,
+        key: excerpt.key,
+    };
+    let steps =
+        katakv_validate::excerpt::excerpt(&excerpt.dir, excerpt.at, &selection, excerpt.steps.into())?;
     say(format_args!("{}:\n{}", steps.title, steps.lines().trim_end()));
     match excerpt.output {
         Some(file) => {

@@ -3,6 +3,8 @@
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
 use super::part::Part;
+use crate::data_dir::free_bytes;
+use crate::machine::{self, Trouble};
 use crate::replay::harness::{self, Coverage, Divergence, Harness};
 use crate::replay::real::Process;
 use crate::replay::shrink::shrink_on;
@@ -10,6 +12,7 @@ use crate::replay::traces::{Suite, load, save};
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
 use katakv_model_lib::{Scope, Trace, scopes};
+use katakv_model_search::watchdog;
 use katakv_model_show::report::{Edges, Report};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -43,7 +46,7 @@ pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
 
 /// Replays traces on real nodes below `data_dir`. The report gets the edges that were taken.
 pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
-    let binary = selection.binary.as_deref();
+    let (binary, files) = (selection.binary.as_deref(), machine::allow_open_files());
     if let Some(binary) = binary {
         let name = binary.display();
         let process = Process::start(binary).with_context(|| {
@@ -54,7 +57,14 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
             process.version
         ));
     }
-    let from_file = selection.traces.as_deref().map(load).transpose()?;
+    let from_file = selection
+        .traces
+        .as_deref()
+        .map(|file| {
+            let stop = watchdog::within_free_memory(Scope::BASE.stop);
+            watchdog::within(stop, &file.display().to_string(), 1, || load(file))
+        })
+        .transpose()?;
     let scopes = match &from_file {
         Some(traces) => counted_scopes(traces)?,
         None => {
@@ -93,7 +103,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     let started = Instant::now();
     let progress = ParallelProgress::new(traces.len(), "traces");
     // A node often waits for its own threads. Then another cluster has the core.
-    let clusters = 2 * threads();
+    let clusters = machine::clusters(2 * threads(), files, free_bytes(data_dir).unwrap_or(u64::MAX));
     let replayed = harness::replay_on(binary, &traces, data_dir, clusters, |done| progress.show(done));
     progress.clear();
     let coverage = match replayed {
@@ -119,6 +129,14 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     Ok(part)
 }
 
+/// Fails if the machine has kept a node from taking its step.
+fn ensure_no_trouble(divergence: &Divergence, data_dir: &Path) -> anyhow::Result<()> {
+    match Trouble::below(data_dir, &format!("{:?}", divergence.mismatch)) {
+        Some(trouble) => Err(anyhow::anyhow!("{divergence}").context(trouble)),
+        None => Ok(()),
+    }
+}
+
 /// Shrinks the one of `traces` that diverges, and saves it. What the part says about that follows `text`.
 pub fn diverged(
     binary: Option<&Path>,
@@ -127,6 +145,7 @@ pub fn diverged(
     data_dir: &Path,
     text: &str,
 ) -> anyhow::Result<Part> {
+    ensure_no_trouble(divergence, data_dir)?;
     let found = format!("model and real nodes diverge: {divergence}");
     let shortest = shrink_on(binary, &traces[divergence.trace], &data_dir.join("shrink"));
     let file = PathBuf::from("divergence.json");
@@ -173,8 +192,14 @@ fn bad_ends(traces: &[Trace], data_dir: &Path) -> anyhow::Result<Vec<String>> {
             continue;
         };
         let steps = trace.steps.len();
-        ends.push(match Harness::with_mistakes(data_dir.to_owned()).replay(number, trace) {
-            Ok(()) => format!("Real nodes with the mistake {mutant} take all {steps} steps as the model does.{violations}"),
+        let replayed = Harness::with_mistakes(data_dir.to_owned()).replay(number, trace);
+        if let Err(left) = &replayed {
+            ensure_no_trouble(left, data_dir)?;
+        }
+        ends.push(match replayed {
+            Ok(()) => format!(
+                "Real nodes with the mistake {mutant} take all {steps} steps as the model does.{violations}"
+            ),
             Err(left) => format!(
                 "Real nodes cannot be given all of the mistake {mutant}. They leave the trace at step {}: {}",
                 left.step,
@@ -261,6 +286,25 @@ fn result(
 mod tests {
     use super::*;
     use katakv_model_search::edge_class::EdgeClass;
+
+    #[test]
+    fn too_many_open_files_are_no_divergence() {
+        let error = std::io::Error::from(rustix::io::Errno::MFILE);
+        let mismatch = crate::replay::real::Mismatch::Node(error.into());
+        let divergence = Divergence {
+            trace: 0,
+            step: 0,
+            action: String::new(),
+            mismatch,
+        };
+        let error = diverged(None, &[], &divergence, Path::new("."), "")
+            .err()
+            .unwrap();
+        assert!(
+            error.is::<Trouble>() && error.to_string().contains("ulimit -n"),
+            "{error:#}"
+        );
+    }
 
     #[test]
     fn edges_that_were_not_replayed_are_missing() {

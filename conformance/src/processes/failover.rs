@@ -29,14 +29,8 @@ pub fn run(
             unavailable_ms.push(fail_over(&mut processes, &mut session, round, &mut on_step).await?);
         }
         anyhow::Ok(unavailable_ms)
-    });
-    let stopped = unavailable_ms.and_then(|unavailable_ms| processes.stop().map(|()| unavailable_ms));
-    let unavailable_ms = stopped.with_context(|| {
-        let logs: Vec<String> = node_ids()
-            .map(|id| processes.log(id).display().to_string())
-            .collect();
-        format!("the nodes' logs: {}", logs.join(", "))
     })?;
+    processes.stop()?;
     let report = validate(&processes.record()).context("the recording is not valid")?;
     Ok((unavailable_ms, report))
 }

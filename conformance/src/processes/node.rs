@@ -30,6 +30,8 @@ impl NodeProcess {
     pub fn config(&self) -> ServerConfig {
         let mut config = ServerConfig::new(CLUSTER, self.id, self.addresses, self.data.clone());
         config.checkpoint_bytes = self.checkpoint_bytes;
+        // It writes little, and must do so on a small disk, too.
+        config.disk_reserve_bytes = 0;
         config.workers = WORKERS;
         config.record = Some(EventLogConfig {
             dir: self.record.clone(),

@@ -24,6 +24,7 @@ pub struct Processes {
 impl Processes {
     /// Starts three nodes below `data_dir`, on free ports.
     pub fn start(data_dir: &Path, checkpoint_bytes: u64) -> anyhow::Result<Processes> {
+        crate::machine::allow_open_files();
         let addresses = unused_addresses().context("no free port on loopback")?;
         let mut processes = Processes {
             data_dir: data_dir.to_owned(),

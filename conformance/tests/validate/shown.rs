@@ -60,8 +60,14 @@ fn the_steps_end_at_the_event_that_is_named() {
         is_shown && printed.contains(&step) && !printed.contains("2. "),
         "{printed}"
     );
+    let (_, printed, _) = run(&event_logs, "show", &["--partition", "p4", "--steps", "99"]);
+    assert!(
+        printed.contains("of p4, up to the end") && printed.contains("→ client: written"),
+        "{printed}"
+    );
     for (args, said) in [
         (&["--at", "999999"][..], "no event log has"),
+        (&["--key", "nobody"], "no step about the key"),
         (&[], "Name one with --at"),
     ] {
         let (is_shown, printed, _) = run(&event_logs, "show", args);

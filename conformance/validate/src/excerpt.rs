@@ -5,10 +5,14 @@
 
 use super::replica::ModelNode;
 use super::{KnownFaults, Rejection, ValidateError, validate_watched};
-use anyhow::{Context, bail};
-use katakv_core::{Effect, Input, MemStore, PARTITIONS, Partition, REPLICAS, SnapshotData, StoreData};
+use anyhow::{Context, bail, ensure};
+use katakv_core::{
+    Effect, Input, MemStore, Message, PARTITIONS, Partition, REPLICAS, Reply, Request, Role, SnapshotData,
+    StoreData,
+};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_show::diagram::{RecordedStep, TraceSteps};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
@@ -60,6 +64,67 @@ impl fmt::Display for Place {
     }
 }
 
+/// Which steps are shown. By default, all of the event's partition.
+pub struct Selection {
+    pub partition: Option<Partition>,
+    pub key: Option<String>,
+}
+
+/// Reads `7` or `p7`.
+pub fn partition(text: &str) -> Result<Partition, String> {
+    let number = text.strip_prefix('p').unwrap_or(text).parse().ok();
+    let found = Partition::all().find(|partition| Some(partition.0) == number);
+    found.ok_or_else(|| format!("the partitions are p0 to p{}", PARTITIONS - 1))
+}
+
+/// The answer to a request is looked for in so many steps after it.
+const ANSWERED_WITHIN: usize = 32;
+
+/// Whether the input is a request for `key`, or replicates a change of it.
+fn names(input: &Input, key: &str) -> bool {
+    match input {
+        Input::Requests(requests) => requests.iter().any(|request| is_for(request, key)),
+        Input::Receive {
+            message: Message::Append { entries, .. },
+            ..
+        } => entries
+            .iter()
+            .flat_map(|entry| entry.payload.ops())
+            .any(|op| op.key()[..] == *key.as_bytes()),
+        _ => false,
+    }
+}
+
+fn is_for(request: &Request, key: &str) -> bool {
+    request.body.keys().any(|named| named[..] == *key.as_bytes())
+}
+
+/// Keeps the steps that name `key` and are not refused, those that answer them, and those in which a node starts or begins to lead.
+fn keep_story_of(key: &str, steps: &mut Vec<RecordedStep>) {
+    let mut asked = BTreeSet::new();
+    steps.retain(|step| {
+        let (Some(input), Some(before)) = (&step.input, &step.before) else {
+            return true;
+        };
+        if let Input::Requests(requests) = input {
+            asked.extend(
+                requests
+                    .iter()
+                    .filter(|request| is_for(request, key))
+                    .map(|request| (before.id(), request.id)),
+            );
+        }
+        let answers = step.effects.iter().filter_map(|effect| match effect {
+            Effect::Reply { request, reply } if asked.remove(&(before.id(), *request)) => {
+                Some(!matches!(reply, Reply::Refused(_)))
+            }
+            _ => None,
+        });
+        let leads = [before, &step.after].map(|node| matches!(node.role(), Role::Leader(_)));
+        answers.max().unwrap_or(names(input, key)) || leads == [false, true]
+    });
+}
+
 /// Looks on while a recording is validated. The default one waits for nothing.
 #[derive(Default)]
 pub(super) struct Watch {
@@ -73,6 +138,10 @@ pub(super) struct Watch {
     /// The steps of this partition are kept, after so many.
     keeps: Option<(Partition, usize)>,
     kept: Vec<RecordedStep>,
+    /// Only steps count that may belong to the story of this key.
+    key: Option<String>,
+    /// How many more steps may have an answer. `None` until a step has named the key.
+    awaited: Option<usize>,
 }
 
 impl Watch {
@@ -95,7 +164,22 @@ impl Watch {
     }
 
     /// Counts a step. Returns whether it is one to [`keep`](Watch::keep).
-    pub fn counts(&mut self, partition: Partition) -> bool {
+    pub fn counts(&mut self, partition: Partition, input: Option<&Input>) -> bool {
+        if let (Some(key), Some(input)) = (&self.key, input) {
+            match (input, &mut self.awaited) {
+                _ if partition != Partition::of_key(key.as_bytes()) => return false,
+                _ if names(input, key) => self.awaited = Some(ANSWERED_WITHIN),
+                (
+                    Input::Receive {
+                        message: Message::Vote { .. } | Message::VoteFor { .. },
+                        ..
+                    },
+                    _,
+                ) => {}
+                (_, Some(left @ 1..)) => *left -= 1,
+                _ => return false,
+            }
+        }
         let Some(steps) = self
             .steps
             .get_mut(usize::from(partition.0))
@@ -131,8 +215,13 @@ pub(super) fn without_data(node: &ModelNode) -> MemNode {
     node.to_mem(store, SnapshotData::clone)
 }
 
-/// The last `steps` steps up to the event `at`, or up to the one that is wrong.
-pub fn excerpt(dir: &Path, at: Option<Place>, steps: usize) -> anyhow::Result<TraceSteps> {
+/// The last `steps` steps up to the event `at`, or up to the one that is wrong. A selection needs neither.
+pub fn excerpt(
+    dir: &Path,
+    at: Option<Place>,
+    selection: &Selection,
+    steps: usize,
+) -> anyhow::Result<TraceSteps> {
     let pass = |watch: &mut Watch| match validate_watched(dir, KnownFaults::default(), watch) {
         Ok(_) => Ok(None),
         Err(ValidateError::Rejected(rejection)) => Ok(Some(rejection)),
@@ -143,45 +232,117 @@ pub fn excerpt(dir: &Path, at: Option<Place>, steps: usize) -> anyhow::Result<Tr
     let is_meant = |wrong: &&Rejection| at.as_ref().is_none_or(|at| at.is(&wrong.file, wrong.event));
     let wrong = rejection.as_deref().filter(is_meant);
     let until = wrong.map(place_of).or_else(|| at.clone());
-    let until = until.context("the recording is valid, so no event is wrong. Name one with --at")?;
+    let key = selection.key.as_deref();
+    let selected = selection
+        .partition
+        .or(key.map(|key| Partition::of_key(key.as_bytes())));
+    ensure!(
+        until.is_some() || selected.is_some(),
+        "the recording is valid, so no event is wrong. Name one with --at, or choose a --key or a --partition"
+    );
     let watch = |keeps| Watch {
-        until: Some(until.clone()),
+        until: until.clone(),
         keeps,
+        key: selection.key.clone(),
         ..Watch::default()
     };
     let mut counted = watch(None);
     pass(&mut counted)?;
-    match (&rejection, wrong) {
+    match (&until, &rejection, wrong) {
         _ if counted.is_over => {}
-        (Some(_), Some(_)) => {}
-        (Some(earlier), None) => bail!(
+        (None, ..) | (_, Some(_), Some(_)) => {}
+        (Some(until), Some(earlier), None) => bail!(
             "the recording cannot be followed to event {until}, since {} is wrong. Leave out --at to see that one",
             place_of(earlier)
         ),
-        (None, _) => bail!("no event log has the event {until}. `validate` says how many each has"),
+        (Some(until), None, _) => {
+            bail!("no event log has the event {until}. `validate` says how many each has")
+        }
     }
-    let none = || format!("no step has led to event {until}");
-    let partition = counted.partition.with_context(none)?;
+    let end = counted
+        .found
+        .or(until.clone())
+        .map_or("the end of the recording".to_owned(), |event| {
+            format!("event {event}")
+        });
+    let about = key
+        .map(|key| format!(" about the key {key:?}"))
+        .unwrap_or_default();
+    let none = || format!("no step{about} has led to {end}");
+    ensure!(key.is_none() || counted.awaited.is_some(), none());
+    let partition = selected.or(counted.partition).with_context(none)?;
+    let candidates = key.map_or(steps, |_| steps.saturating_mul(ANSWERED_WITHIN));
     let mut kept = watch(Some((
         partition,
-        counted.steps[usize::from(partition.0)].saturating_sub(steps),
+        counted.steps[usize::from(partition.0)].saturating_sub(candidates),
     )));
     pass(&mut kept)?;
+    if let Some(key) = key {
+        keep_story_of(key, &mut kept.kept);
+        kept.kept.drain(..kept.kept.len().saturating_sub(steps));
+    }
     let last = &kept.kept.last().with_context(none)?.after;
     let mut members = Vec::from_iter([last.id()].into_iter().chain(last.peers()).take(REPLICAS + 1));
     members.sort();
-    let event = kept.found.unwrap_or(until);
     let title = format!(
-        "The last {} steps of {partition}, up to event {event}",
+        "The last {} steps of {partition}{about}, up to {end}",
         kept.kept.len()
     );
-    let wrong = wrong.map(|wrong| format!("Event {event} of {} is wrong: {}", wrong.node, wrong.error));
+    let wrong = wrong.map(|wrong| {
+        format!(
+            "Event {} of {} is wrong: {}",
+            place_of(wrong),
+            wrong.node,
+            wrong.error
+        )
+    });
     Ok(TraceSteps::of_recording(title, &members, &kept.kept, wrong))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_story_of_a_key_has_its_requests_copies_and_answers_and_the_election() {
+        let trace = katakv_model_show::trace_source::find("tiny", Some("acknowledged at quorum"), 0).unwrap();
+        let system = trace.system().unwrap();
+        let story = |key: &str| {
+            let partition = Partition::of_key(key.as_bytes());
+            let mut watch = Watch {
+                keeps: Some((partition, 0)),
+                key: Some(key.to_owned()),
+                ..Watch::default()
+            };
+            let steps = trace
+                .steps
+                .iter()
+                .zip(trace.replay(&system).unwrap())
+                .map(|(action, before)| {
+                    let step = system.perform(&before, action).unwrap();
+                    let [before, after] =
+                        [&before, &step.state].map(|state| state.replica(action.node()).node().clone());
+                    RecordedStep {
+                        place: String::new(),
+                        input: step.input.as_deref().cloned(),
+                        before: Some(before),
+                        after,
+                        effects: step.effects.to_vec(),
+                    }
+                });
+            let mut steps = Vec::from_iter(steps.filter(|step| watch.counts(partition, step.input.as_ref())));
+            let later = (0..100).filter(|_| watch.counts(partition, Some(&Input::Synced(1))));
+            assert!(later.count() < ANSWERED_WITHIN);
+            keep_story_of(key, &mut steps);
+            Vec::from_iter(steps.iter().map(RecordedStep::description))
+        };
+        let (written, other) = (story("k"), story("other"));
+        assert_eq!((written.len(), &other[..]), (4, &written[..1]), "{written:?}");
+        assert_eq!(
+            ["p7", "7", "10"].map(|text| partition(text).ok().map(|it| it.0)),
+            [Some(7), Some(7), None]
+        );
+    }
 
     #[test]
     fn a_place_names_an_event_of_any_node_of_one_node_or_of_one_file() {
@@ -209,7 +370,7 @@ mod tests {
         let step = |(event, partition)| {
             watch.sees(Path::new("n0"), event);
             watch.is_about(Partition(partition));
-            let is_kept = watch.counts(Partition(partition));
+            let is_kept = watch.counts(Partition(partition), None);
             watch.has_passed(Path::new("n0"), event);
             is_kept.then_some(event)
         };

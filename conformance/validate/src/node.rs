@@ -149,7 +149,7 @@ impl NodeReplay {
                     ));
                 }
                 group.replica(id)?.rules = rules_of(self.reader.version);
-                if cluster.watch.counts(partition) {
+                if cluster.watch.counts(partition, None) {
                     self.keep(partition, None, None, cluster);
                 }
                 restart.map_or(Ok(()), |restart| self.restarted(restart, cluster))
@@ -260,7 +260,7 @@ impl NodeReplay {
                 (error, _) => Err(error),
             };
         }
-        let is_kept = cluster.watch.counts(partition);
+        let is_kept = cluster.watch.counts(partition, Some(&input));
         let group = cluster.group(partition)?;
         let kept = match is_kept {
             true => Some((input.clone(), without_data(&group.replica(self.id)?.node))),

@@ -17,7 +17,10 @@ fn the_verdict_says_what_was_left_out() {
     assert!(short.starts_with("check            no failure "), "{short}");
     assert!(short.contains("Not run:\n  check     "), "{short}");
     assert!(
-        short.contains("larger scopes: epochs, succession, client"),
+        short.contains(&format!(
+            " {} larger scopes, ",
+            scopes::of(ScopeSet::Full).len() - scopes::of(ScopeSet::Quick).len()
+        )),
         "{short}"
     );
     assert!(short.ends_with("\nEverything that was run holds."), "{short}");
@@ -49,7 +52,7 @@ fn without_z3_and_the_largest_scopes_not_everything_holds() {
     );
     assert!(without_z3.contains("z3 is not installed"), "{without_z3}");
     assert!(
-        long.contains("three-epochs") && long.contains("-- check full`"),
+        long.contains("larger scopes") && long.contains("-- check full`"),
         "{long}"
     );
     assert!(
@@ -87,10 +90,34 @@ fn a_matrix_of_one_seeded_bug_is_not_whole() {
     });
     let text = verdict(&job.report.parts, &job.took, false, false);
     assert!(text.starts_with("matrix           no failure "), "{text}");
+    assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
     assert!(text.contains(&ALL[1].name), "{text}");
     assert!(
         text.contains("`cargo run --release -- matrix` runs these"),
         "{text}"
     );
     assert!(text.ends_with("\nEverything that was run holds."), "{text}");
+}
+
+#[test]
+fn trouble_with_the_machine_is_no_verdict_and_a_missing_proof_is_skipped() {
+    let mut job = MainJob {
+        lacks_proof: true,
+        ..MainJob::default()
+    };
+    job.run("kills", "", None, |_| {
+        Err(std::io::Error::from(rustix::io::Errno::NOSPC).into())
+    });
+    let text = verdict(&job.report.parts, &job.took, false, false);
+    assert!(
+        text.contains("COULD NOT RUN") && !text.to_lowercase().contains("hold"),
+        "{text}"
+    );
+    let file = tempfile::NamedTempFile::new().unwrap();
+    assert!(!job.finish(None, Some(file.path())).unwrap());
+    assert!(
+        fs::read_to_string(file)
+            .unwrap()
+            .contains("name=\"prove\"><skipped")
+    );
 }

@@ -5,6 +5,7 @@
 
 mod children;
 mod layout;
+mod machine;
 
 pub(crate) use children::Children;
 pub(crate) use layout::Layout;
@@ -70,12 +71,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let stop = shutdown::requested_in_terminal()?;
     let layout = Layout::prepare(args.data, args.port, args.nodes, args.tls)?;
+    let config = layout.server_config(0);
+    let reserve_bytes = machine::reserve_bytes(
+        &layout.data,
+        [config.disk_reserve_bytes, config.disk_reserve_bytes_min()],
+    );
+    let mut more = format!("\n[disk]\nreserve_bytes = {reserve_bytes} # less on a small disk\n");
     if args.split_transactions {
-        let file = layout.data.join("cluster.toml");
-        let added = std::fs::read_to_string(&file)
-            .and_then(|text| std::fs::write(&file, text + "\n[redis]\nsplit_transactions = true\n"));
-        added.map_err(|error| CliError::failed(format!("cannot write {}: {error}", file.display())))?;
+        more += "\n[redis]\nsplit_transactions = true\n";
     }
+    let file = layout.file();
+    let added = std::fs::read_to_string(&file).and_then(|text| std::fs::write(&file, text + &more));
+    added.map_err(|error| CliError::failed(format!("cannot write {}: {error}", file.display())))?;
+    machine::allow_open_files();
     let mut children = Children::start(&layout, &recording(args.record.as_deref()))?;
     let data = layout.data.display();
     print::note(format_args!(

@@ -1,0 +1,129 @@
+//! The limits of the machine that runs the suite. Trouble with them is no verdict on the protocol.
+
+use crate::data_dir;
+use katakv_model_show::report::PartResult;
+use rustix::io::Errno;
+use rustix::process::{Resource, getrlimit, setrlimit};
+use std::path::Path;
+use std::{fs, io};
+
+/// macOS allows no more, whatever its hard limit says.
+const FILES_WANTED: u64 = 10_240;
+
+/// What one replayed cluster needs at most.
+const CLUSTER_FILES: u64 = 48;
+const CLUSTER_BYTES: u64 = 8 << 20;
+
+/// The machine has kept a check from running.
+#[derive(Debug, thiserror::Error)]
+#[error("{trouble}, and no verdict on the protocol: {0}", trouble = PartResult::TROUBLE)]
+pub struct Trouble(String);
+
+impl Trouble {
+    /// The trouble that `text` reports. It is text because it may come from the log of another process.
+    pub fn in_text(text: &str) -> Option<Trouble> {
+        let advice: [(&[Errno], &str); 4] = [
+            (&[Errno::MFILE, Errno::NFILE], "Raise `ulimit -n`"),
+            (
+                &[
+                    Errno::NOSPC,
+                    Errno::DQUOT,
+                    Errno::FBIG,
+                    Errno::ROFS,
+                    Errno::ACCESS,
+                ],
+                "Choose another TMPDIR or --data",
+            ),
+            (&[Errno::NOMEM, Errno::AGAIN], "Allow more memory and processes"),
+            (
+                &[Errno::ADDRNOTAVAIL, Errno::ADDRINUSE, Errno::NETUNREACH],
+                "It needs free ports at 127.0.0.1",
+            ),
+        ];
+        let mut known = advice
+            .into_iter()
+            .flat_map(|(errors, next)| errors.iter().map(move |error| (error, next)));
+        known.find_map(|(error, next)| {
+            let words = io::Error::from(*error).to_string();
+            let words = words.split(" (").next()?;
+            text.contains(words).then(|| Trouble(format!("{words}. {next}")))
+        })
+    }
+
+    /// The same of an error with files in `dir`. On a full disk, a node cannot even log why it ends.
+    pub fn below(dir: &Path, error: &str) -> Option<Trouble> {
+        let is_full = data_dir::free_bytes(dir) == Some(0);
+        Trouble::in_text(error)
+            .or_else(|| Trouble::in_text(&io::Error::from(Errno::NOSPC).to_string()).filter(|_| is_full))
+    }
+}
+
+/// Keeps the logs of the processes in `dir`, which have failed with `error`, and looks in them for trouble with the machine.
+pub fn with_logs(dir: &Path, error: anyhow::Error) -> anyhow::Error {
+    data_dir::keep(dir);
+    let files = fs::read_dir(dir)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|file| file.path());
+    let logs = String::from_iter(files.flat_map(fs::read_to_string));
+    // What nodes have done wrong counts on any machine.
+    let is_wrong = matches!(
+        error.downcast_ref(),
+        Some(katakv_validate::ValidateError::Rejected(_))
+    );
+    let trouble = Trouble::below(dir, &format!("{error:#} {logs}")).filter(|_| !is_wrong);
+    let error = anyhow::anyhow!("{error:#}. The nodes' logs are kept in {}", dir.display());
+    match trouble {
+        Some(trouble) => error.context(trouble),
+        None => error,
+    }
+}
+
+/// Lets this process and its children open more files, as far as the hard limit allows. Returns how many.
+pub fn allow_open_files() -> u64 {
+    let mut limit = getrlimit(Resource::Nofile);
+    let wanted = FILES_WANTED.min(limit.maximum.unwrap_or(u64::MAX));
+    limit.current = limit.current.map(|current| current.max(wanted));
+    // If that fails, the old limit counts.
+    let _ = setrlimit(Resource::Nofile, limit);
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+/// How many of the `wanted` clusters fit into so many open files and free bytes.
+pub fn clusters(wanted: usize, files: u64, bytes: u64) -> usize {
+    (files / CLUSTER_FILES)
+        .min(bytes / CLUSTER_BYTES)
+        .clamp(1, wanted as u64) as usize
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data_dir::DataDir;
+
+    #[test]
+    fn no_more_clusters_run_than_fit() {
+        let fit = [(256, 1 << 30), (9_000, 64 << 20), (9_000, 1 << 30), (8, 0)]
+            .map(|(files, bytes)| clusters(20, files, bytes));
+        assert_eq!(fit, [5, 8, 20, 1]);
+        assert_eq!(Some(allow_open_files()), getrlimit(Resource::Nofile).current);
+    }
+
+    #[test]
+    fn logs_are_kept_after_a_failure_and_show_trouble_with_the_machine() {
+        for (logged, is_trouble) in [(Errno::MFILE, true), (Errno::CONNREFUSED, false)] {
+            let dirs = [(); 2].map(|()| DataDir::new(None).unwrap());
+            let [failed, other] = dirs.each_ref().map(|dir| dir.path().to_owned());
+            fs::write(failed.join("n0.log"), format!("{:?}", io::Error::from(logged))).unwrap();
+            let error = with_logs(&failed, anyhow::anyhow!("no write was acknowledged"));
+            drop(dirs);
+            assert_eq!(
+                (error.is::<Trouble>(), other.exists()),
+                (is_trouble, false),
+                "{error:#}"
+            );
+            fs::remove_dir_all(failed).expect("it is kept");
+        }
+    }
+}
