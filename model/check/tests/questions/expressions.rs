@@ -51,6 +51,8 @@ fn a_slip_is_refused_before_the_search() {
         n0.all(n, true)                                ¦ is no list
         nodes.epoch == 0                               ¦ has no field
         n0.epoch in [1, "2"]                           ¦ mixes
+        [n0.role, n0.epoch] != ["leder", 1]            ¦ did you mean "leader"?
+        [n0.role, n0.epoch] != ["leader", 1, 2]        ¦ it compares a tuple
         last.kind != "crsh"                            ¦ "crash"
         messages.all(m, m.kind != "vote")              ¦ "Vote"
         [nodes].map(a, a+a+a+a+a+a).map(a, a+a+a+a+a+a).map(a, a+a+a+a+a+a) == [] ¦ can grow
@@ -75,6 +77,7 @@ fn an_expression_sees_nodes_members_messages_and_the_last_step() {
         move ¦ size(nodes) == 4 && members.size() == 3 && n4.members == [] && !n4.is_away           ¦ 0
         move ¦ members.exists_one(n, n.is_moving && "n4" in n.members) && n4 in members             ¦ 1
         increments ¦ n0.value != "1" && n0 != n1 && has(n0.vote)                                    ¦ 0
+        base ¦ [n0.role, n0.epoch] in [["leader", 1], ["candidate", 1]]                             ¦ 1
         transactions ¦ n0.value != "v1"                                                             ¦ 0
         base ¦ {"a": n0.epoch}.a * 2 == int("2") && n0["role"].contains("did") && "a" in {"a": 1}   ¦ 1
         base ¦ (n0.id + string(n0.epoch)).endsWith("01") && n0.id < n1.id && n0.role.startsWith("c") ¦ 1
@@ -250,6 +253,15 @@ fn a_constraint_restricts_the_search_and_its_verdict() {
 
 #[test]
 fn limits_hold_inside_an_expression_and_while_a_file_is_read() {
+    run(
+        &[
+            "check",
+            "base",
+            "--always",
+            &("n0.serves ? true : ".repeat(30) + "true"),
+        ],
+        0,
+    );
     let many = ["nodes"; 10].join("+");
     let slow = format!("({many}).all(n, ").repeat(6) + "true))))))";
     for search in [

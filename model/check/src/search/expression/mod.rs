@@ -27,6 +27,7 @@ use std::time::{Duration, Instant};
 
 const BYTES_MAX: usize = 1_000;
 const DEPTH_MAX: u16 = 32;
+const DEPTH_ON_ANY_STACK: usize = 8;
 const LOOPS_MAX: usize = 6;
 const COMMAS_MAX: usize = 24;
 const LOOPS: [&str; 4] = [".all", ".exists", ".map", ".filter"];
@@ -40,6 +41,7 @@ static FUNCTIONS: LazyLock<Arc<cel::Env>> = LazyLock::new(|| Arc::new(cel::Env::
 pub struct Expression {
     text: String,
     probed: IdedExpr,
+    depth: usize,
     variables: Vec<String>,
     tells_replicas_apart: bool,
     pub(super) is_negated: bool,
@@ -61,14 +63,8 @@ impl Expression {
                 "an expression has at most {BYTES_MAX} bytes, {LOOPS_MAX} loops and {COMMAS_MAX} commas"
             ));
         }
-        // The parser takes much stack for each bracket, so it gets a thread with room for all of them.
-        thread::scope(|threads| {
-            let thread = thread::Builder::new()
-                .stack_size(256 << 20)
-                .spawn_scoped(threads, || Expression::parse(text, scopes, names));
-            let parsed = thread.map_err(|error| error.to_string())?.join();
-            parsed.unwrap_or_else(|_| Err("cannot read the expression: the parser has given up".to_owned()))
-        })
+        on_large_stack(|| Expression::parse(text, scopes, names))
+            .unwrap_or_else(|| Err("cannot read the expression: the parser has given up".to_owned()))
     }
 
     fn parse(text: &str, scopes: &[Scope], names: &[&str]) -> Result<Expression, String> {
@@ -89,10 +85,11 @@ impl Expression {
             .filter(|name| parsed.references().has_variable(name))
             .collect();
         let mut probes = Vec::new();
-        parts::add_probes(&mut parsed, &mut probes);
+        let depth = parts::add_probes(&mut parsed, &mut probes);
         Ok(Expression {
             text: text.to_owned(),
             probed: parsed,
+            depth,
             variables,
             tells_replicas_apart,
             is_negated: false,
@@ -153,12 +150,19 @@ impl Expression {
             time,
             is_late: AtomicBool::default(),
         };
-        let mut context = Context::with_env(Arc::clone(&FUNCTIONS));
-        context.set_variable_resolver(&probes);
-        for (name, json) in self.variables.iter().zip(values) {
-            context.add_variable_from_value(name, value(json));
-        }
-        let why = match guard_panic(|| context.resolve(&self.probed)) {
+        let resolve = || {
+            let mut context = Context::with_env(Arc::clone(&FUNCTIONS));
+            context.set_variable_resolver(&probes);
+            for (name, json) in self.variables.iter().zip(values) {
+                context.add_variable_from_value(name, value(json));
+            }
+            context.resolve(&self.probed)
+        };
+        let result = match self.depth {
+            ..=DEPTH_ON_ANY_STACK => guard_panic(resolve),
+            _ => on_large_stack(resolve),
+        };
+        let why = match result {
             _ if probes.is_late.load(Relaxed) => return Err(Trouble::Time),
             Some(Ok(Value::Bool(is_true))) => return Ok(is_true),
             Some(Err(error)) => error.to_string(),
@@ -201,6 +205,18 @@ impl Condition for Expression {
             .find(|(_, is_reached)| !is_reached.load(Relaxed));
         idle.map(|(text, _)| text.as_str())
     }
+}
+
+/// CEL takes much stack for each level, and the threads of a search have little. `None` if `work` fails.
+fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
+    thread::scope(|threads| {
+        thread::Builder::new()
+            .stack_size(256 << 20)
+            .spawn_scoped(threads, work)
+            .ok()?
+            .join()
+            .ok()
+    })
 }
 
 /// Answers the variables of [`parts::add_probes`] during one evaluation.

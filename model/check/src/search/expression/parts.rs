@@ -45,8 +45,8 @@ pub(super) fn text(part: &IdedExpr) -> String {
 }
 
 /// Makes every loop ask for [`HAS_TIME`]. Makes each part that can be skipped ask for the variable `@N` first, where N is the
-/// position of its text in `probes`: the right side of `&&` and `||`, a branch, and the body of a loop.
-pub(super) fn add_probes(part: &mut IdedExpr, probes: &mut Vec<String>) {
+/// position of its text in `probes`: the right side of `&&` and `||`, a branch, and the body of a loop. Returns the depth of `part`.
+pub(super) fn add_probes(part: &mut IdedExpr, probes: &mut Vec<String>) -> usize {
     let inner: Vec<(&mut IdedExpr, bool)> = match &mut part.expr {
         Expr::Select(select) => vec![(&mut select.operand, false)],
         Expr::List(list) => list.elements.iter_mut().map(|item| (item, false)).collect(),
@@ -72,16 +72,18 @@ pub(super) fn add_probes(part: &mut IdedExpr, probes: &mut Vec<String>) {
         }
         _ => Vec::new(),
     };
+    let mut depth = 0;
     for (part, can_be_skipped) in inner {
         let (number, text) = (probes.len(), text(part));
         // A constant claims nothing, and the parser's own parts are not the user's.
         let is_probed = can_be_skipped && !matches!(part.expr, Expr::Literal(_)) && !text.contains('@');
         probes.extend(is_probed.then_some(text));
-        add_probes(part, probes);
+        depth = depth.max(add_probes(part, probes));
         if is_probed {
             ask_first(format!("@{number}"), part);
         }
     }
+    depth + 1
 }
 
 /// Turns `part` into `variable ? part : false`.

@@ -18,12 +18,14 @@ pub(super) enum Type {
     /// One of the words that a field can have, and what such a word is called.
     Word(&'static str, Vec<String>),
     List(Box<Type>, usize),
+    /// A list of different types, such as `[n0.role, n0.epoch]`. It can only be compared.
+    Tuple(Vec<Type>),
     /// The keys as a list, and a value.
     Map(Box<Type>, Box<Type>),
     Record(&'static str, Vec<(&'static str, Type)>),
 }
 
-use Type::{Bool, List, Map, Nothing, Number, Quoted, Record, Text, Word};
+use Type::{Bool, List, Map, Nothing, Number, Quoted, Record, Text, Tuple, Word};
 
 impl Type {
     pub(super) fn list(self, length: usize) -> Type {
@@ -41,6 +43,7 @@ impl Type {
             Text(length) => *length,
             Quoted(texts) => texts.iter().map(String::len).fold(1, usize::max),
             List(item, length) => item.size().saturating_mul(*length).max(1),
+            Tuple(items) => items.iter().map(Type::size).sum(),
             Map(keys, value) => keys.size().saturating_mul(value.size()),
             Record(_, fields) => fields.iter().map(|(_, field)| field.size()).sum(),
         }
@@ -82,6 +85,12 @@ impl Type {
             (Map(keys, value), Map(other_keys, other)) => {
                 Map(keys.or(other_keys)?.into(), value.or(other)?.into())
             }
+            (Tuple(one), Tuple(other)) if one.len() == other.len() => Tuple(
+                one.iter()
+                    .zip(other)
+                    .map(|(one, other)| one.or(other))
+                    .collect::<Result<_, _>>()?,
+            ),
             _ if self.is_text() && other.is_text() => Text(self.size().max(other.size())),
             _ if self == other => self.clone(),
             _ => return Err(format!("it mixes {self} with {other}")),
@@ -101,6 +110,10 @@ impl Type {
                 Err(format!("no {one} is equal to any {other}"))
             }
             (List(one, _), List(other, _)) => one.can_equal(other),
+            (Tuple(one), Tuple(other)) if one.len() == other.len() => one
+                .iter()
+                .zip(other)
+                .try_for_each(|(one, other)| one.can_equal(other)),
             _ if self.or(other).is_ok() => Ok(()),
             (Word(..) | Quoted(_), Record("node", _)) | (Record("node", _), Word(..) | Quoted(_)) => {
                 Err("it compares a text with a whole node; did you mean its `.id`?".to_owned())
@@ -133,6 +146,7 @@ impl fmt::Display for Type {
             Number => "a number",
             Text(_) | Quoted(_) | Word(..) => "a text",
             List(..) => "a list",
+            Tuple(_) => "a tuple that mixes types",
             Map(..) => "a map",
             Record(what, _) => return write!(f, "a {what}"),
         })

@@ -1,7 +1,7 @@
 //! Checks names, types and words before a search. CEL itself finds `1 != "e1"` true, and never sees a branch that is not taken.
 
 use super::parts::text;
-use super::types::Type::{self, Bool, List, Map, Nothing, Number, Quoted, Record, Text, Word};
+use super::types::Type::{self, Bool, List, Map, Nothing, Number, Quoted, Record, Text, Tuple, Word};
 use super::types::{HELP, named};
 use super::variables::ID;
 use cel::common::ast::{
@@ -73,7 +73,15 @@ impl Typing {
                 .of(&select.operand)?
                 .field(&select.field)
                 .map(|field| if select.test { Bool } else { field }),
-            Expr::List(list) => Ok(self.of_any(list.elements.iter())?.list(list.elements.len())),
+            Expr::List(list) => {
+                let items = list
+                    .elements
+                    .iter()
+                    .map(|item| self.of(item))
+                    .collect::<Result<Vec<_>, _>>()?;
+                let any = items.iter().try_fold(Nothing, |any, item| any.or(item));
+                Ok(any.map_or(Tuple(items), |any| any.list(list.elements.len())))
+            }
             Expr::Map(map) => {
                 let entries = map.entries.iter().filter_map(|entry| match &entry.expr {
                     EntryExpr::MapEntry(entry) => Some(entry),
@@ -135,7 +143,7 @@ impl Typing {
             (name, &operands[..]),
             (
                 op::INDEX | op::EQUALS | op::NOT_EQUALS | op::IN,
-                [List(..) | Map(..) | Record(..), _]
+                [List(..) | Map(..) | Tuple(_) | Record(..), _]
             )
         );
         match (name, &operands[..]) {
