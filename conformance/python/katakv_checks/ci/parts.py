@@ -128,6 +128,13 @@ PARTS = (
         paths=r"model/proof/src/\w+\.",
     ),
     Part(
+        "portable",
+        "the programs type-check for macOS, and the checker for Windows",
+        "computing",
+        (".ci/portable",),
+        paths=r"\.ci/portable",
+    ),
+    Part(
         "mutate",
         "small mistakes in the changed lines: a test must notice each",
         "computing",
