@@ -29,7 +29,9 @@ pub(crate) fn is_recovering(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node);
     let is_in_doubt = state.ledger.has_gone_back(node) && replica.node().is_recalling();
     state.ledger.has_lost_disk(node)
-        && (is_learner(state, node) || !replica.disk().hard().membership.is_voter() || is_in_doubt)
+        && (is_learner(state, node)
+            || replica.disk().hard().membership != replica.node().membership()
+            || is_in_doubt)
 }
 
 /// Each two of them, once.

@@ -163,7 +163,7 @@ impl Replica {
         known.max(self.past.forgotten)
     }
 
-    /// Whether it has ever crashed, in a scope where disks go back.
+    /// Whether it has ever restarted, also with another disk, in a scope where disks go back.
     pub(crate) fn has_crashed(&self) -> bool {
         self.past.has_crashed
     }
@@ -274,7 +274,6 @@ impl Replica {
             StoreAfterCrash::Kept => self.node.store().clone(),
             StoreAfterCrash::Lost => self.flushed.clone(),
         };
-        self.past.has_crashed = self.disk.is_corruptible();
         let mut found = self.disk.crash(usize::from(keep));
         rules.edit_recovery(&mut found);
         self.restart(rules, found, store, self.node.start_id(), effects);
@@ -289,6 +288,7 @@ impl Replica {
         start_id: Option<u64>,
         effects: &mut Vec<Effect>,
     ) {
+        self.past.has_crashed = self.disk.is_corruptible();
         self.past.forgotten = self.has_committed();
         match found.finish(*self.node.config(), store, effects) {
             Ok(node) => self.node = node,
