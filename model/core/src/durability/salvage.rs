@@ -7,7 +7,8 @@
 //! only if one of the disks knows of the move.
 
 use crate::moves::peers::Moves;
-use crate::{AckLevel, EntryId, HardState, Index, Log, Members, NodeId, REPLICAS};
+use crate::vocabulary::members::QUORUM;
+use crate::{AckLevel, EntryId, HardState, Index, Log, Members, NodeId};
 
 /// What is on the disk of a stopped replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,7 +65,7 @@ pub fn salvage(survivors: &[Survivor]) -> Option<Salvage> {
             members.quorum(|member| voters.clone().any(|voter| voter.node == member)),
             members.replicas.contains(&winner.node) && members.finished().contains(winner.node),
         ),
-        None => (voters.count() > REPLICAS / 2, true),
+        None => (voters.count() >= QUORUM, true),
     };
     let level = is_majority
         .then_some(AckLevel::Quorum)

@@ -59,6 +59,7 @@ pub(super) const VARIATIONS: &[(usize, &[&str])] = &[
     (50, &["undos=1", "undos=2"]),
     (30, &["unsteady=[2]", "unsteady=[2]", "unsteady=[0]", "unsteady=[2,4]", "unsteady=[0,1,2]"]),
     (40, &["router=1"]),
+    (40, &["handovers=1"]),
 ];
 
 /// The same for limits. A third of the walked scopes keep those of a server.

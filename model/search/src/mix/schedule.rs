@@ -7,7 +7,7 @@
 use super::dice::Dice;
 use katakv_core::{Message, NodeId, Timer};
 use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::{Action, Msg, State, System, Transition};
+use katakv_model_lib::{Action, Msg, Replica, State, System, Transition};
 use std::mem::discriminant;
 
 /// What is held happens only if nothing else can.
@@ -58,7 +58,7 @@ impl Schedule {
         self.steps += 1;
         let mut actions = Vec::new();
         system.enabled(state, &mut actions);
-        let mut weights = Vec::from_iter(actions.iter().map(|action| self.weight(action)));
+        let mut weights = Vec::from_iter(actions.iter().map(|action| self.weight(state, action)));
         while !actions.is_empty() {
             let mut left = self.dice.share() * weights.iter().sum::<f64>();
             let place = weights.iter().position(|weight| {
@@ -75,7 +75,7 @@ impl Schedule {
         None
     }
 
-    fn weight(&self, action: &Action) -> f64 {
+    fn weight(&self, state: &State, action: &Action) -> f64 {
         let (kind, node) = (kind(action), action.node());
         let id = |node: NodeId| u64::from(node.0);
         let unless_held = |things: &[[u64; 2]]| match things.iter().any(|thing| self.is_held(*thing)) {
@@ -85,7 +85,15 @@ impl Schedule {
         let halved = |of: u64, times| 1.0 / f64::from(1u32 << Dice::new([self.seed, kind, of]).below(times));
         let rare = || halved(u64::MAX, 8) * halved(id(node), 4);
         let side = |node: NodeId| self.side >> node.0 & 1;
+        let awaits_decision = || {
+            state
+                .network
+                .envelopes()
+                .any(|late| late.to == node && decisive(&late.msg, state.replica(node)) != 0)
+        };
         match action {
+            // Every second walk aims its lost disks.
+            Action::Lose { .. } if self.seed.is_multiple_of(2) && awaits_decision() => 4.0,
             Action::Deliver { .. } | Action::Sync { .. } if self.steps <= self.kicks => HELD,
             Action::Timeout { .. } if self.steps <= self.kicks => 1.0,
             _ if self.steps <= self.kicks => halved(u64::MAX, 4),
@@ -110,6 +118,18 @@ impl Schedule {
         let mut dice = Dice::new([self.seed, one, other]);
         let period = (self.steps + dice.word() % 256) >> (3 + dice.below(6));
         Dice::new([dice.word(), period]).share() < self.held
+    }
+}
+
+/// A bit for each kind of message that decides something at `receiver`, however late it comes. 0 for the others.
+pub(super) fn decisive(msg: &Msg, receiver: &Replica) -> u8 {
+    match msg {
+        Msg::Peer(Message::Vote { epoch } | Message::VoteFor { epoch, .. }) => {
+            (*epoch >= receiver.node().epoch()).into()
+        }
+        Msg::Peer(Message::Dismissed { .. }) => 2,
+        Msg::Peer(Message::Snapshot { .. }) => 4,
+        _ => 0,
     }
 }
 

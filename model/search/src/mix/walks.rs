@@ -3,12 +3,12 @@
 
 use super::dice::Dice;
 use super::features::Features;
-use super::schedule::Schedule;
-use katakv_core::{Log, Message};
+use super::schedule::{Schedule, decisive};
+use katakv_core::Log;
 use katakv_model_lib::properties::{self, witnesses};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::{Action, Msg, Replica, State, System};
+use katakv_model_lib::{Action, Replica, State, System};
 use std::collections::{BTreeSet, HashMap};
 use std::iter;
 use std::mem::discriminant;
@@ -200,19 +200,7 @@ fn situation(state: &State, replica: &Replica) -> u64 {
     digest(&(own, among_others, coming))
 }
 
-/// A bit for each kind of message that decides something at `receiver`, however late it comes. 0 for the others.
-fn decisive(msg: &Msg, receiver: &Replica) -> u8 {
-    match msg {
-        Msg::Peer(Message::Vote { epoch } | Message::VoteFor { epoch, .. }) => {
-            (*epoch >= receiver.node().epoch()).into()
-        }
-        Msg::Peer(Message::Dismissed { .. }) => 2,
-        Msg::Peer(Message::Snapshot { .. }) => 4,
-        _ => 0,
-    }
-}
-
-/// The delivery of such a message, if its receiver ends a life in `step`.
+/// The delivery of a decisive message, if its receiver ends a life in `step`.
 fn outlived(step: &Step<'_>) -> Option<Action> {
     let is_voter = |replica: &Replica| replica.node().membership().is_voter();
     let (before, _) = step
