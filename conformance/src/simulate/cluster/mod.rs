@@ -255,7 +255,11 @@ impl<'a> Cluster<'a> {
         let config = self.node_config(fault.machine);
         let host = &mut self.hosts[fault.machine];
         match fault.kind {
-            FaultKind::LostDisk if fault.is_taken_for_new() => host.initialize(config),
+            FaultKind::LostDisk if fault.is_taken_for_new() => {
+                // Another fault may have ended meanwhile, and put something there.
+                host.machine.replace_disk();
+                host.initialize(config);
+            }
             FaultKind::LostDisk => host.rebuild(config),
             FaultKind::OldDisk => {
                 let problem = host.restore_disk();
