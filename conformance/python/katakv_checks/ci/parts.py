@@ -120,6 +120,14 @@ PARTS = (
         paths=r"model/\w+/src/|specs/(traces|pictures)/",
     ),
     Part(
+        "node",
+        "the replica in Python passes every case of the suite",
+        "computing",
+        ('"$programs/katakv-conformance" test -- python3 conformance/examples/node/node.py',),
+        needs=("build",),
+        paths=r"conformance/(suite|examples/node)/",
+    ),
+    Part(
         "cvc5",
         "a second solver proves each obligation of the proof",
         "computing",
