@@ -127,16 +127,19 @@ async fn an_export_begins_where_the_leaders_are_and_replaces_its_file_only_when_
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
 }
 
+fn text(text: &str) -> String {
+    format!("${}\r\n{text}\r\n", text.len())
+}
+
 /// What a Redis answers that has two pages of keys, and another database.
 fn as_redis(words: &[&str]) -> String {
-    let text = |text: &str| format!("${}\r\n{text}\r\n", text.len());
     let page = |next, keys: &[&str]| {
         let listed = String::from_iter(keys.iter().map(|key| text(key)));
         format!("*2\r\n{}*{}\r\n{listed}", text(next), keys.len())
     };
     match words {
         ["AUTH", "secret"] | ["CLIENT", ..] => "+OK\r\n".to_owned(),
-        ["INFO"] => text("cluster_enabled:1\r\ndb0:keys=8,expires=1\r\ndb2:keys=4,expires=0\r\n"),
+        ["INFO"] => text("cluster_enabled:0\r\ndb0:keys=8,expires=1\r\ndb2:keys=4,expires=0\r\n"),
         ["SCAN", "0", ..] => page("7", &["plain", "list", "large", "deleted"]),
         ["SCAN", "7", ..] => page("0", &["timed", "expired", "list2", "full"]),
         ["TYPE", "list" | "list2"] => "+list\r\n".to_owned(),
@@ -151,25 +154,88 @@ fn as_redis(words: &[&str]) -> String {
     }
 }
 
-#[tokio::test]
-async fn the_strings_of_redis_are_copied_and_the_rest_is_counted() {
+/// A server that ends with its test. It answers as [`as_redis`], unless it has an answer of its `own`.
+async fn start_redis(
+    own: impl Fn(&[&str]) -> Option<String> + Clone + Send + 'static,
+) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let redis = tokio::spawn(async move {
+    tokio::spawn(async move {
         loop {
             let (reader, mut writer) = listener.accept().await.unwrap().0.into_split();
-            let mut lines = BufReader::new(reader).lines();
-            while let Ok(Some(count)) = lines.next_line().await {
-                let mut words = Vec::new();
-                for _ in 0..count[1..].parse().unwrap() {
-                    lines.next_line().await.unwrap();
-                    words.extend(lines.next_line().await.unwrap());
+            let (mut lines, own) = (BufReader::new(reader).lines(), own.clone());
+            tokio::spawn(async move {
+                while let Ok(Some(count)) = lines.next_line().await {
+                    let mut words = Vec::new();
+                    for _ in 0..count[1..].parse().unwrap() {
+                        lines.next_line().await.unwrap();
+                        words.extend(lines.next_line().await.unwrap());
+                    }
+                    let words = Vec::from_iter(words.iter().map(String::as_str));
+                    let answer = own(&words).unwrap_or_else(|| as_redis(&words));
+                    let _ = writer.write_all(answer.as_bytes()).await;
                 }
-                let answer = as_redis(&Vec::from_iter(words.iter().map(String::as_str)));
-                let _ = writer.write_all(answer.as_bytes()).await;
-            }
+            });
         }
     });
+    address
+}
+
+#[tokio::test]
+async fn an_import_copies_every_primary_or_says_what_it_could_not_establish() {
+    let node = FakeNode::replying(0, [written(1, 5)]).await;
+    let nodes = |own: &str, other: &str, address: &str| {
+        text(&format!(
+            "a :1@1 myself,master - 0 0 1 connected {own}\nb {address}@1 master - 0 0 2 connected {other}"
+        ))
+    };
+    let (low, high, cluster) = ("0-9", "10-16383", "cluster_enabled:1");
+    for (info, denied, [own, other], code, keys, why) in [
+        (cluster, "", [high, low], 0, 6, "a primary of the Redis Cluster"),
+        (cluster, "", [low, high], 1, 6, "its slots have changed"),
+        (cluster, "CLUSTER", [high, low], 1, 3, "+cluster|nodes"),
+        (cluster, "INFO", [high, low], 1, 3, "+info"),
+        (cluster, "TYPE", [high, low], 1, 0, ": NOPERM no\n"),
+        ("role:slave", "", [high, low], 1, 0, "not in sync"),
+    ] {
+        let second =
+            start_redis(move |words| (words[0] == "CLUSTER").then(|| nodes(own, other, "127.0.0.1:1"))).await;
+        let first = start_redis(move |words| match words[0] {
+            name if name == denied => Some("-NOPERM no\r\n".to_owned()),
+            "INFO" => Some(text(info)),
+            name => (name == "CLUSTER").then(|| nodes(low, high, &second.to_string())),
+        });
+        let import = format!("import --timeout-ms 60000 --from-redis {}", first.await);
+        let output = Cli::with_nodes(node.as_all_nodes()).run(&import, code).await;
+        output.notes(&format!("imported {keys} keys"));
+        output.notes(why);
+        assert!(!output.stderr.contains(" s; "), "{}", output.stderr);
+    }
+}
+
+#[tokio::test]
+async fn an_import_that_fails_counts_what_it_has_written_and_what_is_in_doubt() {
+    let node = FakeNode::start(0, |_, before| match before {
+        0 | 1 => Reaction::Reply(written(1, 5)),
+        2 => Reaction::Close,
+        _ => Reaction::Reply(Reply::ClientExpired),
+    });
+    let (node, dir) = (node.await, tempfile::tempdir().unwrap());
+    let lines = (0..200).map(|number| json!({"key": format!("{{a}}{number}"), "value": "v"}));
+    let cli = Cli::with_nodes(node.as_all_nodes()).with("--timeout-ms 60000");
+    let output = cli.output(&save(&dir.path().join("keys"), lines)).await;
+    for part in [
+        "imported 128 keys",
+        "64 more may have been written",
+        "not complete",
+    ] {
+        output.notes(part);
+    }
+}
+
+#[tokio::test]
+async fn the_strings_of_redis_are_copied_and_the_rest_is_counted() {
+    let address = start_redis(|_| None).await;
     let nodes = settled().await;
     let import = |password| format!("import --from-redis redis://:{password}@{address}");
     let refused = nodes.cli().run(&import("mistyped"), 1).await.stderr;
@@ -194,7 +260,6 @@ async fn the_strings_of_redis_are_copied_and_the_rest_is_counted() {
         "left out large",
         "1 of type string beyond the limits",
         "4 in database 2",
-        "each of its primaries",
     ] {
         output.notes(part);
     }
@@ -213,5 +278,4 @@ async fn the_strings_of_redis_are_copied_and_the_rest_is_counted() {
         parsed(&exported),
         parsed(&expected.map(|line| line.to_string()).join("\n"))
     );
-    redis.abort();
 }

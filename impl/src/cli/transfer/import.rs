@@ -21,6 +21,9 @@ use tokio::sync::mpsc::{Sender, channel};
 ///
 /// After an interruption, run the same command again. A bad line ends the import with exit code 2: all lines before it are
 /// imported, and none after it.
+///
+/// From a Redis Cluster it copies every primary. It fails unless it can establish that it has seen all keys: the user of
+/// Redis needs +@read and +info, and in a cluster +cluster|nodes.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

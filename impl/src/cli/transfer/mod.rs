@@ -3,12 +3,13 @@
 //! - `record`: a key with its value and deadline, and its line of JSON
 //! - `export`, `import`: the commands
 //! - `writer`: writes records to a cluster, many at a time
-//! - `redis`: reads those of a Redis server
+//! - `redis`: reads those of a Redis server; `survey`: whether that has them all
 
 pub(crate) mod export;
 pub(crate) mod import;
 mod record;
 mod redis;
+mod survey;
 mod writer;
 
 use super::print;

@@ -1,6 +1,7 @@
-//! Reads the strings of a Redis server. It changes nothing there.
+//! Reads the strings of a Redis server, or of each primary of its cluster. It changes nothing there.
 
 use super::record::Record;
+use super::survey::{Info, primaries};
 use super::writer::Writer;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
@@ -9,10 +10,12 @@ use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_platform::unix_ms;
 use redis::aio::MultiplexedConnection;
 use redis::{
-    AsyncConnectionConfig, ConnectionInfo, FromRedisValue, IntoConnectionInfo, RedisError, cmd, pipe,
+    AsyncConnectionConfig, ConnectionAddr, ConnectionInfo, FromRedisValue, IntoConnectionInfo, RedisError,
+    cmd, pipe,
 };
 use std::collections::BTreeMap;
 use std::env;
+use std::fmt::Display;
 use std::time::Duration;
 
 /// How many keys a SCAN is asked for.
@@ -26,44 +29,97 @@ const BEYOND_LIMITS: &str = "string beyond the limits";
 
 struct Source {
     connection: MultiplexedConnection,
+    /// Its address, without the password.
+    server: ConnectionAddr,
     /// How many keys were left out, by their type.
     left_out: BTreeMap<String, u64>,
 }
 
+fn failed(server: &ConnectionAddr, why: impl Display) -> CliError {
+    CliError::failed(format!(
+        "Redis at {server}: {why}\nThe import is not complete. It is safe to run it again"
+    ))
+}
+
+/// A pipeline has an error for each of its commands. The first one says enough.
+fn short(error: RedisError) -> String {
+    let whole = error.to_string();
+    let first = error.into_server_errors().and_then(|errors| {
+        let (_, first) = errors.first()?;
+        Some(format!(
+            "{} {}",
+            first.code(),
+            first.details().unwrap_or_default()
+        ))
+    });
+    format!("{:.200}", first.unwrap_or(whole))
+}
+
 pub(super) async fn copy(address: &str, writer: &mut Writer) -> Result<(), CliError> {
-    let info = connection_info(address)?;
-    // Not `address`: it may have a password.
-    let (server, database) = (info.addr().to_string(), info.redis_settings().db());
-    let failed = |error: RedisError| {
-        let why =
-            format!("Redis at {server}: {error}\nThe import is not complete. It is safe to run it again");
-        CliError::failed(why)
+    let target = connection_info(address)?;
+    let mut source = Source::connect(target.clone()).await?;
+    let info = match source.info().await {
+        Ok(info) => info,
+        Err(doubt) => return source.copy(writer).await.and(Err(doubt)),
     };
-    let mut source = Source::connect(info).await.map_err(failed)?;
-    source.say_what_is_elsewhere(database).await;
-    let mut cursor = 0_u64;
-    loop {
-        let mut scan = cmd("SCAN");
-        let scan = scan
-            .arg(cursor)
-            .arg("COUNT")
-            .arg(SCAN_KEYS)
-            .query_async(&mut source.connection);
-        let keys: Vec<Vec<u8>>;
-        (cursor, keys) = scan.await.map_err(failed)?;
-        for keys in source.strings_in_parts(keys).await.map_err(failed)? {
-            for record in source.read(keys).await.map_err(failed)? {
-                writer.add(record).await?;
-            }
-        }
-        if cursor == 0 {
-            break;
+    if info.is_cluster() {
+        return copy_cluster(source, &target, writer).await;
+    }
+    info.check_current().map_err(|why| source.failed(why))?;
+    let own = target.redis_settings().db();
+    for (other, keys) in info.databases().filter(|(other, _)| *other != own) {
+        let advice = how_to_select(address, &target, other);
+        print::note(format_args!(
+            "left out: {keys} in database {other}. To copy it, {advice}"
+        ));
+    }
+    source.copy(writer).await?;
+    source
+        .info()
+        .await?
+        .check_current()
+        .map_err(|why| source.failed(why))
+}
+
+async fn copy_cluster(
+    mut first: Source,
+    target: &ConnectionInfo,
+    writer: &mut Writer,
+) -> Result<(), CliError> {
+    let nodes = match first.nodes().await {
+        Ok(nodes) => nodes,
+        Err(doubt) => return first.copy(writer).await.and(Err(doubt)),
+    };
+    for primary in primaries(&nodes).map_err(|why| first.failed(why))? {
+        let mut source = Source::connect(primary.beside(target)).await?;
+        print::note(format_args!(
+            "copying {}, a primary of the Redis Cluster",
+            source.server
+        ));
+        source.copy(writer).await?;
+        // Its keys may have moved to a primary that was copied before.
+        let now = primaries(&source.nodes().await?).map_err(|why| source.failed(why))?;
+        if !now
+            .iter()
+            .any(|own| own.address.is_none() && own.slots == primary.slots)
+        {
+            return Err(source.failed("its slots have changed during the import"));
         }
     }
-    for (kind, count) in &source.left_out {
-        print::note(format_args!("left out: {count} of type {kind}"));
+    Ok(())
+}
+
+fn how_to_select(address: &str, target: &ConnectionInfo, database: i64) -> String {
+    let prefix = match target.addr() {
+        ConnectionAddr::Unix(_) if address.contains('?') => "&db=",
+        ConnectionAddr::Unix(_) => "?db=",
+        _ => "/",
+    };
+    let own = format!("{prefix}{}", target.redis_settings().db());
+    match address.ends_with(&own) {
+        true => format!("replace {own} in the address with {prefix}{database}"),
+        false => format!("end the address with {prefix}{database}"),
     }
-    writer.flush().await
 }
 
 fn connection_info(address: &str) -> Result<ConnectionInfo, CliError> {
@@ -92,42 +148,79 @@ fn connection_info(address: &str) -> Result<ConnectionInfo, CliError> {
 }
 
 impl Source {
-    async fn connect(info: ConnectionInfo) -> Result<Source, RedisError> {
+    async fn connect(info: ConnectionInfo) -> Result<Source, CliError> {
         let config = AsyncConnectionConfig::new()
             .set_connection_timeout(Some(TIMEOUT))
             .set_response_timeout(Some(TIMEOUT));
-        let client = redis::Client::open(info)?;
-        Ok(Source {
-            connection: client
+        let server = info.addr().clone();
+        let connecting = async {
+            redis::Client::open(info)?
                 .get_multiplexed_async_connection_with_config(&config)
-                .await?,
+                .await
+        };
+        Ok(Source {
+            connection: connecting.await.map_err(|error| failed(&server, short(error)))?,
+            server,
             left_out: BTreeMap::new(),
         })
     }
 
-    /// Names the keys that a SCAN of this connection does not see. A server may refuse to say.
-    async fn say_what_is_elsewhere(&mut self, database: i64) {
-        let info: String = cmd("INFO")
-            .query_async(&mut self.connection)
+    fn failed(&self, why: impl Display) -> CliError {
+        failed(&self.server, why)
+    }
+
+    async fn info(&mut self) -> Result<Info, CliError> {
+        let question =
+            "whether it is one node of a cluster, is a replica out of sync, or has other databases";
+        self.establish(question, &["info"]).await.map(Info)
+    }
+
+    async fn nodes(&mut self) -> Result<String, CliError> {
+        self.establish("which other primaries its cluster has", &["cluster", "nodes"])
             .await
-            .unwrap_or_default();
-        for (name, value) in info.lines().filter_map(|line| line.split_once(':')) {
-            let other = name
-                .strip_prefix("db")
-                .and_then(|number| number.parse::<i64>().ok());
-            if let Some(other) = other.filter(|other| *other != database) {
-                let keys = value
-                    .split(',')
-                    .next()
-                    .unwrap_or_default()
-                    .trim_start_matches("keys=");
-                print::note(format_args!(
-                    "left out: {keys} in database {other}. To copy it, end the address with /{other}"
-                ));
-            } else if (name, value) == ("cluster_enabled", "1") {
-                print::note("this is one node of a Redis Cluster: import from each of its primaries");
+    }
+
+    async fn establish(&mut self, question: &str, command: &[&str]) -> Result<String, CliError> {
+        let answer = cmd(&command[0].to_uppercase())
+            .arg(&command[1..])
+            .query_async(&mut self.connection)
+            .await;
+        answer.map_err(|error| {
+            let (server, why, right) = (&self.server, short(error), command.join("|"));
+            CliError::failed(format!(
+                "Redis at {server}: cannot establish {question}: {why}\n\
+                 So keys may be missing. Run the import again as a user with +{right}"
+            ))
+        })
+    }
+
+    /// Copies what a scan of this connection finds.
+    async fn copy(&mut self, writer: &mut Writer) -> Result<(), CliError> {
+        let server = self.server.clone();
+        let failed = |error| failed(&server, short(error));
+        let mut cursor = 0_u64;
+        loop {
+            let mut scan = cmd("SCAN");
+            let scan = scan
+                .arg(cursor)
+                .arg("COUNT")
+                .arg(SCAN_KEYS)
+                .query_async(&mut self.connection);
+            let keys: Vec<Vec<u8>>;
+            (cursor, keys) = scan.await.map_err(failed)?;
+            for keys in self.strings_in_parts(keys).await.map_err(failed)? {
+                for record in self.read(keys).await.map_err(failed)? {
+                    writer.add(record).await?;
+                }
+            }
+            if cursor == 0 {
+                break;
             }
         }
+        for (kind, count) in &self.left_out {
+            print::note(format_args!("left out: {count} of type {kind}"));
+        }
+        writer.flush().await
     }
 
     /// The answers to these commands, for one key after the other.
@@ -211,6 +304,34 @@ impl Source {
         *count += 1;
         if *count <= NAMED_MAX {
             print::note(format_args!("left out {:.100}: {why}", key.to_string()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advice_for_another_database_selects_it() {
+        for address in [
+            "localhost:1",
+            "localhost:1/3",
+            "unix:/r.sock",
+            "unix:/r.sock?db=3",
+            "unix:///r.sock?user=a",
+        ] {
+            let advice = how_to_select(address, &connection_info(address).unwrap(), 2);
+            let followed = match Vec::from_iter(advice.split(' '))[..] {
+                ["replace", old, .., new] => address.replace(old, new),
+                [.., end] => format!("{address}{end}"),
+                [] => unreachable!(),
+            };
+            assert_eq!(
+                connection_info(&followed).unwrap().redis_settings().db(),
+                2,
+                "{followed}"
+            );
         }
     }
 }

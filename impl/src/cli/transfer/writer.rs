@@ -3,7 +3,7 @@
 use super::Progress;
 use super::record::Record;
 use crate::cli::exit::CliError;
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use katakv_client::client::{AckLevel, Client, Error, put_with_ttl};
 use katakv_common::session::Session;
 use katakv_core::{Op, PARTITIONS, Partition, Transaction};
@@ -24,6 +24,17 @@ pub(super) struct Writer {
     progress: Progress,
     /// How many records were left out, because their deadlines had passed.
     expired: usize,
+    /// How many were in writes with an unknown outcome.
+    in_doubt: usize,
+}
+
+/// What became of the records of one partition.
+#[derive(Default)]
+struct Counts {
+    written: usize,
+    expired: usize,
+    /// The error that ended it, and how many records that write had.
+    failed: Option<(Error, usize)>,
 }
 
 fn bytes(record: &Record) -> usize {
@@ -38,6 +49,7 @@ impl Writer {
             size: (0, 0),
             progress: Progress::new("imported"),
             expired: 0,
+            in_doubt: 0,
         }
     }
 
@@ -53,30 +65,43 @@ impl Writer {
 
     /// Writes all that wait, at level `quorum`.
     pub(super) async fn flush(&mut self) -> Result<(), CliError> {
-        let (waiting, (count, _)) = (mem::take(&mut self.waiting), mem::take(&mut self.size));
-        let written = try_join_all(waiting.map(|records| write(&self.client, records))).await;
-        let written = written.map_err(|error| {
-            let why = format!("{error}\nThe import is not complete. It is safe to run it again");
-            CliError::new(CliError::from(error).code, why)
-        })?;
-        let written: usize = written.into_iter().sum();
-        self.expired += count - written;
-        self.progress.add(written);
-        Ok(())
+        self.size = (0, 0);
+        let mut result = Ok(());
+        // Each partition goes on to its own end. Nobody could count a write that is cancelled.
+        for counts in join_all(mem::take(&mut self.waiting).map(|records| write(&self.client, records))).await
+        {
+            self.expired += counts.expired;
+            self.progress.add(counts.written);
+            if let Some((error, records)) = counts.failed {
+                if matches!(error, Error::OutcomeUnknown { .. }) {
+                    self.in_doubt += records;
+                }
+                let why = format!(
+                    "one write of {records} keys has failed: {error}\n\
+                     The import is not complete, and what it has imported stays. It is safe to run it again"
+                );
+                result = result.and(Err(CliError::new(CliError::from(error).code, why)));
+            }
+        }
+        result
     }
 
     /// What it has done.
     pub(super) fn summary(&self) -> String {
-        match self.expired {
-            0 => self.progress.text(),
-            expired => format!("{}; left out {expired} that had expired", self.progress.text()),
+        let mut summary = self.progress.text();
+        if self.in_doubt > 0 {
+            summary += &format!("; {} more may have been written", self.in_doubt);
         }
+        if self.expired > 0 {
+            summary += &format!("; left out {} that had expired", self.expired);
+        }
+        summary
     }
 }
 
-/// Writes the records of one partition. Returns how many of them had not expired.
-async fn write(client: &Client, records: Vec<Record>) -> Result<usize, Error> {
-    let (mut records, mut written) = (records.into_iter().peekable(), 0);
+/// Writes the records of one partition, up to the first error.
+async fn write(client: &Client, records: Vec<Record>) -> Counts {
+    let (mut records, mut counts) = (records.into_iter().peekable(), Counts::default());
     while records.peek().is_some() {
         let (mut ops, mut size, now_ms) = (Vec::new(), 0, unix_ms());
         while ops.len() < TRANSACTION_MAX.0
@@ -89,24 +114,26 @@ async fn write(client: &Client, records: Vec<Record>) -> Result<usize, Error> {
                 value,
                 expires_ms,
             } = record;
-            ops.extend(match expires_ms.map(|deadline| deadline.saturating_sub(now_ms)) {
-                None => Some(Op::Put { key, value }),
-                Some(0) => None,
-                Some(left) => Some(put_with_ttl(key, value, Duration::from_millis(left))),
-            });
+            match expires_ms.map(|deadline| deadline.saturating_sub(now_ms)) {
+                None => ops.push(Op::Put { key, value }),
+                Some(0) => counts.expired += 1,
+                Some(left) => ops.push(put_with_ttl(key, value, Duration::from_millis(left))),
+            }
         }
         if !ops.is_empty() {
-            written += ops.len();
-            let transaction = Transaction {
-                conditions: Vec::new(),
-                ops,
-            };
-            client
+            let (count, conditions) = (ops.len(), Vec::new());
+            let transaction = Transaction { conditions, ops };
+            if let Err(error) = client
                 .transact(&mut Session::default(), transaction, AckLevel::Quorum)
-                .await?;
+                .await
+            {
+                counts.failed = Some((error, count));
+                break;
+            }
+            counts.written += count;
         }
     }
-    Ok(written)
+    counts
 }
 
 #[cfg(test)]
