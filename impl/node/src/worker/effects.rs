@@ -7,9 +7,15 @@ use crate::error::ServeError;
 use crate::metrics::Kind;
 use katakv_common::wire::PeerFrame;
 use katakv_core::{NodeId, Reply, RequestId};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::mem;
 use tokio::time::Instant;
+
+thread_local! {
+    /// The frames for each peer. Between two iterations the lists are empty, and keep their memory.
+    static FRAMES: Cell<BTreeMap<NodeId, Vec<PeerFrame>>> = const { Cell::new(BTreeMap::new()) };
+}
 
 impl Worker {
     /// Executes all outputs since the last call.
@@ -21,7 +27,7 @@ impl Worker {
         self.backpressure.replies_sent();
         let now = Instant::now();
         let (mut records, mut snapshots) = (Vec::new(), Vec::new());
-        let mut frames = BTreeMap::<NodeId, Vec<PeerFrame>>::new();
+        let mut frames = FRAMES.take();
         let mut outputs = mem::take(&mut self.outputs);
         for output in outputs.drain(..) {
             match output {
@@ -49,14 +55,16 @@ impl Worker {
         }
         // Before any peer can react to a message of this iteration.
         self.recorder.effects_executed();
-        for (to, mut frames) in frames {
+        for (&to, frames) in &mut frames {
             frames.retain(|frame| self.repeated_acks.must_send(frame.partition, &frame.message, now));
-            let frames = self.moves.held.hold_limited(&self.driver, to, frames);
+            *frames = self.moves.held.hold_limited(&self.driver, to, mem::take(frames));
             // A member may be a node that was removed, or of which this one has yet to hear.
             if let Some(connection) = self.peer_connections.get(to).filter(|_| !frames.is_empty()) {
-                connection.send(frames.into_iter());
+                connection.send(frames.drain(..));
             }
+            frames.clear();
         }
+        FRAMES.set(frames);
         for outgoing in snapshots {
             self.snapshots.start(outgoing);
         }

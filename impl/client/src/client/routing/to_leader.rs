@@ -20,6 +20,7 @@ use katakv_common::connection::backoff::Backoff;
 use katakv_common::connection::calls::CallError;
 use katakv_common::wire::{Error, Response};
 use katakv_core::{Partition, Refusal, Reply, RequestBody};
+use std::cell::LazyCell;
 
 impl Cluster {
     /// Has the leader of `partition` answer.
@@ -31,16 +32,29 @@ impl Cluster {
     ) -> Result<Response, Error> {
         let (writes, repeatable) = (body.write_level().is_some(), body.is_repeatable());
         let mut backoff = Backoff::new(self.options.timeout);
-        let mut replicas = self.known.now().holders(partition);
-        replicas.sort_by_cached_key(|node| self.standing(*node));
-        let mut search = LeaderSearch::new(replicas, self.leaders.get(partition));
+        let leader = self
+            .leaders
+            .get(partition)
+            .filter(|node| self.known.now().holds(*node, partition));
+        let mut first = leader;
+        // Mostly the last known leader answers, and there is no search.
+        let mut search = LazyCell::new(|| {
+            let mut replicas = self.known.now().holders(partition);
+            replicas.sort_by_cached_key(|node| self.standing(*node));
+            let mut search = LeaderSearch::new(replicas, leader);
+            if leader.is_some() {
+                // It has been asked.
+                search.next();
+            }
+            search
+        });
         let mut is_heard = false;
         let mut attempts = Attempts::default();
         // What the attempts so far have left behind.
         let (mut maybe_applied, mut undecided) = (false, None::<Response>);
         let mut attempt = with_grace(self.options.catch_up_timeout);
         while let Some(left) = backoff.remaining() {
-            let Some(node) = search.next() else {
+            let Some(node) = first.take().or_else(|| search.next()) else {
                 // The disk may stay full for long. Only deletes make room, and they may have to wait until this
                 // write gives back its sequence number.
                 if search.is_full() && !maybe_applied {
