@@ -31,6 +31,13 @@ pub(super) enum Answer {
     List(Vec<Answer>),
     Map(Vec<(Answer, Answer)>),
     Failed(Failure),
+    // Only scripts make the rest.
+    Set(Vec<Answer>),
+    Boolean(bool),
+    Double(String),
+    BigNumber(String),
+    /// A text with the name of its format.
+    Verbatim([u8; 3], Bytes),
 }
 
 impl Answer {
@@ -53,11 +60,21 @@ impl Answer {
     pub(super) fn bytes(&self) -> usize {
         size_of::<Answer>()
             + match self {
-                Answer::Bytes(bytes) => bytes.len(),
-                Answer::Line(text) | Answer::Failed(Failure(text)) => text.len(),
-                Answer::List(items) => items.iter().map(Answer::bytes).sum(),
+                Answer::Bytes(bytes) | Answer::Part(bytes, _) | Answer::Verbatim(_, bytes) => bytes.len(),
+                Answer::Line(text) | Answer::BigNumber(text) | Answer::Failed(Failure(text)) => text.len(),
+                Answer::List(items) | Answer::Set(items) => items.iter().map(Answer::bytes).sum(),
+                Answer::Map(pairs) => pairs.iter().map(|(key, value)| key.bytes() + value.bytes()).sum(),
                 _ => 0,
             }
+    }
+
+    /// Whether it, or the answer to a command of its transaction, is an error that a timeout causes.
+    pub(super) fn may_be_timeout(&self) -> bool {
+        match self {
+            Answer::Failed(failure) => failure.may_be_timeout(),
+            Answer::List(items) => items.iter().any(Answer::may_be_timeout),
+            _ => false,
+        }
     }
 
     /// Its parts, which are written one after the other. A large answer is never in memory as a whole: a client may
@@ -88,7 +105,18 @@ impl Answer {
             Answer::NullList => line(to, '*', &-1),
             Answer::Bytes(bytes) => text(to, bytes),
             Answer::Part(bytes, part) => text(to, &bytes[part.clone()]),
-            Answer::List(items) => line(to, '*', &items.len()),
+            Answer::Boolean(flag) if is_new => line(to, '#', &if *flag { 't' } else { 'f' }),
+            Answer::Boolean(flag) => line(to, ':', &u8::from(*flag)),
+            Answer::Double(number) if is_new => line(to, ',', number),
+            Answer::BigNumber(number) if is_new => line(to, '(', number),
+            Answer::Double(number) | Answer::BigNumber(number) => text(to, number.as_bytes()),
+            Answer::Verbatim(format, bytes) if is_new => {
+                line(to, '=', &(bytes.len() + 4));
+                to.extend([&format[..], b":", bytes, b"\r\n"].concat());
+            }
+            Answer::Verbatim(_, bytes) => text(to, bytes),
+            Answer::Set(items) if is_new => line(to, '~', &items.len()),
+            Answer::List(items) | Answer::Set(items) => line(to, '*', &items.len()),
             Answer::Map(pairs) if is_new => line(to, '%', &pairs.len()),
             Answer::Map(pairs) => line(to, '*', &(2 * pairs.len())),
         }
@@ -104,7 +132,7 @@ impl Parts<'_> {
         let Some(next) = self.0.pop() else { return false };
         next.encode(protocol, to);
         match next {
-            Answer::List(items) => self.0.extend(items.iter().rev()),
+            Answer::List(items) | Answer::Set(items) => self.0.extend(items.iter().rev()),
             Answer::Map(pairs) => {
                 let pairs = pairs.iter().rev();
                 self.0.extend(pairs.flat_map(|(key, value)| [value, key]));
@@ -162,8 +190,12 @@ mod tests {
     impl Answer {
         /// In the first version of the protocol, with spaces in place of its line ends.
         pub(crate) fn as_sent(&self) -> String {
+            self.as_sent_in(Protocol::Resp2)
+        }
+
+        pub(crate) fn as_sent_in(&self, protocol: Protocol) -> String {
             let (mut parts, mut sent) = (self.parts(), Vec::new());
-            while parts.encode_next(Protocol::Resp2, &mut sent) {}
+            while parts.encode_next(protocol, &mut sent) {}
             String::from_utf8_lossy(&sent).trim_end().replace("\r\n", " ")
         }
     }

@@ -1,12 +1,18 @@
 //! A Redis client's connection: its loop.
+//!
+//! A client that gives up may write the same keys anew through another connection. So the rest of its pipeline must not be
+//! executed later: it fails at once after a timeout, and is dropped when the client turns out to have left.
 
 mod dispatch;
 
 use super::Gateway;
 use super::outbox::{self, Outbox};
 use super::request::{self, ReadError, Request};
+use crate::answer::Answer;
 use crate::commands::info::Member;
+use crate::commands::keyspace::SILENCE_MAX;
 use crate::commands::state::Connection;
+use futures_util::FutureExt;
 use katakv_common::stream::{self, ReadHalf, Socket};
 use katakv_net::bounds::{FRAME_PART_BYTES, HELLO_TIMEOUT, ROOM_CHECK_INTERVAL, WRITE_TIMEOUT};
 use katakv_net::capacity::Place;
@@ -15,11 +21,14 @@ use katakv_net::error::ConnectionError;
 use katakv_net::exchange::{READ_BYTES, Reader, WRITE_BYTES};
 use katakv_net::handle::ConnectionHandle;
 use std::collections::VecDeque;
+use std::future::pending;
 use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::io::{self, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
-use tokio::time::{sleep, timeout};
+use tokio::task::{unconstrained, yield_now};
+use tokio::time::{Instant, sleep, timeout};
 
 /// How many requests of a connection are executed together.
 const TOGETHER_MAX: usize = 64;
@@ -29,6 +38,11 @@ const PART_OVERHEAD_BYTES: usize = 128;
 
 /// How much is still read, and forgotten, after something that is no request.
 const DISCARDED_BYTES_MAX: u64 = 64 << 20;
+
+/// How long the machine of a client that has left gets to reset the connection: in a pipeline that is merely long, and
+/// after commands that have taken so long that the client may well have given up.
+const RESET_WITHIN: Duration = Duration::from_millis(10);
+const RESET_AFTER_STALL_WITHIN: Duration = Duration::from_millis(200);
 
 /// Serves a client until it closes the connection, or sends something that ends it.
 pub(super) async fn serve(
@@ -83,6 +97,7 @@ impl Connection {
         // How many requests may be executed together. Large answers come one by one, or they would take much
         // memory.
         let mut together = 1;
+        let mut silent_since = Instant::now();
         loop {
             let has_more = !reader.buffer().is_empty();
             let must_authenticate = self.must_authenticate();
@@ -101,14 +116,20 @@ impl Connection {
             let most = if must_authenticate { 1 } else { together };
             let (requests, end) =
                 request::read_together(first, most, &mut reader, &self.handle, &gateway.capacity).await;
+            if output.is_empty() {
+                silent_since = Instant::now();
+            }
             outbox.client_has_sent();
             gateway
                 .statistics
                 .commands
                 .fetch_add(requests.len() as u64, Ordering::Relaxed);
             let is_large = self
-                .answer_all(requests, &mut outbox, &mut output, &mut reader)
+                .answer_all(requests, &mut outbox, &mut output, &mut reader, &mut silent_since)
                 .await;
+            // The pipeline ends where nothing more has arrived.
+            self.has_timed_out =
+                self.has_timed_out && unconstrained(reader.fill_buf()).now_or_never().is_some();
             if let Some(Err(ReadError::Protocol(why))) = &end {
                 output.extend(format!("-ERR Protocol error: {why}\r\n").into_bytes());
                 self.flush(&mut outbox, &mut output, &mut reader).await;
@@ -145,6 +166,7 @@ impl Connection {
         outbox: &mut Outbox,
         output: &mut Vec<u8>,
         reader: &mut Reader,
+        silent_since: &mut Instant,
     ) -> bool {
         // While this process works for a client, the client is not idle. Before it has authenticated, it counts as idle
         // whatever it sends, so that it cannot keep out others.
@@ -155,7 +177,11 @@ impl Connection {
                 self.place.keep();
             }
             self.has_unread = outbox.unread() > 0;
-            let answers = self.answer_first(&mut requests).await;
+            if silent_since.elapsed() >= SILENCE_MAX && !self.has_timed_out {
+                self.probe(outbox, output, reader).await;
+                *silent_since = Instant::now();
+            }
+            let answers = self.answer_and_watch(&mut requests, reader).await;
             self.end_if_revoked(&answers).await;
             if !counts_as_idle {
                 self.place.progress();
@@ -171,6 +197,46 @@ impl Connection {
             }
         }
         is_large
+    }
+
+    /// Answers the first requests. If that takes long, it watches for the end of the connection meanwhile.
+    async fn answer_and_watch(
+        &mut self,
+        requests: &mut VecDeque<Request>,
+        reader: &mut Reader,
+    ) -> Vec<Answer> {
+        let (began, may_have_left) = (Instant::now(), Arc::clone(&self.may_have_left));
+        may_have_left.store(false, Ordering::Relaxed);
+        let watch = async {
+            sleep(SILENCE_MAX).await;
+            let _ = reader.fill_buf().await;
+            may_have_left.store(true, Ordering::Relaxed);
+            pending().await
+        };
+        let answers = tokio::select! {
+            biased;
+            answers = self.answer_first(requests) => answers,
+            never = watch => never,
+        };
+        let took = began.elapsed();
+        self.has_stalled = took >= SILENCE_MAX;
+        self.has_timed_out |= self.is_timeout(took, &answers);
+        answers
+    }
+
+    /// Sends the output in two parts. If the client has left, the first one is answered with a reset, and the second one
+    /// ends the connection. Reading would not show that: a client may close its end and still wait for the answers.
+    async fn probe(&self, outbox: &mut Outbox, output: &mut Vec<u8>, requests: &mut Reader) {
+        let mut last = Vec::from_iter(output.pop());
+        self.flush(outbox, output, requests).await;
+        sleep(if self.has_stalled {
+            RESET_AFTER_STALL_WITHIN
+        } else {
+            RESET_WITHIN
+        })
+        .await;
+        self.flush(outbox, &mut last, requests).await;
+        yield_now().await;
     }
 
     /// Sends the output, and waits if the client has much to read.
@@ -197,4 +263,4 @@ impl Connection {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -31,6 +31,20 @@ impl Failure {
         self.0.starts_with(DENIED)
     }
 
+    /// Whether a command fails like this when its time is up.
+    pub(super) fn may_be_timeout(&self) -> bool {
+        [UNAVAILABLE, "UNKNOWN", "TRYAGAIN"]
+            .iter()
+            .any(|code| self.0.starts_with(code))
+    }
+
+    pub(super) fn not_begun() -> Failure {
+        Failure::new(
+            UNAVAILABLE,
+            "the time ran out before this command could begin. Nothing was done. Try again",
+        )
+    }
+
     pub(super) fn syntax() -> Failure {
         Failure::error("syntax error")
     }

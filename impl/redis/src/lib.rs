@@ -28,7 +28,7 @@ pub use commands::topology::RedisNodes;
 pub use settings::{Reads, RedisSettings};
 
 use commands::info::Statistics;
-use commands::keyspace::Turns;
+use commands::keyspace::Lanes;
 use commands::scripts::Scripts;
 use cursors::Cursors;
 use katakv_client::client::{Client, Cluster};
@@ -55,7 +55,7 @@ pub struct Gateway {
     settings: RedisSettings,
     cursors: Cursors,
     scripts: Scripts,
-    turns: Turns,
+    lanes: Lanes,
     statistics: Statistics,
     clock: Arc<Clock>,
     started: Instant,
@@ -84,7 +84,7 @@ impl Gateway {
             settings: RedisSettings::default(),
             cursors: Cursors::default(),
             scripts: Scripts::default(),
-            turns: Turns::default(),
+            lanes: Lanes::default(),
             statistics: Statistics::default(),
             clock,
             started: Instant::now(),

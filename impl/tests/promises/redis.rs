@@ -1,5 +1,7 @@
 //! Pipelines, scripts and settings of the Redis port.
 
+mod entries;
+
 use crate::{key_in, settled, until, unused_address};
 use katakv::client::ClientOptions;
 use katakv::router::{ConnectionBounds, Router, RouterConfig};
@@ -72,8 +74,8 @@ async fn read_three(later: u64, changed: Option<usize>, missing: Option<(usize, 
     ask_through_router(&node.await, &commands).await
 }
 
-/// The answers to a pipeline.
-async fn ask_through_router(node: &FakeNode, commands: &[String]) -> Vec<String> {
+/// A router in this process, and its Redis port.
+async fn route(node: &FakeNode) -> (tokio::task::AbortHandle, SocketAddr) {
     let redis = unused_address();
     let config = RouterConfig {
         listen: vec![unused_address().into()],
@@ -88,6 +90,12 @@ async fn ask_through_router(node: &FakeNode, commands: &[String]) -> Vec<String>
         connections: ConnectionBounds::default(),
     };
     let router = tokio::spawn(Router::bind(config).await.unwrap().run(std::future::pending()));
+    (router.abort_handle(), redis)
+}
+
+/// The answers to a pipeline.
+async fn ask_through_router(node: &FakeNode, commands: &[String]) -> Vec<String> {
+    let (router, redis) = route(node).await;
     let mut client = RedisClient::connect(redis).await;
     // A new connection takes few commands at a time.
     converse(&mut client, &[("PING", "PONG"); 2]).await;

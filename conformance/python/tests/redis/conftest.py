@@ -117,6 +117,10 @@ class Connection:
             return self.file.read(int(line[1:]) + 2)[:-2]
         if line[0] == "*":
             return [self.read() for _ in range(int(line[1:]))]
+        if line[0] == "=":
+            return ["=", self.file.read(int(line[1:]) + 2)[:-2]]
+        if line[0] in "%~":
+            return [line, *(self.read() for _ in range(int(line[1:]) * (2 if line[0] == "%" else 1)))]
         return int(line[1:]) if line[0] == ":" else line
 
 

@@ -6,7 +6,7 @@ use crate::commands::state::Connection;
 use crate::failure::Failure;
 use katakv_client::client::{Client, EntryId, Error, Partition};
 use katakv_common::wire::AccessToken;
-use katakv_core::{Bytes, decimal};
+use katakv_core::{Bytes, RequestBody, Transaction, decimal};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -153,6 +153,26 @@ async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, F
 }
 
 impl Connection {
+    /// Fails unless the client has the role `write`. Only nodes know that, so one of them gets an empty transaction: it
+    /// checks the role before it refuses that as invalid.
+    pub(crate) async fn check_writer(&mut self) -> Result<(), Error> {
+        if self.gateway.credentials.is_none() {
+            return Ok(());
+        }
+        let (transaction, level) = (Transaction::default(), self.level);
+        let (cluster, empty) = (
+            self.gateway.cluster.for_client(self.token),
+            RequestBody::Transact { transaction, level },
+        );
+        let checked = match Box::pin(cluster.request(Partition(0), &empty, 0)).await {
+            Ok(_) | Err(Error::Invalid(_)) => Ok(()),
+            Err(denied @ Error::PermissionDenied { .. }) => Err(denied),
+            Err(error) => return Err(error),
+        };
+        self.is_writer = Some(checked.is_ok());
+        checked
+    }
+
     /// Ends the connection if its access token has been revoked. Redis does the same if a user is deleted.
     ///
     /// It asks a node if a command was denied, and otherwise from time to time: some commands need no node.

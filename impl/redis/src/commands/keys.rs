@@ -1,10 +1,10 @@
 //! Commands on keys, whatever their values are.
 
-use super::{Command, Keys, Run, capitals, check_database};
+use super::{Command, Keys, Run, capitals, check_database, unknown_subcommand};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Combine, Stop, View};
 use crate::failure::Failure;
-use katakv_core::Bytes;
+use katakv_core::{Bytes, decimal};
 
 const DELETE: Command = Command {
     name: "DEL",
@@ -64,6 +64,19 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "`string`, or `none` if the key does not exist",
         arity: 2,
         run: Run::Keys(show_type),
+        ..Command::READS
+    },
+    Command {
+        name: "MEMORY",
+        syntax: "USAGE key [SAMPLES count]",
+        summary: "the bytes of a key and its value, before compression and replication",
+        arity: -3,
+        keys: Keys {
+            first: 2,
+            last: 2,
+            step: 1,
+        },
+        run: Run::Keys(show_size),
         ..Command::READS
     },
     Command {
@@ -134,6 +147,22 @@ fn show_type(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     Ok(Answer::Status(if exists { "string" } else { "none" }))
 }
 
+fn show_size(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
+    if capitals(&words[1]) != "USAGE" {
+        return Err(unknown_subcommand(words).into());
+    }
+    match &words[3..] {
+        [] => {}
+        [option, count]
+            if capitals(option) == "SAMPLES" && decimal(count).ok_or_else(Failure::not_an_integer)? >= 0 => {}
+        _ => return Err(Failure::syntax().into()),
+    }
+    let bytes = view
+        .get(&words[2])?
+        .map(|value| words[2].len() + value.bytes.len());
+    Ok(bytes.map_or(Answer::Null, |bytes| Answer::Integer(bytes as i64)))
+}
+
 fn rename(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let value = view.get(&words[1])?;
     let value = value.ok_or_else(|| Failure::error("no such key"))?;
@@ -172,7 +201,7 @@ fn copy(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let Some(value) = view.get(&words[1])? else {
         return Ok(Answer::flag(false));
     };
-    let may_copy = may_replace || view.is_absent(&words[2]);
+    let may_copy = may_replace || view.are_absent(&words[2..3])?;
     if may_copy {
         view.put(&words[2], value);
     }

@@ -11,10 +11,11 @@ use std::str::FromStr;
 
 pub(super) const COMMANDS: &[Command] = &[Command {
     name: "KATAKV",
-    syntax: "TOKEN | SESSION token | CONFIRM | FATE partition entry | LEVEL [leader | quorum | all] | READS [leader | session]",
+    syntax: "TOKEN | SESSION token | CONFIRM | FATE partition entry | LEVEL [leader | quorum | all] | READS [leader | session] | PIPELINES [ordered | split]",
     summary: "TOKEN: what this connection has seen. SESSION: goes on from such a token, of any connection. \
               CONFIRM: waits until the writes of the session are decided, and returns the lost ones. FATE: what \
-              became of a write. LEVEL: when writes are acknowledged. READS: whether a read includes the writes of everybody, or those of this session",
+              became of a write. LEVEL: when writes are acknowledged. READS: whether a read includes the writes of everybody, or those of this session. \
+              PIPELINES: whether a pipeline keeps its order across partitions",
     arity: -2,
     run: Run::Cluster(run),
     ..Command::BASE
@@ -50,6 +51,19 @@ fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'
                     "LEADER" => Reads::Leader,
                     "SESSION" => Reads::Session,
                     _ => return Err(Failure::error("reads are of the leader or of the session")),
+                };
+                Ok(Answer::OK)
+            }
+            ("PIPELINES", []) => Ok(Answer::text(if connection.splits_pipelines {
+                "split"
+            } else {
+                "ordered"
+            })),
+            ("PIPELINES", [wanted]) => {
+                connection.splits_pipelines = match capitals(wanted).as_str() {
+                    "ORDERED" => false,
+                    "SPLIT" => true,
+                    _ => return Err(Failure::error("pipelines are ordered or split")),
                 };
                 Ok(Answer::OK)
             }

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use tokio::time::Instant;
 
 /// What a connection remembers.
@@ -29,6 +30,9 @@ pub(crate) struct Connection {
     pub(crate) own_name: Option<String>,
     /// Sends requests with the client's access token.
     pub(crate) client: Client,
+    pub(crate) token: Option<AccessToken>,
+    /// Whether that token has the role `write`, once a node has said so.
+    pub(crate) is_writer: Option<bool>,
     pub(crate) session: Session,
     /// When its access token was last checked. `None` before it has shown a valid one.
     pub(crate) token_checked: Option<Instant>,
@@ -39,6 +43,16 @@ pub(crate) struct Connection {
     pub(crate) reads: Reads,
     /// How many reads of a pipeline are tried at the same time: fewer after they had to be repeated.
     pub(crate) reads_together: usize,
+    /// A pipeline keeps its order only within each partition.
+    pub(crate) splits_pipelines: bool,
+    /// How many of the next writes get an entry each, because they have failed together.
+    pub(crate) one_by_one: usize,
+    /// The last commands have taken long.
+    pub(crate) has_stalled: bool,
+    /// A command has run into the timeout. What the client has sent before it could know that is not executed.
+    pub(crate) has_timed_out: bool,
+    /// The present commands take long, and the client has closed its end, or unread requests may hide that.
+    pub(crate) may_have_left: Arc<AtomicBool>,
     /// The last write in each partition.
     pub(crate) written: BTreeMap<Partition, EntryId>,
     /// The versions that keys had when they were watched.
@@ -67,6 +81,13 @@ impl Connection {
             level: gateway.settings.level,
             reads: gateway.settings.reads,
             reads_together: READS_MAX,
+            splits_pipelines: gateway.settings.split_pipelines,
+            one_by_one: 0,
+            has_stalled: false,
+            has_timed_out: false,
+            may_have_left: Arc::default(),
+            token: None,
+            is_writer: None,
             gateway,
             handle,
             place,
@@ -90,6 +111,8 @@ impl Connection {
     pub(crate) fn fork(&self) -> Connection {
         Connection {
             client: self.client.clone(),
+            token: self.token,
+            may_have_left: Arc::clone(&self.may_have_left),
             session: self.session.clone(),
             written: self.written.clone(),
             level: self.level,
@@ -104,12 +127,13 @@ impl Connection {
         *self = Connection {
             reply_memory: mem::take(&mut self.reply_memory),
             own_name: self.own_name.take(),
+            has_timed_out: self.has_timed_out,
             ..self.fresh()
         };
     }
 
     /// The same connection as it was at first.
-    fn fresh(&self) -> Connection {
+    pub(crate) fn fresh(&self) -> Connection {
         let (gateway, handle) = (Arc::clone(&self.gateway), Arc::clone(&self.handle));
         Connection::new(gateway, handle, self.own_address, Arc::clone(&self.place))
     }
@@ -118,7 +142,8 @@ impl Connection {
     /// when it is idle.
     pub(crate) fn has_something_to_lose(&self) -> bool {
         let (settings, session) = (&self.gateway.settings, &self.session);
-        (self.level, self.reads) != (settings.level, settings.reads)
+        (self.level, self.reads, self.splits_pipelines)
+            != (settings.level, settings.reads, settings.split_pipelines)
             || (self.level == AckLevel::Leader || self.reads == Reads::Session)
                 && *session != Session::default()
             || self.queue.is_some()
@@ -149,6 +174,7 @@ impl Connection {
     /// Sends further requests with this access token.
     pub(crate) fn authenticate(&mut self, token: AccessToken) {
         self.client = self.gateway.client.with_token(token);
+        (self.token, self.is_writer) = (Some(token), None);
         self.token_checked = Some(Instant::now());
     }
 

@@ -198,7 +198,7 @@ fn set(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let may_set = match (wanted, compared) {
         (None, None) => true,
         (_, Some((is_equal, other))) => view.get(key)?.is_some_and(|found| found.bytes == *other) == is_equal,
-        (Some(false), _) => view.is_absent(key),
+        (Some(false), _) => view.are_absent(&words[1..2])?,
         (Some(true), _) => view.get(key)?.is_some(),
     };
     if may_set {
@@ -232,9 +232,7 @@ fn set_all(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn set_all_if_absent(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    // Each has to be looked at, as each is a condition.
-    let absent = words[1..].iter().step_by(2).filter(|key| view.is_absent(key));
-    let may_set = absent.count() == words.len() / 2;
+    let may_set = view.are_absent(&Vec::from_iter(words[1..].iter().step_by(2).cloned()))?;
     if may_set {
         set_all(view, words)?;
     }

@@ -3,6 +3,7 @@
 use super::{AnswerFuture, Command, Keys, Run};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, one_partition};
+use crate::commands::scripts::Allowance;
 use crate::commands::state::Connection;
 use crate::failure::Failure;
 use katakv_client::client::Condition;
@@ -97,8 +98,9 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
                 (false, _) => Err(Failure(why)),
             };
         }
-        let answers = connection.execute_atomically(&queue.calls, &watched).await?;
-        Ok(answers.map_or(Answer::NullList, Answer::List))
+        Ok(connection
+            .execute_atomically(queue.calls, watched, Allowance::WHOLE)
+            .await)
     })
 }
 

@@ -17,9 +17,15 @@ impl Connection {
             if words.is_empty() {
                 continue;
             }
-            let command = self.find(&words);
+            let mut command = self.find(&words);
             if command.as_ref().is_ok_and(|command| command.is_script()) {
-                self.gateway.scripts.resolve(&mut words);
+                let resolved = self.resolve_script(&mut words).await;
+                if let Err(failure) = resolved {
+                    // No node has answered in time, so it is too late for the commands before it, too.
+                    self.invalidate_transaction();
+                    return vec![Answer::Failed(failure); calls.len() + 1];
+                }
+                command = self.find(&words);
             }
             if let (Ok(command), None) = (&command, &self.queue)
                 && let Run::Keys(run) = command.run
@@ -32,7 +38,7 @@ impl Connection {
                 break;
             } else {
                 let answer = match command {
-                    Ok(command) => self.execute_next(command, words).await,
+                    Ok(command) => Box::pin(self.execute_next(command, words)).await,
                     Err(failure) => {
                         self.invalidate_transaction();
                         Err(failure)
@@ -41,7 +47,11 @@ impl Connection {
                 return vec![answer.into()];
             }
         }
-        self.execute_pipeline(calls).await
+        let answers = self.execute_pipeline(&mut calls).await;
+        for (Call { words, .. }, memory) in calls.into_iter().rev().zip(used.into_iter().rev()) {
+            requests.push_front(Request { words, memory });
+        }
+        answers
     }
 
     /// The command that these words are, if the client may send it now.
@@ -49,6 +59,9 @@ impl Connection {
         let command = commands::find(words)?;
         if self.must_authenticate() && command.access != Access::Anybody {
             return Err(Failure::new("NOAUTH", "Authentication required."));
+        }
+        if self.has_timed_out && matches!(command.access, Access::Reads | Access::Writes) {
+            return Err(Failure::not_begun());
         }
         self.moved(command, words).map_or(Ok(command), Err)
     }

@@ -1,14 +1,21 @@
 //! Commands that have come together. They are executed in their order, as far as anybody can tell. Changes of one
 //! partition that follow each other go into its log together, and reads do not wait for each other.
 
-use super::{Call, Connection, View};
+use super::jobs::{Job, Kind};
+use super::{Call, Connection};
 use crate::answer::Answer;
 use crate::commands::Access;
-use katakv_client::client::{Error, Partition};
-use katakv_core::Transaction;
-use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, transaction_bytes};
+use crate::failure::Failure;
+use katakv_client::client::{AckLevel, Partition};
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+/// For how long a connection goes on with a pipeline before it makes sure that its client is still there.
+pub(crate) const SILENCE_MAX: Duration = Duration::from_millis(500);
 
 /// Commands by partition, in their order, each with the place of its answer.
 #[derive(Debug, Default)]
@@ -23,13 +30,15 @@ impl Batches {
 }
 
 impl Connection {
-    /// Executes commands that have keys, each of one partition.
-    pub(crate) async fn execute_pipeline(&mut self, calls: Vec<Call>) -> Vec<Answer> {
-        if !self.gateway.settings.split_pipelines {
-            return self.execute_in_order(&calls).await;
+    /// Executes commands that have keys, each of one partition. If that takes long, the last ones stay in `calls`.
+    pub(crate) async fn execute_pipeline(&mut self, calls: &mut Vec<Call>) -> Vec<Answer> {
+        if !self.splits_pipelines {
+            let answers = self.execute_in_order(calls, SILENCE_MAX).await;
+            calls.drain(..answers.len());
+            return answers;
         }
         let mut batches = Batches::default();
-        for (place, call) in calls.into_iter().enumerate() {
+        for (place, call) in calls.drain(..).enumerate() {
             batches.push(call.partition().expect("it has a key"), place, call);
         }
         self.execute_batches(batches).await
@@ -40,10 +49,15 @@ impl Connection {
         if batches.len() == 1
             && let Some((_, (_, calls))) = batches.pop_first()
         {
-            return self.execute_in_order(&calls).await;
+            return self.execute_in_order(&calls, Duration::MAX).await;
         }
         let execute = |mut fork: Connection, (places, calls): (Vec<usize>, Vec<Call>)| async move {
-            (places.into_iter().zip(fork.execute_in_order(&calls).await), fork)
+            (
+                places
+                    .into_iter()
+                    .zip(fork.execute_in_order(&calls, Duration::MAX).await),
+                fork,
+            )
         };
         let batches = batches
             .into_iter()
@@ -85,111 +99,54 @@ impl Connection {
             .extend(fork.written.get(&partition).map(|at| (partition, *at)));
     }
 
-    async fn execute_in_order(&mut self, calls: &[Call]) -> Vec<Answer> {
-        let mut answers = Vec::with_capacity(calls.len());
+    /// Answers the first commands: those that it gets to `within` this time.
+    async fn execute_in_order(&mut self, calls: &[Call], within: Duration) -> Vec<Answer> {
+        let (mut answers, began) = (Vec::with_capacity(calls.len()), Instant::now());
         while let left @ [next, ..] = &calls[answers.len()..] {
-            let reads_one = |call: &&Call| call.command.access == Access::Reads && call.keys().count() == 1;
-            let several = match left.iter().take_while(reads_one).count() {
-                0 | 1 => self.write_several(left).await,
-                count => Some(self.read_several(&left[..count]).await),
-            };
-            match several {
-                Some(several) => answers.extend(several),
-                None => answers.push(self.execute(next).await.into()),
+            let reads_one = |call: &&Call| call.is_plain_read() && call.keys().count() == 1;
+            match left.iter().take_while(reads_one).count() {
+                count @ 2.. => answers.extend(Box::pin(self.read_several(&left[..count])).await),
+                _ if next.command.access != Access::Writes || self.one_by_one > 0 => {
+                    answers.push(self.execute(next).await.into());
+                }
+                _ => {
+                    let jobs = first_jobs(left, self.level, self.gateway.now_ms());
+                    answers.extend(self.execute_first(&jobs).await);
+                }
+            }
+            let took = began.elapsed();
+            if took >= within {
+                break;
+            }
+            let is_abandoned = took >= self.client.timeout() && self.may_have_left.load(Ordering::Relaxed);
+            if is_abandoned || self.is_timeout(took, &answers) {
+                answers.resize(calls.len(), Answer::Failed(Failure::not_begun()));
             }
         }
         answers
     }
 
-    /// Makes the changes of the first commands as one transaction, if there are several that do not depend on
-    /// what is there. `None` if nothing was done.
-    async fn write_several(&mut self, calls: &[Call]) -> Option<Vec<Answer>> {
-        if calls.len() < 2 {
-            return None;
-        }
-        let (answers, transaction) = independent_changes(calls, self.gateway.now_ms());
-        if answers.len() < 2 {
-            return None;
-        }
-        match self.write(transaction).await {
-            Ok(_) => Some(answers),
-            // Only one of them may be invalid, and the client learns of a loss once.
-            Err(Error::Invalid(_) | Error::Lost { .. }) => None,
-            Err(error) => Some(vec![Answer::Failed(error.into()); answers.len()]),
-        }
+    /// Whether one of these answers, which `took` so long, says that its time was up.
+    pub(crate) fn is_timeout(&self, took: Duration, answers: &[Answer]) -> bool {
+        took >= self.client.timeout() && answers.iter().any(Answer::may_be_timeout)
     }
 }
 
-/// The answers of the first commands that do not depend on what is there, or only on each other, and their
-/// changes: as many as fit into one transaction.
-fn independent_changes(calls: &[Call], now_ms: u64) -> (Vec<Answer>, Transaction) {
-    let (mut parts, mut bytes) = (0, 0);
-    let fitting = calls.iter().take_while(|call| {
-        let keys = call.keys().count();
-        parts += keys;
-        bytes += transaction_bytes(keys, &call.words);
-        let may_join = call.partition() == calls[0].partition() && !call.command.is_script();
-        may_join && parts <= TRANSACTION_PARTS_MAX && bytes <= TRANSACTION_BYTES_MAX
-    });
-    let (mut count, nothing) = (fitting.count(), BTreeMap::new());
-    loop {
-        let mut view = View::new(&nothing, false, now_ms);
-        let answer = |call: &Call| {
-            let answer = (call.run)(&mut view, &call.words).ok()?;
-            view.is_independent().then_some(answer)
-        };
-        let answers: Vec<Answer> = calls[..count].iter().map_while(answer).collect();
-        if answers.len() == count {
-            return (answers, view.into_transaction());
+/// The first commands that may share an entry: writes to one partition, and reads of a key that these name.
+pub(super) fn first_jobs(calls: &[Call], level: AckLevel, now_ms: u64) -> Vec<Arc<Job>> {
+    let (mut jobs, partition) = (Vec::<Arc<Job>>::new(), calls[0].partition());
+    for call in calls.iter().take_while(|call| call.partition() == partition) {
+        let is_named = |key| jobs.iter().any(|job| job.keys().next() == Some(key));
+        if call.command.access != Access::Writes && !call.keys().all(is_named) {
+            break;
         }
-        count = answers.len();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::commands::{self, Run};
-    use katakv_core::Bytes;
-
-    fn call(text: &str) -> Call {
-        let words: Vec<Bytes> = text.split(' ').map(Bytes::from).collect();
-        let command = commands::find(&words).unwrap();
-        let (Run::Keys(run) | Run::EachKey(run, _)) = command.run else {
-            panic!("{text} is not a command on keys");
-        };
-        Call { command, run, words }
-    }
-
-    #[test]
-    fn commands_go_together_until_one_depends_on_what_is_there() {
-        for (together, next) in [
-            (
-                &["SET a 1", "SET {a}b 2 EX 9", "GET a", "MGET {a}b a"][..],
-                "GET {a}c",
-            ),
-            (&["SET a 1", "INCR a", "APPEND a 0", "GET a"], "INCR {a}b"),
-            (&["SET a 1", "DEL a", "SETNX a 2"], "SETNX {a}b 2"),
-            (&["SET a 1"], "SET b 2"),
-            (&["SET a 1"], "EVAL return 1 a"),
-            (&["SET a 1"], "SET a 1 EX never"),
-        ] {
-            let mut calls: Vec<Call> = together.iter().map(|text| call(text)).collect();
-            calls.extend([call(next), call("SET {a}d 4")]);
-            let (answers, transaction) = independent_changes(&calls, 0);
-            assert_eq!(answers.len(), together.len(), "{together:?}, {next}");
-            assert!(transaction.conditions.is_empty() && !transaction.ops.is_empty());
+        let job = Job::command(call.clone(), now_ms);
+        // At this level a blind write needs no majority, and any other does.
+        let differs = |first: &Arc<Job>| (first.kind == Kind::Blind) != (job.kind == Kind::Blind);
+        if level == AckLevel::Leader && jobs.first().is_some_and(differs) {
+            break;
         }
+        jobs.push(Arc::new(job));
     }
-
-    #[test]
-    fn as_many_go_together_as_fit_into_a_transaction() {
-        let small: Vec<Call> = (0..2000).map(|number| call(&format!("SET a {number}"))).collect();
-        assert_eq!(independent_changes(&small, 0).0.len(), TRANSACTION_PARTS_MAX);
-        let large = "x".repeat(TRANSACTION_BYTES_MAX / 4);
-        let large: Vec<Call> = (0..9).map(|_| call(&format!("SET a {large}"))).collect();
-        let (answers, transaction) = independent_changes(&large, 0);
-        assert_eq!(answers.len(), 3);
-        assert!(transaction.bytes() <= TRANSACTION_BYTES_MAX);
-    }
+    jobs
 }

@@ -54,9 +54,9 @@ impl Connection {
         let keys = calls
             .iter()
             .take(self.reads_together)
-            .map(|call| call.words[1].clone());
-        let mut found = Vec::new();
-        for read in self.read_apart(keys, self.reads).await {
+            .filter_map(|call| call.keys().next().cloned());
+        let (keys, mut found) = (Vec::from_iter(keys), Vec::new());
+        for read in self.read_apart(keys.into_iter(), self.reads).await {
             // The client learns of a loss once. The commands after that are executed without what is lost.
             let is_lost = matches!(read.found, Err(Error::Lost { .. }));
             if !is_lost || found.is_empty() {

@@ -4,6 +4,7 @@
 use super::{Batches, Call, one_partition};
 use crate::answer::Answer;
 use crate::commands::Run;
+use crate::commands::scripts::Allowance;
 use crate::commands::state::Connection;
 use crate::failure::Failure;
 use katakv_client::client::Partition;
@@ -94,14 +95,22 @@ impl Connection {
             }
         }
         let mut pieces = vec![Vec::new(); calls.len()];
+        let has_script = |(calls, _): &&Pieces| calls.iter().any(|call| call.command.is_script());
+        let allowance = Allowance::one_of(partitions.values().filter(has_script).count());
         let execute = |mut fork: Connection, (calls, places): Pieces| async move {
-            ((fork.execute_atomically(&calls, &[]).await, places), fork)
+            (
+                (
+                    fork.execute_atomically(calls, Vec::new(), allowance).await,
+                    places,
+                ),
+                fork,
+            )
         };
         for (answers, places) in self.in_forks(partitions, execute).await {
-            let answers = answers.map_or_else(
-                |failure| vec![Answer::Failed(failure); places.len()],
-                Option::unwrap_or_default,
-            );
+            let answers = match answers {
+                Answer::List(answers) => answers,
+                failed => vec![failed; places.len()],
+            };
             for (answer, (whole, places)) in answers.into_iter().zip(places) {
                 pieces[whole].push((answer, places));
             }

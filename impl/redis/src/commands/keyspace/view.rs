@@ -5,9 +5,10 @@
 //! and writing are one step for everybody else.
 
 use crate::answer::Answer;
+use crate::commands::scripts::Allowance;
 use crate::failure::Failure;
 use katakv_client::client::{GetResponse, put_with_ttl};
-use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, transaction_bytes};
+use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, VALUE_BYTES_MAX, transaction_bytes};
 use katakv_core::{Bytes, Condition, EntryId, Op, Transaction, decimal};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,26 +34,41 @@ pub(crate) struct Value {
     pub(crate) expires_ms: Option<u64>,
 }
 
-/// What is known of a key.
-#[derive(Clone, Debug)]
-pub(crate) enum Known {
-    /// It was read: its value and version, unless it does not exist.
-    Read(Option<(Value, EntryId)>),
-    /// It exists, as a condition has shown that did not hold.
-    Exists(EntryId),
+/// What was read of a key.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Known {
+    /// Its value and version, unless it does not exist.
+    pub(crate) found: Option<(Value, EntryId)>,
+    /// The state that was read.
+    pub(crate) at: EntryId,
+}
+
+impl Known {
+    pub(super) fn version(&self) -> Option<EntryId> {
+        self.found.as_ref().map(|(_, version)| *version)
+    }
 }
 
 impl From<GetResponse> for Known {
-    fn from(found: GetResponse) -> Known {
+    fn from(response: GetResponse) -> Known {
         let GetResponse {
             value,
             version,
             expires_ms,
+            at,
             ..
-        } = found;
-        let value = value.map(|bytes| Value { bytes, expires_ms });
-        Known::Read(value.zip(version))
+        } = response;
+        let found = value.map(|bytes| Value { bytes, expires_ms }).zip(version);
+        Known { found, at }
     }
+}
+
+/// What the commands have made of a key. However often they change it, the transaction has it once.
+#[derive(Debug)]
+struct Change {
+    value: Option<Value>,
+    /// The deadline is the one that is stored.
+    keeps_deadline: bool,
 }
 
 #[derive(Debug)]
@@ -60,37 +76,56 @@ pub(crate) struct View<'a> {
     known: &'a BTreeMap<Bytes, Known>,
     /// The present time, in milliseconds since the Unix epoch.
     pub(crate) now_ms: u64,
-    /// There is only one command. So the replicas can tell it what they made of a value.
+    /// What the scripts of the present request may still take.
+    pub(crate) allowance: Allowance,
+    /// There is only one command. So it can leave a decision to the replicas, and need not read.
     is_alone: bool,
+    /// The increment or extension that it leaves to them.
+    pub(super) addition: Option<Op>,
     /// What the commands have seen.
     seen: BTreeMap<Bytes, Option<EntryId>>,
-    changed: BTreeMap<Bytes, Option<Value>>,
-    ops: Vec<Op>,
-    /// What they count in a transaction.
+    changed: BTreeMap<Bytes, Change>,
+    /// What both count in a transaction.
     bytes: usize,
+    /// The size of all values that the commands have made, also of those that they have overwritten since.
+    pub(super) made_bytes: usize,
+    /// At some moment it had more than a transaction may have.
+    pub(super) has_overflowed: bool,
+    /// For each key that was changed since the savepoint, its change until then.
+    saved: Option<BTreeMap<Bytes, Option<Change>>>,
 }
 
-/// What the commands have changed until some moment.
-pub(crate) struct Changes(BTreeMap<Bytes, Option<Value>>, usize, usize);
+impl Change {
+    /// What it counts in a transaction. A value that is too long fits into none.
+    fn bytes(&self, key: &Bytes) -> usize {
+        transaction_bytes(1, [key])
+            + match self.value.as_ref().map_or(0, |value| value.bytes.len()) {
+                bytes @ ..=VALUE_BYTES_MAX => bytes,
+                _ => TRANSACTION_BYTES_MAX,
+            }
+    }
+}
 
 impl<'a> View<'a> {
     pub(crate) fn new(known: &'a BTreeMap<Bytes, Known>, is_alone: bool, now_ms: u64) -> View<'a> {
         View {
             known,
             now_ms,
+            allowance: Allowance::WHOLE,
             is_alone,
+            addition: None,
             seen: BTreeMap::new(),
             changed: BTreeMap::new(),
-            ops: Vec::new(),
             bytes: 0,
+            made_bytes: 0,
+            has_overflowed: false,
+            saved: None,
         }
     }
 
     /// Makes sure that all of these keys have been read. They are read together, and not one by one.
     pub(crate) fn need(&self, keys: &[Bytes]) -> Result<(), Stop> {
-        let is_missing = |key: &&Bytes| {
-            !self.changed.contains_key(*key) && !matches!(self.known.get(*key), Some(Known::Read(_)))
-        };
+        let is_missing = |key: &&Bytes| !self.changed.contains_key(*key) && !self.known.contains_key(*key);
         let missing: Vec<Bytes> = keys.iter().filter(is_missing).cloned().collect();
         match missing.is_empty() {
             true => Ok(()),
@@ -101,68 +136,88 @@ impl<'a> View<'a> {
     /// The value of `key`; `None` if it does not exist.
     pub(crate) fn get(&mut self, key: &Bytes) -> Result<Option<Value>, Stop> {
         if let Some(changed) = self.changed.get(key) {
-            return Ok(changed.clone());
+            return Ok(changed.value.clone());
         }
-        let Some(Known::Read(found)) = self.known.get(key) else {
-            return Err(Stop::Missing(vec![key.clone()]));
-        };
-        let version = found.as_ref().map(|(_, version)| *version);
-        self.seen.insert(key.clone(), version);
-        Ok(found.as_ref().map(|(value, _)| value.clone()))
+        let known = self
+            .known
+            .get(key)
+            .ok_or_else(|| Stop::Missing(vec![key.clone()]))?;
+        self.see(key, known.version());
+        Ok(known.found.as_ref().map(|(value, _)| value.clone()))
     }
 
-    /// Whether `key` does not exist. It is not read for that: it is taken to be absent until a condition shows
-    /// that it exists.
-    pub(crate) fn is_absent(&mut self, key: &Bytes) -> bool {
-        if let Some(changed) = self.changed.get(key) {
-            return changed.is_none();
+    fn see(&mut self, key: &Bytes, version: Option<EntryId>) {
+        if self.seen.insert(key.clone(), version).is_none() {
+            self.bytes += transaction_bytes(1, [key]);
+            self.has_overflowed |= !self.fits();
         }
-        let version = match self.known.get(key) {
-            Some(Known::Read(Some((_, version))) | Known::Exists(version)) => Some(*version),
-            Some(Known::Read(None)) | None => None,
-        };
-        self.seen.insert(key.clone(), version);
-        version.is_none()
+    }
+
+    /// Whether none of these keys exists. A single command does not read them for that: it takes them to be absent, and
+    /// the replicas check it.
+    pub(crate) fn are_absent(&mut self, keys: &[Bytes]) -> Result<bool, Stop> {
+        if !self.is_alone {
+            self.need(keys)?;
+        }
+        for key in keys {
+            match self.get(key) {
+                Ok(Some(_)) => return Ok(false),
+                Ok(None) => {}
+                Err(_) => self.see(key, None),
+            }
+        }
+        Ok(true)
     }
 
     /// Gives `key` a value.
     pub(crate) fn put(&mut self, key: &Bytes, value: Value) {
-        let bytes = value.bytes.clone();
-        self.ops.push(match value.expires_ms {
-            None => Op::Put {
-                key: key.clone(),
-                value: bytes,
-            },
-            Some(at) if at <= self.now_ms => return self.delete(key),
-            Some(at) => put_with_ttl(key.clone(), bytes, Duration::from_millis(at - self.now_ms)),
-        });
-        self.bytes += transaction_bytes(1, [key, &value.bytes]);
-        self.changed.insert(key.clone(), Some(value));
+        let lives = value.expires_ms.is_none_or(|at| at > self.now_ms);
+        self.change(key, lives.then_some(value), false);
     }
 
     /// Gives `key` another value. It still expires when it would have.
     pub(crate) fn replace(&mut self, key: &Bytes, bytes: Bytes) -> Result<(), Stop> {
         let expires_ms = self.get(key)?.and_then(|value| value.expires_ms);
-        self.bytes += transaction_bytes(1, [key, &bytes]);
-        self.ops.push(Op::Replace {
-            key: key.clone(),
-            value: bytes.clone(),
-        });
-        self.changed
-            .insert(key.clone(), Some(Value { bytes, expires_ms }));
+        let keeps_deadline = self.changed.get(key).is_none_or(|earlier| earlier.keeps_deadline);
+        self.change(key, Some(Value { bytes, expires_ms }), keeps_deadline);
         Ok(())
     }
 
     pub(crate) fn delete(&mut self, key: &Bytes) {
-        self.ops.push(Op::Delete { key: key.clone() });
-        self.changed.insert(key.clone(), None);
+        self.change(key, None, false);
+    }
+
+    fn change(&mut self, key: &Bytes, value: Option<Value>, keeps_deadline: bool) {
+        self.made_bytes += value.as_ref().map_or(0, |value| value.bytes.len());
+        let earlier = self.exchange(
+            key,
+            Some(Change {
+                value,
+                keeps_deadline,
+            }),
+        );
+        if let Some(saved) = &mut self.saved {
+            saved.entry(key.clone()).or_insert(earlier);
+        }
+        self.has_overflowed |= !self.fits();
+    }
+
+    /// Returns the change that the key had before.
+    fn exchange(&mut self, key: &Bytes, change: Option<Change>) -> Option<Change> {
+        self.bytes += change.as_ref().map_or(0, |change| change.bytes(key));
+        let earlier = match change {
+            Some(change) => self.changed.insert(key.clone(), change),
+            None => self.changed.remove(key),
+        };
+        self.bytes -= earlier.as_ref().map_or(0, |earlier| earlier.bytes(key));
+        earlier
     }
 
     /// Adds `by` to the number in `key`. A single command leaves that to the replicas: it needs no condition,
     /// so any number of clients can count at the same time.
     pub(crate) fn increment(&mut self, key: &Bytes, by: i64) -> Result<Answer, Stop> {
         if self.is_alone {
-            self.ops.push(Op::Increment { key: key.clone(), by });
+            self.addition = Some(Op::Increment { key: key.clone(), by });
             // The sum takes its place.
             return Ok(Answer::Null);
         }
@@ -179,7 +234,7 @@ impl<'a> View<'a> {
     /// Adds `end` to the value of `key`, and leaves that to the replicas as [`increment`](View::increment) does.
     pub(crate) fn extend(&mut self, key: &Bytes, end: &Bytes) -> Result<Answer, Stop> {
         if self.is_alone {
-            self.ops.push(Op::Extend {
+            self.addition = Some(Op::Extend {
                 key: key.clone(),
                 value: end.clone(),
             });
@@ -193,19 +248,22 @@ impl<'a> View<'a> {
         Ok(Answer::Integer(length))
     }
 
-    pub(crate) fn changes(&self) -> Changes {
-        Changes(self.changed.clone(), self.ops.len(), self.bytes)
+    /// Sets the savepoint.
+    pub(crate) fn save(&mut self) {
+        self.saved = Some(BTreeMap::new());
     }
 
-    /// Forgets the later changes. What was seen stays a condition.
-    pub(crate) fn go_back(&mut self, Changes(changed, ops, bytes): Changes) {
-        (self.changed, self.bytes) = (changed, bytes);
-        self.ops.truncate(ops);
+    /// Forgets the changes since the savepoint. What was seen stays a condition.
+    pub(crate) fn go_back(&mut self) {
+        for (key, earlier) in self.saved.take().unwrap_or_default() {
+            self.exchange(&key, earlier);
+        }
     }
 
     /// Whether a transaction may have as much as was seen and changed.
     pub(crate) fn fits(&self) -> bool {
-        self.ops.len().max(self.seen.len()) <= TRANSACTION_PARTS_MAX && self.bytes <= TRANSACTION_BYTES_MAX
+        self.changed.len().max(self.seen.len()) <= TRANSACTION_PARTS_MAX
+            && self.bytes <= TRANSACTION_BYTES_MAX
     }
 
     /// Whether the commands would do the same, whatever the keys were before.
@@ -219,9 +277,18 @@ impl<'a> View<'a> {
             .seen
             .into_iter()
             .map(|(key, version)| Condition { key, version });
+        let op = |(key, change): (Bytes, Change)| match change
+            .value
+            .map(|value| (value.bytes, value.expires_ms))
+        {
+            None => Op::Delete { key },
+            Some((value, _)) if change.keeps_deadline => Op::Replace { key, value },
+            Some((value, None)) => Op::Put { key, value },
+            Some((value, Some(at))) => put_with_ttl(key, value, Duration::from_millis(at - self.now_ms)),
+        };
         Transaction {
             conditions: conditions.collect(),
-            ops: self.ops,
+            ops: self.changed.into_iter().map(op).collect(),
         }
     }
 }

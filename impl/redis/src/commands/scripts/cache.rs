@@ -1,6 +1,5 @@
 //! The scripts that this process knows, and the threads on which they run.
 
-use super::{EVAL, capitals};
 use crate::failure::Failure;
 use katakv_core::Bytes;
 use parking_lot::Mutex;
@@ -76,13 +75,9 @@ impl Scripts {
         *self.known.lock() = Known::default();
     }
 
-    /// Keeps the script of an `EVAL`, and makes an `EVAL` of an `EVALSHA` whose script is known.
-    pub(crate) fn resolve(&self, words: &mut [Bytes]) {
-        if capitals(&words[0]) == EVAL.name {
-            self.keep(&words[1]);
-        } else if let Some(source) = self.get(&words[1]) {
-            (words[0], words[1]) = (EVAL.name.into(), source);
-        }
+    pub(super) fn has(&self, source: &[u8]) -> bool {
+        let name = sha1(source);
+        self.known.lock().sources.contains_key(&name)
     }
 
     /// Does `work` on another thread. This process may be a node, whose peers must not wait for a script.

@@ -2,21 +2,27 @@
 //! run several times, and what it changes is one conditional transaction.
 //!
 //! - `interpreter.rs` runs a script, `sandbox.lua` says what it may use, and `bounds.rs` how much
+//! - `search.rs` counts the steps of a pattern; `cjson.lua` and `numbers.rs` are libraries; `shebang.rs` reads `#!lua`
 //! - `values.rs`: answers as values of Lua, and back
 //! - `cache.rs`: the scripts that this process knows
 
 mod bounds;
 mod cache;
 mod interpreter;
+mod numbers;
+mod search;
+mod shebang;
 mod values;
 
+pub(crate) use bounds::Allowance;
 pub(crate) use cache::Scripts;
 
-use super::{AnswerFuture, Command, Keys, Run, capitals, unknown_subcommand};
+use super::{Access, AnswerFuture, Command, Keys, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Stop, View};
 use crate::commands::state::Connection;
 use crate::failure::Failure;
+use katakv_client::client::Error;
 use katakv_core::{Bytes, decimal};
 
 const EVAL: Command = Command {
@@ -29,6 +35,13 @@ const EVAL: Command = Command {
     ..Command::WRITES
 };
 
+const EVAL_RO: Command = Command {
+    name: "EVAL_RO",
+    summary: "executes a script that may only read. The role `read` is enough",
+    access: Access::Reads,
+    ..EVAL
+};
+
 pub(super) const COMMANDS: &[Command] = &[
     EVAL,
     Command {
@@ -36,6 +49,13 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "sha1 numkeys [key ...] [argument ...]",
         summary: "the same for a script that this server knows; otherwise the error is `NOSCRIPT`",
         ..EVAL
+    },
+    EVAL_RO,
+    Command {
+        name: "EVALSHA_RO",
+        syntax: "sha1 numkeys [key ...] [argument ...]",
+        summary: "the same for a script that this server knows",
+        ..EVAL_RO
     },
     Command {
         name: "SCRIPT",
@@ -47,27 +67,70 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-/// [`Scripts::resolve`] has made an `EVAL` of each `EVALSHA` whose script is known.
+fn is(command: &Command, name: &[u8]) -> bool {
+    name.eq_ignore_ascii_case(command.name.as_bytes())
+}
+
+impl Connection {
+    /// Makes an `EVAL` or an `EVAL_RO` of a call whose script is known. Keeps a new script, if the client may write.
+    pub(crate) async fn resolve_script(&mut self, words: &mut [Bytes]) -> Result<(), Failure> {
+        if is(&EVAL, &words[0]) || is(&EVAL_RO, &words[0]) {
+            let may_keep = match self.is_writer {
+                Some(is_writer) => is_writer,
+                None if self.gateway.scripts.has(&words[1]) => false,
+                None => match self.check_writer().await {
+                    Err(Error::PermissionDenied { .. }) => false,
+                    checked => checked.map(|()| true)?,
+                },
+            };
+            if may_keep {
+                self.gateway.scripts.keep(&words[1]);
+            }
+        } else if let Some(source) = self.gateway.scripts.get(&words[1]) {
+            let only_reads = capitals(&words[0]).ends_with("_RO");
+            (words[0], words[1]) = (if only_reads { EVAL_RO.name } else { EVAL.name }.into(), source);
+        } else {
+            return Ok(());
+        }
+        if shebang::read(&words[1]).is_ok_and(|(may_write, _)| may_write == Some(false)) {
+            words[0] = EVAL_RO.name.into();
+        }
+        Ok(())
+    }
+}
+
+/// [`Connection::resolve_script`] has seen these words.
 fn evaluate(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let count = decimal(&words[2]).ok_or_else(Failure::not_an_integer)?;
     let count = usize::try_from(count).map_err(|_| Failure::error("Number of keys can't be negative"))?;
     let too_many = || Failure::error("Number of keys can't be greater than number of args");
     let (keys, arguments) = words[3..].split_at_checked(count).ok_or_else(too_many)?;
-    if capitals(&words[0]) != EVAL.name {
+    let may_write = is(&EVAL, &words[0]);
+    if !may_write && !is(&EVAL_RO, &words[0]) {
         return Err(Failure::new("NOSCRIPT", "No matching script. Please use EVAL.").into());
+    }
+    let (writes, source) = shebang::read(&words[1])?;
+    if writes == Some(true) && !may_write {
+        return Err(Failure::error("Can not execute a script with write flag using *_ro command.").into());
     }
     // Otherwise it would begin again for each of them.
     view.need(keys)?;
-    interpreter::run(view, &words[1], keys, arguments)
+    interpreter::run(view, source, [keys, arguments], may_write)
 }
 
 fn manage<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
-        let scripts = &connection.gateway.scripts;
+        let gateway = connection.gateway.clone();
+        let scripts = &gateway.scripts;
         match (capitals(&words[1]).as_str(), &words[2..]) {
             ("LOAD", [source]) => {
                 let compiled = source.clone();
-                scripts.apart(move || interpreter::check(&compiled)).await??;
+                scripts
+                    .apart(move || interpreter::check(shebang::read(&compiled)?.1))
+                    .await??;
+                if !scripts.has(source) {
+                    connection.check_writer().await?;
+                }
                 Ok(Answer::text(scripts.keep(source)))
             }
             ("EXISTS", names @ [_, ..]) => Ok(Answer::List(
@@ -83,6 +146,7 @@ fn manage<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutur
                 {
                     return Err(Failure::syntax());
                 }
+                connection.check_writer().await?;
                 scripts.clear();
                 Ok(Answer::OK)
             }

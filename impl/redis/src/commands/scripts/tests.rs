@@ -1,3 +1,5 @@
+mod libraries;
+
 use super::*;
 use crate::commands::keyspace::Known;
 use katakv_core::Transaction;
@@ -7,7 +9,7 @@ use std::collections::BTreeMap;
 fn run(source: &str) -> (String, Transaction) {
     let words = ["EVAL", source, "1", "k", "7"].map(Bytes::from);
     let run = move || {
-        let known = BTreeMap::from([("k".into(), Known::Read(None))]);
+        let known = BTreeMap::from([("k".into(), Known::default())]);
         let mut view = View::new(&known, false, 1_500);
         let answer = evaluate(&mut view, &words).unwrap_or_else(|stop| match stop {
             Stop::Failed(failure) => Answer::Failed(failure),
@@ -59,6 +61,7 @@ fn values_are_converted_as_in_redis() {
         ),
         ("return {xpcall(error, function() return 5 end)}", "*2 $-1 :5"),
         ("pcall(redis.call, 'get', 'other') return 1", "+needs other"),
+        ("return #('a'):rep(600):match(('a?'):rep(512))", ":512"),
         ("error('no')", "-ERR user_script:1: no"),
     ] {
         assert_eq!(run(source).0, answer, "{source}");
@@ -107,11 +110,15 @@ fn past_a_bound_a_script_changes_nothing_and_cannot_go_on() {
         "return ('a'):rep(99):find(('a*'):rep(20) .. 'b')",
         "return ('a'):rep(2^20):find(('a'):rep(2^19) .. 'b', 1, true)",
         "return ('a'):rep(1e5):match(('a?'):rep(1e5))",
+        "return ('a'):match(('a?'):rep(513))",
+        "for _ in ('^' .. ('a'):rep(99)):gmatch('^' .. ('a*'):rep(20) .. 'b') do end",
+        "return ('a'):rep(2^20):gsub('', ('%0'):rep(2^19))",
+        "local t = {1} for _ = 1, 40 do t = {t, t} end return cjson.encode(t)",
         "table.insert({}, -2^30, 1)",
         "local t = {} t[1] = t return t",
         "local t = {1} for _ = 1, 30 do t = {t, t} end return t",
-        "for n = 1, 2000 do redis.call('set', 'k', n) end",
-        "for n = 1, 9 do redis.call('set', 'k', ('x'):rep(2^19)) end",
+        "for n = 1, 2000 do redis.call('set', n, n) end",
+        "for n = 1, 9 do redis.call('set', n, ('x'):rep(2^19)) end",
     ] {
         let (answer, transaction) = run(&format!("redis.call('set', 'k', 1) {source}"));
         assert!(
@@ -162,11 +169,8 @@ fn a_known_script_takes_its_room_once_and_only_as_many_leave_as_have_to() {
             .count()
     };
     assert_eq!(known(), 5);
-    scripts.resolve(&mut ["eval", ""].map(Bytes::from));
+    scripts.keep(&"".into());
     assert_eq!(known(), 4);
-    let mut words = ["evalsha", &cache::sha1(b"")].map(Bytes::from);
-    scripts.resolve(&mut words);
-    assert_eq!(words, ["EVAL", ""].map(Bytes::from));
 }
 
 #[test]
@@ -175,7 +179,7 @@ fn a_script_that_is_ended_leaves_the_changes_of_earlier_commands() {
     let mut view = View::new(&known, false, 0);
     view.delete(&"k".into());
     let source = b"redis.call('set', 'k', 1) return ('x'):rep(2^30)";
-    assert!(interpreter::run(&mut view, source, &[], &[]).is_err());
+    assert!(interpreter::run(&mut view, source, [&[], &[]], true).is_err());
     assert_eq!(
         view.into_transaction().ops,
         [katakv_core::Op::Delete { key: "k".into() }]
@@ -212,22 +216,28 @@ fn a_key_is_set_or_removed_only_if_its_value_compares_as_wanted() {
 /// The clock stands still, so time ends none of them.
 #[tokio::test(start_paused = true)]
 async fn each_bound_of_a_size_is_where_it_is_said_to_be() {
-    let known = BTreeMap::from([("k".into(), Known::Read(None))]);
+    let known = BTreeMap::from([("k".into(), Known::default())]);
     let command = katakv_net::bounds::CLIENT_FRAME_BYTES_MAX - "time".len();
     for (source, most) in [
         ("redis.call('time', ('x'):rep(N))", command),
         ("return ('x'):rep(N)", (4 << 20) - size_of::<Answer>()),
         ("local t = 1 for _ = 1, N do t = {t} end return t", 32),
-        ("for _ = 1, N do redis.call('set', 'k', 1) end", 1000),
-        ("for _ = 1, N do redis.call('set', 'k', ('x'):rep(4e5)) end", 2),
+        ("for n = 1, N do redis.call('set', n, 1) end", 1000),
+        ("for n = 1, N do redis.call('set', n, ('x'):rep(4e5)) end", 2),
         (
-            "for _ = 1, N do redis.call('set', 'k', ('x'):rep(4e5), 'keepttl') end",
-            2,
+            "for _ = 1, 3 do redis.call('set', 'k', ('x'):rep(N), 'keepttl') end",
+            1 << 20,
         ),
     ] {
         let fits = |size: usize| {
             let source = source.replace('N', &size.to_string());
-            interpreter::run(&mut View::new(&known, false, 0), source.as_bytes(), &[], &[]).is_ok()
+            interpreter::run(
+                &mut View::new(&known, false, 0),
+                source.as_bytes(),
+                [&[], &[]],
+                true,
+            )
+            .is_ok()
         };
         assert_eq!([fits(most), fits(most + 1)], [true, false], "{source}");
     }

@@ -1,7 +1,6 @@
 //! What a connection does without asking a node.
 
 use super::*;
-use crate::answer::Answer;
 use crate::settings::Reads;
 use katakv_common::session::Session;
 use katakv_common::wire::{ClusterId, PartitionStatus, Status};
@@ -10,10 +9,13 @@ use katakv_core::{AckLevel, Condition, LostRange};
 impl Connection {
     async fn ask(&mut self, command: &str) -> String {
         let words = Vec::from_iter(command.split(' ').map(Bytes::from));
-        let answer = async { self.execute_next(self.find(&words)?, words).await };
-        Answer::from(answer.await).as_sent()
+        let memory = Vec::new();
+        self.answer_first(&mut [Request { words, memory }].into()).await[0].as_sent()
     }
 }
+
+const WRITES: &str = "redis.call('del','k')";
+const WRITES_SHA1: &str = "f8f477cb7dfd7f14137115ac0bb28be012105a6a";
 
 fn seen() -> Session {
     let mut session = Session::default();
@@ -46,6 +48,7 @@ async fn an_idle_connection_stays_if_a_new_one_would_do_something_else() {
         ("KATAKV LEVEL all\r\nRESET\r\n", false),
         ("READONLY\r\n", true),
         ("READONLY\r\nREADWRITE\r\n", false),
+        ("KATAKV PIPELINES split\r\n", true),
         ("MULTI\r\n", true),
         ("MULTI\r\nDISCARD\r\n", false),
     ] {
@@ -187,6 +190,28 @@ async fn commands_that_need_no_node_are_answered() {
         ("COMMAND GETKEYS EVAL s 4 a b c d", "*4 $1 a"),
         ("EVAL return 2 a", "-ERR Number of keys"),
         ("EVAL return(7) 0", ":7"),
+        ("EVAL_RO return(8) 0", ":8"),
+        (&format!("EVAL_RO {WRITES} 0"), "-ERR Write commands"),
+        (&format!("EVALSHA_RO {WRITES_SHA1} 0"), "-ERR Write commands"),
+        (
+            &format!("EVAL #!lua\tflags=no-writes\n{WRITES} 0"),
+            "-ERR Write commands",
+        ),
+        ("EVAL_RO #!lua\nreturn(7) 0", "-ERR Can not execute"),
+        (
+            "EVAL #!lua\tflags=allow-oom\nerror('no') 0",
+            "-ERR user_script:2: no",
+        ),
+        ("EVALSHA_RO 0 0", "-NOSCRIPT"),
+        ("SCRIPT LOAD #!lua", "-ERR Invalid script shebang"),
+        ("SCRIPT LOAD #!js\n", "-ERR Unexpected engine"),
+        ("SCRIPT LOAD #!lua\tname=a\n", "-ERR Unknown lua shebang option"),
+        ("SCRIPT LOAD #!lua\tflags=a\n", "-ERR Unexpected flag"),
+        ("KATAKV PIPELINES split", "+OK"),
+        ("KATAKV PIPELINES fast", "-ERR pipelines are"),
+        ("KATAKV PIPELINES", "$5 split"),
+        ("KATAKV PIPELINES ordered", "+OK"),
+        ("KATAKV PIPELINES", "$7 ordered"),
         ("KATAKV READS session", "+OK"),
         ("KATAKV READS leader", "+OK"),
         ("CLUSTER KEYSLOT foo", ":12182"),

@@ -1,3 +1,4 @@
+mod abandoned;
 mod commands;
 
 use super::*;
@@ -22,7 +23,7 @@ fn handle(host: u8) -> Arc<ConnectionHandle> {
 }
 
 /// A connection that has the only place. No node answers.
-fn connect(credentials: Option<Credentials>) -> (Connection, Arc<Capacity>) {
+pub(crate) fn connect(credentials: Option<Credentials>) -> (Connection, Arc<Capacity>) {
     let bounds = ConnectionBounds {
         max: 1,
         ..ConnectionBounds::default()

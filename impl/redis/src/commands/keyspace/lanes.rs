@@ -1,0 +1,341 @@
+//! Group commit: a lane has one entry on its way, and the jobs that arrive meanwhile share the next one.
+//!
+//! Blind writes have one lane for each partition. Other jobs have one for each hash slot, so that a conflict or a slow
+//! script holds up only its own slot. A lane exists while it has work. It has a task of its own, because any of its
+//! clients may leave.
+
+use super::Connection;
+use super::attempt::{Outcome, Prepared};
+use super::jobs::{Job, Kind};
+use super::patience::Patience;
+use super::turns::{Traffic, Turn};
+use crate::Gateway;
+use crate::answer::Answer;
+use crate::failure::Failure;
+use katakv_client::client::{AckLevel, EntryId, Partition, Session};
+use katakv_common::wire::AccessToken;
+use katakv_core::limits::TRANSACTION_PARTS_MAX;
+use katakv_core::{Bytes, PARTITIONS, slot_of_key};
+use parking_lot::{Mutex, MutexGuard};
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+
+/// After so many conflicts about keys that its jobs do not depend on, a connection goes on by itself.
+const CONFLICTS_MAX: u32 = 2;
+
+#[derive(Default)]
+pub(crate) struct Lanes([Mutex<OfPartition>; PARTITIONS as usize]);
+
+#[derive(Default)]
+struct OfPartition {
+    /// The lanes, each with what has arrived since its last attempt began.
+    open: Vec<(Name, Vec<Ticket>)>,
+    turns: BTreeMap<u16, Turn>,
+    traffic: Traffic,
+}
+
+/// What the jobs of a lane have in common. Nobody's write is sent with the access token of another.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Name {
+    slot: Option<u16>,
+    level: AckLevel,
+    token: Option<AccessToken>,
+}
+
+/// Jobs of one connection, in their order.
+struct Ticket {
+    jobs: Vec<Arc<Job>>,
+    slot: u16,
+    fork: Box<Connection>,
+    patience: Patience,
+    conflicts: u32,
+    done: oneshot::Sender<(Served, Box<Connection>, Patience)>,
+}
+
+/// The answers of the first jobs. Otherwise nothing was done, perhaps because of a failure.
+type Served = Result<Vec<Answer>, Option<Failure>>;
+
+impl Lanes {
+    fn of(&self, partition: Partition) -> MutexGuard<'_, OfPartition> {
+        self.0[usize::from(partition.0)].lock()
+    }
+
+    /// This process has appended an entry that has not lost to a rival.
+    pub(super) fn note_entry(&self, partition: Partition, at: EntryId, now_ms: u64) {
+        self.of(partition).traffic.note(at.index, now_ms);
+    }
+}
+
+impl OfPartition {
+    fn find(&self, name: Name) -> Option<usize> {
+        self.open.iter().position(|(open, _)| *open == name)
+    }
+
+    fn turn(&mut self, slot: u16) -> &mut Turn {
+        self.turns.entry(slot).or_default()
+    }
+
+    fn pause_ms(&self, slot: u16, now_ms: u64) -> u64 {
+        let turn = self.turns.get(&slot);
+        turn.map_or(0, |turn| turn.pause_ms(&self.traffic, now_ms))
+    }
+
+    /// Returns the name of the ticket's lane, if that is new.
+    fn enter(&mut self, ticket: Ticket, now_ms: u64) -> Option<Name> {
+        let (slot, level, token) = (Some(ticket.slot), ticket.fork.level, ticket.fork.token);
+        let mut name = Name { slot, level, token };
+        let is_open = self.find(name).is_some();
+        if !is_open {
+            self.turn(ticket.slot).arrive(now_ms);
+        }
+        // A blind write takes its turn, too, or others would never get theirs. At level `leader` it must not wait for a
+        // condition, which needs a majority.
+        let takes_turn = level != AckLevel::Leader && (is_open || self.pause_ms(ticket.slot, now_ms) > 0);
+        if !takes_turn && ticket.jobs.iter().all(|job| job.kind == Kind::Blind) {
+            name.slot = None;
+        }
+        if let Some(place) = self.find(name) {
+            self.open[place].1.push(ticket);
+            return None;
+        }
+        self.open.push((name, vec![ticket]));
+        Some(name)
+    }
+}
+
+impl Connection {
+    /// Has jobs executed together with those of other connections. `key` is their first one.
+    pub(super) async fn join_lane(
+        &mut self,
+        key: &Bytes,
+        jobs: &[Arc<Job>],
+        patience: &mut Patience,
+    ) -> Served {
+        let (partition, (done, served)) = (Partition::of_key(key), oneshot::channel());
+        let ticket = Ticket {
+            jobs: jobs.to_vec(),
+            slot: slot_of_key(key),
+            fork: Box::new(self.fork()),
+            patience: *patience,
+            conflicts: 0,
+            done,
+        };
+        let now_ms = self.gateway.now_ms();
+        let new = self.gateway.lanes.of(partition).enter(ticket, now_ms);
+        if let Some(name) = new {
+            let lane = Lane {
+                gateway: Arc::clone(&self.gateway),
+                partition,
+                name,
+                tickets: Vec::new(),
+                must_read: false,
+            };
+            tokio::spawn(Box::pin(lane.run()));
+        }
+        let Ok((served, fork, left)) = served.await else {
+            let unknown = Failure::new("UNKNOWN", "the server is stopping");
+            return Ok(vec![Answer::Failed(unknown); jobs.len()]);
+        };
+        *patience = left;
+        self.take_over(partition, &fork);
+        self.reply_memory.extend(fork.reply_memory);
+        served
+    }
+}
+
+impl Ticket {
+    fn end(self, served: Served) {
+        // The client may have left.
+        let _ = self.done.send((served, self.fork, self.patience));
+    }
+
+    fn is_over(&self) -> bool {
+        self.done.is_closed() || self.patience.check(&self.fork).is_err()
+    }
+}
+
+struct Lane {
+    gateway: Arc<Gateway>,
+    partition: Partition,
+    name: Name,
+    /// The oldest first.
+    tickets: Vec<Ticket>,
+    must_read: bool,
+}
+
+impl Lane {
+    async fn run(mut self) {
+        let mut has_had_turn = true;
+        while self.take_arrivals() {
+            let slot = self.name.slot.filter(|_| mem::take(&mut has_had_turn));
+            let pause_ms = slot.map_or(0, |slot| self.shared().pause_ms(slot, self.gateway.now_ms()));
+            match pause_ms {
+                0 => has_had_turn = self.attempt().await,
+                _ => sleep(Duration::from_millis(pause_ms)).await,
+            }
+        }
+    }
+
+    fn shared(&self) -> MutexGuard<'_, OfPartition> {
+        self.gateway.lanes.of(self.partition)
+    }
+
+    /// Returns whether there is work. If not, the lane is closed.
+    fn take_arrivals(&mut self) -> bool {
+        let mut shared = self.gateway.lanes.of(self.partition);
+        let place = shared.find(self.name).expect("only its task closes a lane");
+        self.tickets.append(&mut shared.open[place].1);
+        if self.tickets.is_empty() {
+            shared.open.swap_remove(place);
+        }
+        !self.tickets.is_empty()
+    }
+
+    /// Gives these tickets back to their connections. Returns whether there were any.
+    fn dismiss(&mut self, leaves: impl FnMut(&mut Ticket) -> bool) -> bool {
+        let before = self.tickets.len();
+        self.tickets
+            .extract_if(.., leaves)
+            .for_each(|ticket| ticket.end(Err(None)));
+        self.tickets.len() < before
+    }
+
+    /// Tries to execute the first jobs. Returns whether they are answered.
+    async fn attempt(&mut self) -> bool {
+        self.dismiss(|ticket| ticket.is_over());
+        let Some(oldest) = self.tickets.first() else {
+            return false;
+        };
+        let mut executor = oldest.fork.fresh();
+        (executor.client, executor.level) = (oldest.patience.client(&oldest.fork), self.name.level);
+        executor.reads = crate::Reads::Leader;
+        let (jobs, began_ms) = (self.first_jobs(), self.gateway.now_ms());
+        let prepared = executor.prepare(&jobs, mem::take(&mut self.must_read)).await;
+        let read_at = executor.session.seen(self.partition);
+        let outcome = match prepared {
+            Ok(prepared) if !self.admit(&prepared) => return false,
+            Ok(prepared) => {
+                self.look_for_rivals(&jobs, &prepared);
+                executor.client = self.tickets[0].patience.client(&self.tickets[0].fork);
+                executor.commit(&jobs, prepared).await
+            }
+            Err(failure) => Outcome::Failed(failure),
+        };
+        let serves = match &outcome {
+            Outcome::Answered(answers) => !answers.iter().any(Answer::may_be_timeout),
+            Outcome::Conflict(_) | Outcome::MustRead => true,
+            Outcome::Failed(_) => false,
+        };
+        self.tickets
+            .iter_mut()
+            .for_each(|ticket| ticket.patience.is_contended = serves);
+        match outcome {
+            Outcome::Answered(answers) => {
+                self.answer(answers, &executor, read_at, began_ms);
+                return true;
+            }
+            Outcome::Conflict(key) => self.lose(&key),
+            Outcome::MustRead => self.must_read = true,
+            Outcome::Failed(failure) => {
+                self.tickets
+                    .drain(..)
+                    .for_each(|ticket| ticket.end(Err(Some(failure.clone()))));
+            }
+        }
+        false
+    }
+
+    /// As many as name no more keys than a transaction can have, and at least one.
+    fn first_jobs(&self) -> Vec<Arc<Job>> {
+        let (mut first, mut keys) = (Vec::new(), 0);
+        for job in self.tickets.iter().flat_map(|ticket| &ticket.jobs) {
+            keys += job.keys().count();
+            if keys > TRANSACTION_PARTS_MAX && !first.is_empty() {
+                break;
+            }
+            first.push(Arc::clone(job));
+        }
+        first
+    }
+
+    /// Whether each connection that has a part in the plan still waits, has seen nothing that the reads may lack, and has
+    /// memory for its answers. The others are dismissed.
+    fn admit(&mut self, Prepared { plan, known }: &Prepared) -> bool {
+        let (partition, oldest) = (self.partition, known.values().map(|known| known.at).min());
+        let values = known.values().filter_map(|known| known.found.as_ref());
+        let shared_bytes = values.map(|(value, _)| value.bytes.len()).sum::<usize>();
+        let mut answers = &plan.answers[..];
+        !self.dismiss(|ticket| {
+            let own;
+            (own, answers) = answers.split_at(ticket.jobs.len().min(answers.len()));
+            let whole: usize = own
+                .iter()
+                .map(|(answer, _)| answer.bytes() - size_of::<Answer>())
+                .sum();
+            let bytes = whole.min(own.iter().map(|(_, held)| held).sum::<usize>() + shared_bytes);
+            ticket.fork.reply_memory.clear();
+            let is_admitted = !ticket.is_over()
+                && oldest.is_none_or(|at| includes(at, &ticket.fork.session, partition))
+                && ticket.fork.take_reply_memory(bytes).is_ok();
+            !own.is_empty() && !is_admitted
+        })
+    }
+
+    fn look_for_rivals(&self, jobs: &[Arc<Job>], prepared: &Prepared) {
+        let conditional = jobs.iter().filter(|job| job.kind == Kind::Conditional);
+        let keys = conditional.flat_map(|job| job.keys());
+        let own = keys.filter(|key| Some(slot_of_key(key)) == self.name.slot);
+        let newest = own.filter_map(|key| prepared.known.get(key)?.version()).max();
+        if let Some((slot, version)) = self.name.slot.zip(newest) {
+            self.shared().turn(slot).see(version, self.gateway.now_ms());
+        }
+    }
+
+    fn lose(&mut self, key: &Bytes) {
+        let depends = |ticket: &Ticket| ticket.jobs.iter().any(|job| job.depends_on(key));
+        if let Some(ticket) = self.tickets.iter().find(|ticket| depends(ticket)) {
+            self.shared().turn(ticket.slot).lose(self.gateway.now_ms());
+        }
+        self.dismiss(|ticket| {
+            ticket.conflicts += u32::from(!depends(ticket));
+            ticket.conflicts >= CONFLICTS_MAX
+        });
+    }
+
+    /// Gives each connection its answers, and what the executor has read and written for it.
+    fn answer(&mut self, answers: Vec<Answer>, executor: &Connection, read_at: EntryId, began_ms: u64) {
+        let (partition, now_ms) = (self.partition, self.gateway.now_ms());
+        let (mut answers, mut tickets) = (answers.into_iter(), mem::take(&mut self.tickets).into_iter());
+        while answers.len() > 0
+            && let Some(mut ticket) = tickets.next()
+        {
+            let Connection { session, written, .. } = &mut *ticket.fork;
+            if let Some(cluster) = executor.session.cluster() {
+                // A session of another cluster joins no lane.
+                let _ = session.bind_cluster(cluster);
+            }
+            session.record_read(partition, read_at);
+            if let Some(at) = executor.written.get(&partition) {
+                session.record_write(partition, *at);
+                written.insert(partition, *at);
+                self.shared().turn(ticket.slot).win(*at, began_ms, now_ms);
+            }
+            let own = answers.by_ref().take(ticket.jobs.len()).collect();
+            ticket.end(Ok(own));
+        }
+        self.tickets.extend(tickets);
+    }
+}
+
+/// Whether the state `at` is known to include what a session has seen. Within an epoch there is one log.
+pub(super) fn includes(at: EntryId, session: &Session, partition: Partition) -> bool {
+    let seen = session.seen(partition);
+    seen == EntryId::ZERO || seen.epoch == at.epoch && seen <= at
+}
+
+#[cfg(test)]
+mod tests;

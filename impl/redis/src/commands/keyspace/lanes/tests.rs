@@ -1,0 +1,167 @@
+use super::*;
+use crate::commands::keyspace::jobs::run;
+use crate::commands::keyspace::tests::{id, jobs, known};
+use crate::connection::tests::connect;
+
+type Waiting = oneshot::Receiver<(Served, Box<Connection>, Patience)>;
+
+fn ticket(connection: &Connection, text: &str) -> (Ticket, Waiting) {
+    let (jobs, (done, waiting)) = (jobs(text), oneshot::channel());
+    let slot = slot_of_key(jobs[0].keys().next().unwrap());
+    let (fork, patience) = (Box::new(connection.fork()), Patience::new());
+    (
+        Ticket {
+            jobs,
+            slot,
+            fork,
+            patience,
+            conflicts: 0,
+            done,
+        },
+        waiting,
+    )
+}
+
+/// That of the key `a`, with a ticket for each text.
+fn lane(texts: &[&str]) -> (Lane, Vec<Waiting>) {
+    let (connection, _) = connect(None);
+    let (tickets, waiting) = texts.iter().map(|text| ticket(&connection, text)).unzip();
+    let name = Name {
+        slot: Some(slot_of_key(b"a")),
+        level: connection.level,
+        token: None,
+    };
+    let (gateway, partition) = (connection.gateway, Partition::of_key(b"a"));
+    (
+        Lane {
+            gateway,
+            partition,
+            name,
+            tickets,
+            must_read: false,
+        },
+        waiting,
+    )
+}
+
+fn prepare(jobs: &[Arc<Job>]) -> Prepared {
+    let known = known(id(2, 5));
+    let plan = run(jobs, &known, false, 0).unwrap();
+    Prepared { plan, known }
+}
+
+#[tokio::test]
+async fn jobs_share_a_lane_only_with_the_same_level_and_access_token() {
+    let ((mut connection, _), mut shared) = (connect(None), OfPartition::default());
+    let token = Some("07".repeat(32).parse().unwrap());
+    shared.turn(slot_of_key(b"paused")).win(id(1, 1), 0, 30);
+    for (text, level, token, lengths) in [
+        ("SET a 1", AckLevel::Quorum, None, &[1][..]),
+        ("SET b 1", AckLevel::Quorum, None, &[2]),
+        ("SET a 1;INCR a", AckLevel::Quorum, None, &[2, 1]),
+        ("SET {a}b 1", AckLevel::Quorum, None, &[2, 2]),
+        ("INCR a", AckLevel::Quorum, token, &[2, 2, 1]),
+        ("INCR a", AckLevel::Leader, None, &[2, 2, 1, 1]),
+        ("SET a 1", AckLevel::Leader, None, &[2, 2, 1, 1, 1]),
+        ("SET paused 1", AckLevel::Quorum, None, &[2, 2, 1, 1, 1, 1]),
+    ] {
+        (connection.level, connection.token) = (level, token);
+        let before = shared.open.len();
+        let is_new = shared.enter(ticket(&connection, text).0, 30).is_some();
+        assert_eq!(
+            Vec::from_iter(shared.open.iter().map(|(_, tickets)| tickets.len())),
+            lengths,
+            "{text}"
+        );
+        assert_eq!(is_new, lengths.len() > before);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_job_is_written_for_a_client_that_has_left_is_late_or_has_seen_more() {
+    for (seen, has_left, seconds, is_admitted) in [
+        (EntryId::ZERO, false, 0, true),
+        (id(2, 5), false, 4, true),
+        (id(2, 6), false, 0, false),
+        (id(1, 4), false, 0, false),
+        (id(2, 5), true, 0, false),
+        (id(2, 5), false, 5, false),
+    ] {
+        let (mut lane, mut waiting) = lane(&["GETDEL a", "INCR a"]);
+        lane.tickets
+            .iter_mut()
+            .for_each(|ticket| ticket.fork.session.record_write(lane.partition, seen));
+        waiting.retain(|_| !has_left);
+        sleep(Duration::from_secs(seconds)).await;
+        assert_eq!(
+            lane.admit(&prepare(&lane.first_jobs()[..1])),
+            is_admitted,
+            "{seen} {has_left} {seconds}"
+        );
+        let shares = Vec::from_iter(lane.tickets.iter().map(|ticket| ticket.fork.reply_memory.len()));
+        assert_eq!(shares, if is_admitted { &[1, 0][..] } else { &[0] });
+    }
+}
+
+#[tokio::test]
+async fn each_connection_gets_its_own_answers_and_remembers_the_entry() {
+    let (mut lane, mut waiting) = lane(&["INCR a;INCR a", "INCR a;INCR a", "INCR a"]);
+    let (mut executor, partition) = (lane.tickets[0].fork.fresh(), lane.partition);
+    executor.written.insert(partition, id(2, 7));
+    lane.answer([1, 2, 3].map(Answer::Integer).into(), &executor, id(1, 5), 0);
+    for (waiting, numbers) in waiting.iter_mut().zip([&[1, 2][..], &[3]]) {
+        let (served, fork, _) = waiting.try_recv().unwrap();
+        assert_eq!(served, Ok(numbers.iter().copied().map(Answer::Integer).collect()));
+        assert_eq!(
+            (fork.session.seen(partition), fork.session.in_doubt(partition)),
+            (id(2, 7), Some(id(1, 5)))
+        );
+        assert_eq!(fork.written, executor.written);
+    }
+    assert_eq!(lane.tickets.len(), 1);
+}
+
+#[tokio::test]
+async fn a_contended_key_holds_up_only_the_jobs_that_depend_on_it() {
+    let (mut lane, _waiting) = lane(&["INCR a", "SET a 1", "DEL {a}b", "SET {a}b 1;DEL a"]);
+    for left in [4, 1, 1] {
+        lane.lose(&"a".into());
+        assert_eq!(lane.tickets.len(), left);
+    }
+    assert_eq!(lane.tickets[0].jobs.len(), 2);
+}
+
+#[tokio::test]
+async fn only_a_job_that_has_to_read_has_rivals() {
+    for (text, has_lost, has_rival) in [
+        ("DEL a", false, true),
+        ("DEL a", true, true),
+        ("INCR a", false, false),
+        ("INCR a", true, false),
+    ] {
+        let ((mut lane, _waiting), slot) = (lane(&[text]), slot_of_key(b"a"));
+        let before_ms = lane.gateway.now_ms();
+        lane.shared().turn(slot).win(id(1, 2), 0, 0);
+        match has_lost {
+            true => lane.lose(&"a".into()),
+            false => lane.look_for_rivals(&jobs(text), &prepare(&jobs(text))),
+        }
+        let pauses = |now_ms| {
+            lane.shared().turn(slot).win(id(1, now_ms), 0, now_ms);
+            lane.shared().pause_ms(slot, now_ms) > 0
+        };
+        assert_eq!(
+            (before_ms..=lane.gateway.now_ms()).any(pauses),
+            has_rival,
+            "{text} {has_lost}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_attempt_reads_no_more_keys_than_a_transaction_can_have() {
+    for (keys, count) in [(999, 2), (1001, 1)] {
+        let (lane, _waiting) = lane(&[&format!("DEL{}", " a".repeat(keys)), "DEL a;DEL a"]);
+        assert_eq!(lane.first_jobs().len(), count);
+    }
+}

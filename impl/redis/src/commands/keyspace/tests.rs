@@ -1,0 +1,182 @@
+use super::attempt::are_of_one_moment;
+use super::batches::first_jobs;
+use super::jobs::{self, Kind, Plan};
+use super::*;
+use crate::commands::{self, Run};
+use katakv_core::{AckLevel, EntryId, Epoch, Index};
+
+pub(super) fn id(epoch: u64, index: u64) -> EntryId {
+    EntryId::new(Epoch(epoch), Index(index))
+}
+
+fn call(text: &str) -> Call {
+    let words: Vec<Bytes> = text.split(' ').map(Bytes::from).collect();
+    let command = commands::find(&words).unwrap();
+    let (Run::Keys(run) | Run::EachKey(run, _)) = command.run else {
+        panic!("{text} is not a command on keys");
+    };
+    Call { command, run, words }
+}
+
+/// A `;` stands between two jobs, and a `&` between the commands of a transaction.
+pub(super) fn jobs(text: &str) -> Vec<Arc<Job>> {
+    let job = |text: &str| match text.contains('&') {
+        true => Job::transaction(
+            text.split_terminator('&').map(call).collect(),
+            Vec::new(),
+            Allowance::WHOLE,
+            0,
+        ),
+        false => Job::command(call(text), 0),
+    };
+    text.split_terminator(';').map(job).map(Arc::new).collect()
+}
+
+/// As read `at`, `a` is 5 since e1:3 and has a deadline. There is no `b`.
+pub(super) fn known(at: EntryId) -> BTreeMap<Bytes, Known> {
+    let (bytes, expires_ms) = ("5".into(), Some(9000));
+    let found = [("a", Some((Value { bytes, expires_ms }, id(1, 3)))), ("b", None)];
+    found.map(|(key, found)| (key.into(), Known { found, at })).into()
+}
+
+fn run(text: &str) -> Result<Plan, Stop> {
+    jobs::run(&jobs(text), &known(id(1, 5)), false, 1000)
+}
+
+fn shown<'a>(answers: impl IntoIterator<Item = &'a Answer>) -> String {
+    Vec::from_iter(answers.into_iter().map(Answer::as_sent)).join(" ")
+}
+
+#[test]
+fn each_job_has_its_own_answer_and_each_key_one_change() {
+    for (text, answers, same_as, conditions) in [
+        (
+            "INCR a;INCR a&GET a;APPEND a 0",
+            ":6 *2 :7 $1 7 :2",
+            "SET a 70 KEEPTTL",
+            1,
+        ),
+        ("SET a 1;EXPIRE a 5;INCR a", "+OK :1 :2", "SET a 2 PXAT 6000", 0),
+        ("DEL a;INCR a;SET a 2 NO", ":1 :1 -ERR syntax error", "SET a 1", 1),
+        ("SETNX b 1;SETNX b 2;SETNX a 3", ":1 :0 :0", "SET b 1", 2),
+        ("SET a 1 PXAT 1000;GET a", "+OK $-1", "DEL a", 0),
+    ] {
+        let plan = run(text).unwrap();
+        assert_eq!(shown(plan.answers.iter().map(|(answer, _)| answer)), answers);
+        assert_eq!(
+            plan.transaction.ops,
+            run(same_as).unwrap().transaction.ops,
+            "{text}"
+        );
+        assert_eq!(
+            (plan.transaction.ops.len(), plan.transaction.conditions.len()),
+            (1, conditions),
+            "{text}"
+        );
+    }
+    assert_eq!(
+        run("SETNX c 1;GET d").unwrap_err(),
+        Stop::Missing(vec!["c".into(), "d".into()])
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_entry_takes_the_jobs_that_fit_and_none_fails_because_of_another() {
+    let (half, script) = ("x".repeat(600_000), "EVAL redis.call('set','d',('x'):rep(6e5)) 0");
+    for (text, count) in [
+        (format!("SET c {half};EXPIRE c 9;SET d {half};SET e 1"), 2),
+        (format!("SET c {half};{script}"), 1),
+        (format!("SET c {half}{half};SET c 1"), 1),
+        (format!("SET c {half};").repeat(9), 7),
+        ("EVAL return(('x'):rep(3e6)) 0;".repeat(3), 2),
+        (
+            String::from_iter((0..1001).map(|key| format!("SET {key} 1;"))),
+            1000,
+        ),
+    ] {
+        let answers = run(&text).unwrap().answers;
+        assert_eq!(answers.len(), count, "{text:.40}");
+        assert!(
+            !answers
+                .iter()
+                .any(|(answer, _)| matches!(answer, Answer::Failed(_)))
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_bounds_are_for_a_whole_transaction() {
+    for script in ["for\t_=1,11e6\tdo\tend", "return(('x'):rep(3e6))"] {
+        let plan = run(&format!("EVAL {script} 0&").repeat(2)).unwrap();
+        assert_eq!(
+            plan.answers[0].0.as_sent().matches("was ended").count(),
+            1,
+            "{script}"
+        );
+    }
+    let large = "SETRANGE b 999999 x&";
+    for (text, held) in [
+        (format!("{large}GET b&").repeat(33), Some(33_000_000)),
+        (format!("{large}GET b&").repeat(35), None),
+        (format!("{large}{}", "GET b&".repeat(99)), Some(1_000_000)),
+        (large.repeat(40), Some(0)),
+        (format!("{large}SETRANGE a 999999 x&PING"), None),
+    ] {
+        assert_eq!(run(&text).ok().map(|plan| plan.answers[0].1), held, "{text:.60}");
+    }
+}
+
+#[test]
+fn the_replicas_add_up_what_all_jobs_add_to_one_key() {
+    let long = "x".repeat(64 << 10);
+    for (text, same_as, answers) in [
+        (
+            "INCR a;INCRBY a 3&;DECR a;DECR a",
+            "INCRBY a 4;DECRBY a 2",
+            ":8 *1 :11 :10 :9",
+        ),
+        ("APPEND a x;APPEND a yz", "APPEND a xyz", ":7 :9"),
+        ("INCR a;INCR b", "", ""),
+        ("INCR a;APPEND a 1", "", ""),
+        ("INCR a;SET a 1", "", ""),
+        ("INCR a&INCR a", "", ""),
+        (&format!("APPEND a {long};APPEND a x"), "", ""),
+    ] {
+        let ops = jobs::add_up(&jobs(text)).unwrap_or_default().transaction.ops;
+        let kinds = Vec::from_iter(ops.into_iter().map(Kind::Adds));
+        assert!(jobs(same_as).iter().map(|job| &job.kind).eq(&kinds), "{text:.40}");
+        assert!(
+            kinds.is_empty() || shown(&jobs::sums(&jobs(text), 9)) == answers,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_pipeline_shares_an_entry_up_to_another_partition_or_the_read_of_another_key() {
+    for (text, level, count) in [
+        (
+            "SET a 1;INCR {a}b;GET a;EVAL return 1 a;GET {a}c;SET a 2",
+            AckLevel::Quorum,
+            4,
+        ),
+        ("SET a 1;SET b 1;SET a 2", AckLevel::Quorum, 1),
+        ("SET a 1;SET a 2;SETNX a 3", AckLevel::Leader, 2),
+        ("INCR a;DEL a;SET a 2", AckLevel::Leader, 2),
+    ] {
+        assert_eq!(
+            first_jobs(&Vec::from_iter(text.split(';').map(call)), level, 0).len(),
+            count,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn reads_are_of_one_moment_if_one_state_had_all_their_values() {
+    for (absent_at, is_one) in [(2, false), (3, true), (5, true), (6, false)] {
+        let mut known = known(id(1, 5));
+        known.get_mut(&"b".into()).unwrap().at = id(1, absent_at);
+        assert_eq!(are_of_one_moment(&known), is_one, "{absent_at}");
+    }
+}

@@ -1,0 +1,92 @@
+//! Nothing begins long after it was sent. No node answers here, and the clock is a virtual one.
+
+use super::*;
+use crate::commands::keyspace::patience::Patience;
+use tokio::io::BufReader;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+#[tokio::test(start_paused = true)]
+async fn after_a_timeout_the_rest_of_the_pipeline_fails_at_once_and_the_next_one_is_tried() {
+    for setting in ["ordered", "split"] {
+        let (mut connection, _) = connect(None);
+        let ((mut client, requests), (answers, writer)) = (io::duplex(1 << 20), io::duplex(1 << 20));
+        let ((outbox, writing), mut answers) =
+            (outbox::open(Box::new(writer)), BufReader::new(answers).lines());
+        let commands = format!("SET a {}\r\nGET {{a}}b\r\nINCR b\r\n", "x".repeat(1000)).repeat(100);
+        let pipeline =
+            format!("KATAKV PIPELINES {setting}\r\n{commands}RESET\r\nMULTI\r\nSET a 1\r\nEXEC\r\n");
+        let expected = [
+            &["+OK"][..],
+            &["-CLUSTERDOWN"; 300],
+            &["+RESET", "+OK", "-CLUSTERDOWN", "-EXECABORT"],
+        ]
+        .concat();
+        let conversation = async {
+            for _ in 0..2 {
+                let began = Instant::now();
+                client.write_all(pipeline.as_bytes()).await.unwrap();
+                for expected in &expected {
+                    let answer = answers.next_line().await.unwrap().unwrap();
+                    assert!(answer.starts_with(expected), "{answer}");
+                }
+                assert!(
+                    (TIMEOUT..2 * TIMEOUT).contains(&began.elapsed()),
+                    "{:?}",
+                    began.elapsed()
+                );
+            }
+        };
+        tokio::select! {
+            ended = connection.run(Box::new(requests), outbox) => panic!("{ended:?}"),
+            ended = writing => panic!("{ended:?}"),
+            () = conversation => {}
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_command_notices_that_its_client_has_closed_the_connection() {
+    let (mut connection, _) = connect(None);
+    for has_closed in [true, false] {
+        let (client, requests) = io::duplex(1);
+        let _client = (!has_closed).then_some(client);
+        let (words, memory) = (vec!["GET".into(), "k".into()], Vec::new());
+        let (fork, mut reader) = (connection.fork(), Reader::new(Box::new(requests)));
+        connection.has_timed_out = false;
+        connection
+            .answer_and_watch(&mut [Request { words, memory }].into(), &mut reader)
+            .await;
+        assert_eq!(fork.may_have_left.load(Ordering::Relaxed), has_closed);
+        assert!(connection.has_stalled);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_client_that_is_still_there_waits_longer_for_its_turn() {
+    let (connection, _) = connect(None);
+    for (is_contended, may_have_left, seconds, code, timeout) in [
+        (false, false, 1, None, 5),
+        (false, false, 2, None, 3),
+        (false, false, 5, Some("CLUSTERDOWN"), 1),
+        (true, true, 5, Some("TRYAGAIN"), 1),
+        (true, false, 18, None, 2),
+        (true, false, 20, Some("TRYAGAIN"), 1),
+    ] {
+        let mut patience = Patience::new();
+        patience.is_contended = is_contended;
+        connection.may_have_left.store(may_have_left, Ordering::Relaxed);
+        tokio::time::advance(Duration::from_secs(seconds)).await;
+        let failure = patience.check(&connection).err();
+        assert_eq!(
+            failure.as_ref().and_then(|failure| failure.0.split(' ').next()),
+            code,
+            "{seconds}"
+        );
+        assert_eq!(
+            patience.client(&connection).timeout(),
+            Duration::from_secs(timeout),
+            "{seconds}"
+        );
+    }
+}
