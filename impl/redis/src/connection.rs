@@ -20,9 +20,11 @@ use katakv_net::capacity::budget::Share;
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::{READ_BYTES, Reader, WRITE_BYTES};
 use katakv_net::handle::ConnectionHandle;
+use katakv_platform::wait;
 use std::collections::VecDeque;
 use std::future::pending;
 use std::mem;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -80,7 +82,7 @@ pub(super) async fn serve(
         biased;
         written = &mut writing => return written,
         served = connection.run(reader, outbox) => served,
-        closed = handle.closing() => return Err(closed),
+        closed = wait::seldom(handle.closing()) => return Err(closed),
     };
     tokio::select! {
         biased;
@@ -98,6 +100,7 @@ impl Connection {
         // memory.
         let mut together = 1;
         let mut silent_since = Instant::now();
+        let mut closing = pin!(wait::seldom(gateway.closing.begun()));
         loop {
             let has_more = !reader.buffer().is_empty();
             let must_authenticate = self.must_authenticate();
@@ -110,7 +113,7 @@ impl Connection {
             };
             let first = tokio::select! {
                 biased;
-                () = gateway.closing.begun(), if !has_more => return Ok(()),
+                () = &mut closing, if !has_more => return Ok(()),
                 read = read => read,
             };
             let most = if must_authenticate { 1 } else { together };

@@ -8,7 +8,9 @@ use katakv_net::bounds::WRITE_TIMEOUT;
 use katakv_net::capacity::budget::Share;
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;
+use katakv_platform::wait;
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -113,7 +115,7 @@ async fn write(
         let mut rest = &bytes[..];
         while !rest.is_empty() {
             let before = requests.load(Ordering::Relaxed);
-            match timeout(WRITE_TIMEOUT, writer.write(rest)).await {
+            match wait::timeout(WRITE_TIMEOUT, pin!(writer.write(rest))).await {
                 Ok(written) => {
                     let written = written?;
                     if written == 0 {

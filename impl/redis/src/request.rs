@@ -10,11 +10,12 @@ use katakv_net::capacity::budget::Share;
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::{Incoming, READ_BYTES, Reader};
 use katakv_net::handle::ConnectionHandle;
+use katakv_platform::wait;
 use std::collections::VecDeque;
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt};
-use tokio::time::timeout;
 
 /// How long a line may be: a length, or a request that was typed.
 const LINE_BYTES_MAX: u64 = 64 << 10;
@@ -73,9 +74,9 @@ pub(super) async fn read(
     if reader.fill_buf().await?.is_empty() {
         return Ok(None);
     }
-    let request = timeout(
+    let request = wait::timeout(
         FRAME_TIMEOUT,
-        read_begun(reader, must_authenticate, connection, capacity),
+        pin!(read_begun(reader, must_authenticate, connection, capacity)),
     )
     .await;
     request.map_err(|_| ConnectionError::IncompleteFrame)?.map(Some)
@@ -119,10 +120,11 @@ async fn read_begun(
     } else {
         CLIENT_FRAME_BYTES_MAX
     };
-    let line = read_line(reader).await?;
+    let mut buffer = Vec::new();
+    let line = read_line(reader, &mut buffer).await?;
     let Some(count) = line.strip_prefix(b"*") else {
         // It takes no memory from the budget, so it has to be small.
-        return typed(&line, left.min(FRAME_PART_BYTES));
+        return typed(line, left.min(FRAME_PART_BYTES));
     };
     // A negative number of words is as good as none.
     let count = number(count).map(|count| usize::try_from(count).unwrap_or(0));
@@ -134,7 +136,7 @@ async fn read_begun(
         incoming.take(overhead, connection, capacity).await;
     }
     for _ in 0..count {
-        let line = read_line(reader).await?;
+        let line = read_line(reader, &mut buffer).await?;
         let bytes = line.strip_prefix(b"$").ok_or_else(|| {
             let first = line.first().map(|first| first.escape_ascii().to_string());
             ReadError::Protocol(format!("expected '$', got '{}'", first.unwrap_or_default()))
@@ -191,11 +193,11 @@ fn typed(line: &[u8], bytes_max: usize) -> Result<Request, ReadError> {
 }
 
 /// Reads a line, without its end.
-async fn read_line(reader: &mut Reader) -> Result<Vec<u8>, ReadError> {
-    let mut line = Vec::new();
-    reader.take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await?;
+async fn read_line<'a>(reader: &mut Reader, line: &'a mut Vec<u8>) -> Result<&'a [u8], ReadError> {
+    line.clear();
+    reader.take(LINE_BYTES_MAX).read_until(b'\n', line).await?;
     match line.strip_suffix(b"\n") {
-        Some(line) => Ok(line.strip_suffix(b"\r").unwrap_or(line).to_vec()),
+        Some(line) => Ok(line.strip_suffix(b"\r").unwrap_or(line)),
         None if line.len() as u64 == LINE_BYTES_MAX => Err(ReadError::protocol("too big inline request")),
         None => Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
     }

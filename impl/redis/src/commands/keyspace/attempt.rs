@@ -62,7 +62,7 @@ impl Connection {
                     let why = "the script keeps needing other keys. Name them in KEYS";
                     return Err(Failure::new("TRYAGAIN", why));
                 }
-                self.load(missing, reads, &mut known).await?;
+                Box::pin(self.load(missing, reads, &mut known)).await?;
             }
             if has_script && !may_write && !are_of_one_moment(&known) && rereads.next().is_some() {
                 missing = known.keys().cloned().collect();

@@ -9,6 +9,7 @@ use crate::failure::Failure;
 use katakv_core::{Bytes, Condition, Op, Transaction};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -26,6 +27,8 @@ pub(super) struct Job {
     /// Its answer is a list.
     is_transaction: bool,
     allowance: Allowance,
+    /// Its scripts have taken all the time of an entry. Jobs before it would share its many conflicts.
+    pub(super) is_slow: AtomicBool,
 }
 
 /// How a job depends on what is stored.
@@ -67,6 +70,7 @@ impl Job {
             kind: Kind::Conditional,
             is_transaction: true,
             allowance,
+            is_slow: AtomicBool::new(false),
         };
         if job.watched.is_empty() && !job.has_script() {
             let nothing = BTreeMap::new();
@@ -111,6 +115,9 @@ impl Job {
         let (mut held, mut counted) = (0, view.made_bytes);
         for call in &self.calls {
             if !view.fits() || held > HELD_BYTES_MAX {
+                if !missing.is_empty() {
+                    break;
+                }
                 let why = "refused: the transaction changes, reads or returns more than it may. Split it";
                 return Err(Failure::error(why).into());
             }
@@ -150,7 +157,14 @@ pub(super) fn run(
     let (mut view, began) = (View::new(known, is_alone, now_ms), Instant::now());
     let (mut answers, mut missing, mut held) = (Vec::new(), Vec::new(), 0);
     for (place, job) in jobs.iter().enumerate() {
+        if place > 0 && job.is_slow.load(Ordering::Relaxed) {
+            break;
+        }
         let ran = job.run(&mut view);
+        job.is_slow.store(
+            job.allowance.time.saturating_sub(view.allowance.time) >= ENTRY_TIME,
+            Ordering::Relaxed,
+        );
         if place > 0 && view.has_overflowed {
             // It may fit into an entry of its own.
             return run(&jobs[..place], known, is_alone, now_ms);
@@ -163,8 +177,8 @@ pub(super) fn run(
             Err(Stop::Missing(keys)) => missing.extend(keys),
             Err(failed) => return Err(failed),
         }
-        let is_slow = job.has_script() && began.elapsed() >= ENTRY_TIME;
-        if is_slow || view.has_overflowed || held.max(view.made_bytes) >= ENTRY_BYTES {
+        let is_late = job.has_script() && began.elapsed() >= ENTRY_TIME;
+        if is_late || view.has_overflowed || held.max(view.made_bytes) >= ENTRY_BYTES {
             break;
         }
     }

@@ -20,6 +20,7 @@ use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
@@ -134,7 +135,7 @@ impl Connection {
                 tickets: Vec::new(),
                 must_read: false,
             };
-            tokio::spawn(Box::pin(lane.run()));
+            tokio::spawn(lane.run());
         }
         let Ok((served, fork, left)) = served.await else {
             let unknown = Failure::new("UNKNOWN", "the server is stopping");
@@ -162,7 +163,7 @@ struct Lane {
     gateway: Arc<Gateway>,
     partition: Partition,
     name: Name,
-    /// The oldest first.
+    /// In the order in which they are served.
     tickets: Vec<Ticket>,
     must_read: bool,
 }
@@ -207,11 +208,11 @@ impl Lane {
     /// Tries to execute the first jobs. Returns whether they are answered.
     async fn attempt(&mut self) -> bool {
         self.dismiss(|ticket| ticket.is_over());
-        let Some(oldest) = self.tickets.first() else {
+        let Some(first) = self.tickets.first() else {
             return false;
         };
-        let mut executor = oldest.fork.fresh();
-        (executor.client, executor.level) = (oldest.patience.client(&oldest.fork), self.name.level);
+        let mut executor = first.fork.fresh();
+        (executor.client, executor.level) = (first.patience.client(&first.fork), self.name.level);
         executor.reads = crate::Reads::Leader;
         let (jobs, began_ms) = (self.first_jobs(), self.gateway.now_ms());
         let prepared = executor.prepare(&jobs, mem::take(&mut self.must_read)).await;
@@ -304,6 +305,9 @@ impl Lane {
             ticket.conflicts += u32::from(!depends(ticket));
             ticket.conflicts >= CONFLICTS_MAX
         });
+        // A slow script will probably lose again, so the others go first.
+        self.tickets
+            .sort_by_key(|ticket| ticket.jobs[0].is_slow.load(Ordering::Relaxed));
     }
 
     /// Gives each connection its answers, and what the executor has read and written for it.

@@ -42,7 +42,7 @@ impl Connection {
         let mut distinct = BTreeSet::new();
         keys.retain(|key| distinct.insert(key.clone()));
         for keys in keys.chunks(READS_MAX) {
-            for read in self.read_apart(keys.iter().cloned(), reads).await {
+            for read in Box::pin(self.read_apart(keys.iter().cloned(), reads)).await {
                 known.insert(read.key.clone(), self.accept(read, reads).await?.into());
             }
         }
@@ -176,7 +176,9 @@ impl Connection {
         let partition = Partition::of_key(&key);
         match &found {
             // It has overtaken an earlier one, and the session does not go back in time.
-            Ok(Ok(older)) if older.at < self.session.seen(partition) => found = self.read(&key, reads).await,
+            Ok(Ok(older)) if older.at < self.session.seen(partition) => {
+                found = Box::pin(self.read(&key, reads)).await
+            }
             Ok(Ok(_)) => self.session.take_over(partition, &session),
             _ => {}
         }

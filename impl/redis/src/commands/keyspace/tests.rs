@@ -74,6 +74,10 @@ fn each_job_has_its_own_answer_and_each_key_one_change() {
             "{text}"
         );
     }
+    assert!(matches!(
+        run("DEL c&SETRANGE a 999999 x&SETRANGE b 999999 x&PING"),
+        Err(Stop::Missing(_))
+    ));
     assert_eq!(
         run("SETNX c 1;GET d").unwrap_err(),
         Stop::Missing(vec!["c".into(), "d".into()])

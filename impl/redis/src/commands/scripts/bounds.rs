@@ -16,7 +16,7 @@ pub(super) const TOO_LARGE_ANSWER: &str = "its answer has more than 4 MiB, or 32
 /// What the scripts of a request may take together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Allowance {
-    pub(super) time: Duration,
+    pub(crate) time: Duration,
     pub(super) instructions: u64,
     pub(super) answer_bytes: usize,
 }

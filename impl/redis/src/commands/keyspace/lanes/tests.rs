@@ -165,3 +165,17 @@ async fn an_attempt_reads_no_more_keys_than_a_transaction_can_have() {
         assert_eq!(lane.first_jobs().len(), count);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn after_a_conflict_the_others_go_on_without_a_slow_script() {
+    let (mut lane, _waiting) = lane(&["EVAL return(7) 1 a", "DEL a"]);
+    let slow = Arc::clone(&lane.tickets[0].jobs[0]);
+    slow.is_slow.store(true, Ordering::Relaxed);
+    lane.lose(&"a".into());
+    assert_eq!(
+        prepare(&lane.first_jobs()).plan.answers,
+        [(Answer::Integer(1), 0)]
+    );
+    assert_eq!(prepare(std::slice::from_ref(&slow)).plan.answers.len(), 1);
+    assert!(!slow.is_slow.load(Ordering::Relaxed), "this time it was fast");
+}
