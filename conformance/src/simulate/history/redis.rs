@@ -2,6 +2,7 @@
 
 use super::{History, Moment};
 use std::fmt;
+use std::time::Duration;
 
 /// What a command does with a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +30,13 @@ pub struct RedisOperation {
     pub command: RedisCommand,
     /// When it came, and its numbers or its error.
     pub answer: Option<(Moment, Result<Vec<i64>, String>)>,
+    /// When its client has given up, and closed the connection.
+    pub abandoned: Option<Moment>,
+}
+
+impl RedisOperation {
+    /// So long after a client has left, the server has noticed it, and begins no further command of its pipeline.
+    pub const NOTICED_WITHIN: Duration = Duration::from_millis(700);
 }
 
 impl History {
@@ -46,9 +54,19 @@ impl History {
             began,
             command,
             answer: None,
+            abandoned: None,
         };
         state.redis.extend(commands.into_iter().map(operation));
         pipeline
+    }
+
+    pub(in crate::simulate) fn abandon_pipeline(&self, pipeline: usize) {
+        let mut state = self.state();
+        let now = state.moment();
+        let own = state.redis[pipeline..]
+            .iter_mut()
+            .take_while(|operation| operation.pipeline == pipeline);
+        own.for_each(|operation| operation.abandoned = Some(now));
     }
 
     pub(in crate::simulate) fn end_command(&self, place: usize, answer: Result<Vec<i64>, String>) {
@@ -83,6 +101,7 @@ impl fmt::Display for RedisOperation {
         match &self.answer {
             Some((ended, Ok(numbers))) => write!(f, "{ended}: {command} -> {numbers:?}"),
             Some((ended, Err(why))) => write!(f, "{ended}: {command} -> {why}"),
+            None if let Some(left) = self.abandoned => write!(f, "{left}: {command} -> given up"),
             None => write!(f, ": {command} -> no answer"),
         }
     }

@@ -1,12 +1,16 @@
 //! What clients of Redis are promised: every command, transaction and script happens at one moment, once, between its
-//! request and its answer, and those of a pipeline in their order.
+//! request and its answer, and those of a pipeline in their order. The rest of a pipeline does not begin long after its
+//! client has left.
 //!
 //! These answers name no place in a log. But each key holds a number that only grows, so they say which command comes
 //! before which. That is one order, unless it has a circle.
 
 use super::Excuses;
 use crate::simulate::history::{RedisOperation, Touch};
+use crate::simulate::plan::{Fault, FaultKind};
+use katakv_client::client::Partition;
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String> {
     let broken = |promise: &str, why: String| format!("broken: for clients of Redis, {promise}\n{why}");
@@ -30,7 +34,66 @@ pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String>
         _ => false,
     });
     let refused = refused.map(|operation| broken("a healthy majority serves", format!("  {operation}")));
-    circle.into_iter().chain(twice).chain(refused).collect()
+    let late = begun_late(operations, |from, to| may_hide_a_close(excuses, from, to));
+    let late = late.map(|why| broken("an abandoned pipeline ends", why));
+    circle
+        .into_iter()
+        .chain(twice)
+        .chain(late)
+        .chain(refused)
+        .collect()
+}
+
+/// Whether a fault may have kept a server from hearing of its client between two moments.
+fn may_hide_a_close(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
+    use FaultKind::{CutLink, Isolation, PacketLoss, Pause, SlowNetwork};
+    let delays =
+        |fault: &&Fault| matches!(fault.kind, CutLink | Isolation | PacketLoss | Pause | SlowNetwork);
+    let faults = excuses
+        .faults
+        .iter()
+        .chain(excuses.lasting.into_iter().flat_map(|(_, faults)| faults));
+    let faults = &Vec::from_iter(faults.filter(delays).cloned());
+    let (late, lasting) = (Duration::ZERO, None);
+    !Excuses {
+        late,
+        faults,
+        lasting,
+        ..excuses
+    }
+    .late(from, to)
+    .is_zero()
+}
+
+/// An addition of an abandoned pipeline that was executed, although the one before it, in another partition, was still
+/// missing long after the client had left.
+fn begun_late(
+    operations: &[RedisOperation],
+    is_excused: impl Fn(Duration, Duration) -> bool,
+) -> Option<String> {
+    let reads = |key: &str, number| {
+        let finds = |read: &&RedisOperation| numbers(read).any(|found| found == (key, number, false));
+        Vec::from_iter(operations.iter().filter(finds))
+    };
+    operations.windows(2).find_map(|pair| {
+        let left = pair[1]
+            .abandoned
+            .filter(|_| pair[0].pipeline == pair[1].pipeline)?;
+        let [before, key] = [0, 1].map(|place| {
+            let touch = pair[place].command.touches.first()?;
+            let adders = operations
+                .iter()
+                .filter(|other| other.command.touches.contains(touch));
+            (touch.1 == Touch::Adds && adders.count() == 1).then_some(touch.0.as_str())
+        });
+        let (before, key) = before.zip(key).filter(|(one, other)| {
+            Partition::of_key(one.as_bytes()) != Partition::of_key(other.as_bytes())
+        })?;
+        let (missing, found) = (reads(before, 0).pop()?, *reads(key, 1).first()?);
+        let is_late = missing.began.time >= left.time + RedisOperation::NOTICED_WITHIN;
+        (is_late && !is_excused(pair[0].began.time, found.answer.as_ref()?.0.time))
+            .then(|| format!("  {}\n  {}\n  {missing}\n  {found}", pair[0], pair[1]))
+    })
 }
 
 /// For each key of an operation that has an answer: the number that it has found or made, and whether it has made it.
@@ -185,6 +248,32 @@ mod tests {
             assert_eq!(circle(&pipeline(answers)), None, "{answers:?}");
         }
         assert_eq!(circle(&pipeline([0, 1, 0])), Some(vec![2, 3, 4, 1]));
+    }
+
+    #[test]
+    fn only_the_command_that_was_under_way_may_follow_long_after_its_client_has_left() {
+        for (second, answers, after_ms, is_excused, is_late) in [
+            ("b", [0, 1], 700, false, true),
+            ("b", [0, 1], 699, false, false),
+            ("b", [0, 1], 700, true, false),
+            ("b", [1, 1], 700, false, false),
+            ("b", [0, 0], 700, false, false),
+            ("{a}b", [0, 1], 700, false, false),
+        ] {
+            let history = History::default();
+            for touch in [Touch::Adds, Touch::Reads] {
+                history.begin_pipeline(1, ["a", second].map(|key| command(key, touch)).into());
+            }
+            history.abandon_pipeline(0);
+            (2..)
+                .zip(answers)
+                .for_each(|(number, answer)| history.end_command(number, Ok(vec![answer])));
+            let mut operations = history.redis_operations();
+            operations[2].began.time =
+                operations[0].abandoned.unwrap().time + Duration::from_millis(after_ms);
+            let found = begun_late(&operations, |_, _| is_excused);
+            assert_eq!(found.is_some(), is_late, "{second} {answers:?} {after_ms}");
+        }
     }
 
     #[test]

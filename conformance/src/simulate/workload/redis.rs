@@ -1,9 +1,9 @@
 //! Clients of Redis, as applications are: each has a pool of connections, and sends pipelines of commands,
-//! transactions and scripts through any of them.
+//! transactions and scripts through any of them. Some give up early, and close the connection.
 //!
 //! Every key holds a number that only grows. So each answer says where it stands among the changes of its keys.
 
-use crate::simulate::history::{History, RedisCommand, Touch};
+use crate::simulate::history::{History, RedisCommand, RedisOperation, Touch};
 use crate::simulate::machines::TcpStream;
 use katakv_client::client::Partition;
 use rand::Rng;
@@ -16,6 +16,8 @@ use tokio::time::{Instant, sleep, timeout};
 /// Clients with these numbers, and those a hundred higher after each restart, are clients of Redis.
 pub const REDIS_CLIENTS: std::ops::RangeInclusive<u32> = 13..=16;
 const PAUSE_MS_MAX: u64 = 500;
+/// The last of the clients waits for a pipeline no longer than this.
+const PATIENCE_MS_MAX: u64 = 200;
 /// Longer than the server tries to execute a command.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 /// Those in which the other clients have no keys.
@@ -30,6 +32,8 @@ struct Client {
     rng: StdRng,
     /// The last number that it has `SET`. `None` if it sets none: one client does, until an outcome is unknown.
     set: Option<i64>,
+    /// The keys of a pipeline that it has given up, which it has yet to look at.
+    abandoned: Vec<String>,
 }
 
 /// Runs client `number` until `until`, with a connection to each of `servers`.
@@ -41,7 +45,12 @@ pub async fn run_redis_client(
     until: Instant,
 ) {
     let set = (number % 100 == *REDIS_CLIENTS.start()).then_some(0);
-    let mut client = Client { number, rng, set };
+    let mut client = Client {
+        number,
+        rng,
+        set,
+        abandoned: Vec::new(),
+    };
     let mut pool: Vec<Option<BufReader<TcpStream>>> = servers.iter().map(|_| None).collect();
     loop {
         sleep(Duration::from_millis(client.rng.random_range(0..PAUSE_MS_MAX))).await;
@@ -61,25 +70,54 @@ pub async fn run_redis_client(
             let is_answered = client.send_pipeline(&mut connection, history).await.is_some();
             client.set = client.set.filter(|_| is_answered);
             pool[place] = is_answered.then_some(connection);
+            if !is_answered && !client.abandoned.is_empty() {
+                sleep(RedisOperation::NOTICED_WITHIN).await;
+            }
         }
     }
 }
 
+fn key_in(partition: Partition, name: &str) -> String {
+    let tag = (0..).find(|tag: &u32| Partition::of_key(tag.to_string().as_bytes()) == partition);
+    format!("r{{{}}}{name}", tag.unwrap_or_default())
+}
+
+fn on_key(name: &str, key: String, touch: Touch) -> RedisCommand {
+    let (requests, touches) = (vec![vec![name.to_owned(), key.clone()]], vec![(key, touch)]);
+    RedisCommand { requests, touches }
+}
+
 impl Client {
+    /// The next pipeline, and when the client gives it up, if it does.
+    fn choose_pipeline(&mut self) -> (Vec<RedisCommand>, Option<Duration>) {
+        if let Some(key) = self.abandoned.pop() {
+            return (vec![on_key("GET", key, Touch::Reads)], None);
+        }
+        let is_hasty = self.number % 100 == *REDIS_CLIENTS.end();
+        let patience = is_hasty.then(|| Duration::from_millis(self.rng.random_range(1..PATIENCE_MS_MAX)));
+        if is_hasty && self.rng.random_bool(0.7) {
+            // New keys, so that they show which commands are executed, and when.
+            let name: u32 = self.rng.random();
+            let keys = [0, 1, 2].map(|place| key_in(PARTITIONS[place % 2], &format!("{name:x}.{place}")));
+            self.abandoned = vec![keys[2].clone(), keys[1].clone()];
+            return (keys.map(|key| on_key("INCR", key, Touch::Adds)).into(), patience);
+        }
+        // Some pipelines only read, and some only set: the server executes those in ways of their own.
+        let kinds = [0..4, 0..4, 4..5, 0..9, 0..9][self.rng.random_range(0..5)].clone();
+        let commands = (0..self.rng.random_range(1..6)).map(|_| {
+            let kind = self.rng.random_range(kinds.clone());
+            self.choose(kind)
+        });
+        (commands.collect(), patience)
+    }
+
     /// `None` if the connection is of no use any more.
     async fn send_pipeline(
         &mut self,
         connection: &mut BufReader<TcpStream>,
         history: &History,
     ) -> Option<()> {
-        // Some pipelines only read, and some only set: the server executes those in ways of their own.
-        let kinds = [0..4, 0..4, 4..5, 0..9, 0..9][self.rng.random_range(0..5)].clone();
-        let commands: Vec<RedisCommand> = (0..self.rng.random_range(1..6))
-            .map(|_| {
-                let kind = self.rng.random_range(kinds.clone());
-                self.choose(kind)
-            })
-            .collect();
+        let (commands, patience) = self.choose_pipeline();
         let mut bytes = String::new();
         for words in commands.iter().flat_map(|command| &command.requests) {
             bytes += &format!("*{}\r\n", words.len());
@@ -91,22 +129,32 @@ impl Client {
             .await
             .ok()?
             .ok()?;
-        for (number, replies) in (first..).zip(replies) {
-            let mut answer = Ok(Vec::new());
-            // Of a transaction only the last one says anything.
-            for _ in 0..replies {
-                answer = timeout(ANSWER_TIMEOUT, read_reply(connection)).await.ok()??;
+        let answers = async {
+            for (number, replies) in (first..).zip(replies) {
+                let mut answer = Ok(Vec::new());
+                // Of a transaction only the last one says anything.
+                for _ in 0..replies {
+                    answer = timeout(ANSWER_TIMEOUT, read_reply(connection)).await.ok()??;
+                }
+                self.set = self.set.filter(|_| answer.is_ok());
+                history.end_command(number, answer);
             }
-            self.set = self.set.filter(|_| answer.is_ok());
-            history.end_command(number, answer);
+            Some(())
+        };
+        let Some(patience) = patience else {
+            return answers.await;
+        };
+        let answered = timeout(patience, answers).await;
+        match answered {
+            Ok(_) => self.abandoned.clear(),
+            Err(_) => history.abandon_pipeline(first),
         }
-        Some(())
+        answered.ok()?
     }
 
     fn choose(&mut self, kind: u8) -> RedisCommand {
         let partition = PARTITIONS[self.rng.random_range(0..PARTITIONS.len())];
-        let tag = (0..).find(|tag: &u32| Partition::of_key(tag.to_string().as_bytes()) == partition);
-        let key = |name: &str| format!("r{{{}}}{name}", tag.unwrap_or_default());
+        let key = |name: &str| key_in(partition, name);
         let [a, b] = if self.rng.random() { ["a", "b"] } else { ["b", "a"] }.map(key);
         let register = key(&format!("set{}", self.number / 100));
         let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
