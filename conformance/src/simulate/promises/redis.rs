@@ -277,6 +277,38 @@ mod tests {
     }
 
     #[test]
+    fn an_outage_of_nodes_is_no_excuse_for_missing_that_a_client_has_left() {
+        let [begins, ends] = [1, 2].map(Duration::from_secs);
+        for (kind, from, is_excused) in [
+            (FaultKind::Isolation, ends, true),
+            (FaultKind::Isolation, 2 * ends, false),
+            (FaultKind::Blackout, ends, false),
+        ] {
+            let faults = &[Fault {
+                number: 0,
+                kind,
+                begins,
+                ends,
+                machine: 0,
+                other: 0,
+                third: 0,
+                severity: 1.0,
+            }];
+            let excuses = Excuses {
+                drift: ends,
+                late: ends,
+                faults,
+                lasting: None,
+            };
+            assert_eq!(
+                may_hide_a_close(excuses, from, from),
+                is_excused,
+                "{kind:?} {from:?}"
+            );
+        }
+    }
+
+    #[test]
     fn answers_one_after_the_other_count_each_addition_once() {
         use Touch::{Adds, Reads};
         for (answers, is_circle, is_twice) in [
