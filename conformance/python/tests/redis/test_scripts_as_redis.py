@@ -8,7 +8,7 @@ import pytest
 from conftest import Connection
 from test_as_redis import TOGETHER, alike, command
 
-PATTERNS = "a b . * + - ? ^ $ ( ) () (.) (a*) %1 % %b() %f[%w] [ [^a] [a-c] %a %d %s %W".split()
+PATTERNS = ["a", "b", ".", "*", "+", "-", "?", "^", "$", "(", ")", "()", "(.)", "(a*)", "%1", "%", "%b()", "%f[%w]", "[", "[^a]", "[a-c]", "%a", "%d", "%s", "%W"]
 NUMBERS = ["0", "1", "-1", "7", "31", "33", "2.5", "255", "2^31", "2^32 + 5", "-2^40", "'12'", "'x'"]
 RESULTS = [
     "nil", "true", "false", "7", "-2.5", "'text'", "{ok = 'FINE'}", "{err = 'MINE no'}", "{double = 1.5}", "{double = 3}",
@@ -49,7 +49,7 @@ def cjson(draw):
 
 
 def numbers(draw):
-    name = draw.choice("tobit tohex bnot band bor bxor lshift rshift arshift rol ror bswap".split())
+    name = draw.choice(["tobit", "tohex", "bnot", "band", "bor", "bxor", "lshift", "rshift", "arshift", "rol", "ror", "bswap"])
     # Some releases of Redis crash if `tohex` is asked for 2^31 digits.
     arguments = [draw.choice(NUMBERS), *draw.choices(NUMBERS[:8], k=draw.randint(0, 2))]
     seeded = f"math.randomseed({draw.randint(-9, 10**6)}) return {{math.random(99), math.random(-5, 5), math.random() * 1e9}}"
