@@ -72,6 +72,8 @@ struct GroupCommit<N> {
     notify: N,
     /// By producer: the segment in which its last checkpoint begins.
     checkpoints: Vec<Option<u64>>,
+    /// Whether any checkpoint had records. Only such a one replaces what the log had before.
+    may_purge: bool,
     stopwatch: Arc<Stopwatch>,
     padding_bytes: Arc<AtomicU64>,
 }
@@ -135,8 +137,9 @@ impl<N: FnMut(GroupResult)> GroupCommit<N> {
                         let appended = self.wal.append(partition, &payload)?;
                         begins_in.get_or_insert(appended.segment);
                     }
-                    // Without records, it needs no segment.
-                    self.checkpoints[producer] = Some(begins_in.unwrap_or(u64::MAX));
+                    self.may_purge |= begins_in.is_some();
+                    // A producer without records needs none of the earlier segments, but it may append to this one.
+                    self.checkpoints[producer] = Some(begins_in.unwrap_or(self.wal.segment.number));
                 }
             }
         }
@@ -145,7 +148,7 @@ impl<N: FnMut(GroupResult)> GroupCommit<N> {
         self.wal.sync()?;
         // `None` is the minimum: no segment is purged before every producer has made a checkpoint.
         let first_needed = self.checkpoints.iter().copied().min().flatten();
-        if let Some(segment) = first_needed.filter(|segment| *segment < u64::MAX) {
+        if let Some(segment) = first_needed.filter(|_| self.may_purge) {
             self.wal.purge_before(segment)?;
         }
         Ok(synced_of(records_of))
@@ -195,6 +198,7 @@ impl WalHandle {
             submissions,
             notify,
             checkpoints: vec![None; producers],
+            may_purge: false,
             stopwatch: Arc::clone(&stopwatch),
             padding_bytes: Arc::clone(&padding_bytes),
         };

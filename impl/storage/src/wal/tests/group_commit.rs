@@ -79,6 +79,18 @@ fn a_producer_without_records_keeps_no_segment() {
     assert_eq!(kept.last(), records(100..101).last());
 }
 
+/// A worker without partitions takes one up when a replica moves to its node.
+#[test]
+fn what_a_producer_appends_after_an_empty_checkpoint_is_kept() {
+    let test_dir = TestDirectory::new(256);
+    let (handle, _results) = spawn(test_dir.open().0, 2);
+    handle.checkpoint(1, Vec::new()).unwrap();
+    handle.append(records(0..40)).unwrap();
+    handle.checkpoint(0, records(40..41)).unwrap();
+    shutdown(handle).unwrap();
+    assert_eq!(test_dir.records(), records(0..41));
+}
+
 /// A segment that one producer does not need any more may still have records of another one.
 #[test]
 fn a_segment_is_purged_only_after_every_producer_has_made_a_checkpoint() {
