@@ -125,7 +125,10 @@ impl Health {
         self.warn_if_slow(quorum);
         Duration::from_micros(match timer {
             Timer::Heartbeat => quorum.of_heartbeat(),
-            Timer::Election => quorum.of_election(replica.awaits_votes().then_some(sync)),
+            Timer::Election => {
+                let place = replica.members().all().position(|member| member == replica.id());
+                quorum.of_election(replica.awaits_votes().then_some(sync), place.unwrap_or_default())
+            }
         })
     }
 

@@ -109,9 +109,11 @@ impl PacedTimers {
     /// What the replica gets for a timer that was due, and has to run for `needed`. `None` if it runs on.
     pub(super) fn input(&mut self, partition: Partition, timer: Timer, needed: Duration) -> Option<Input> {
         let now = Instant::now();
-        let input = self.patience[usize::from(partition.0)].input(timer, needed, now);
+        let patience = &mut self.patience[usize::from(partition.0)];
+        let input = patience.input(timer, needed, now);
         if input.is_none() {
-            self.timers.arm(partition, timer, Pace::Normal, now);
+            self.timers
+                .postpone_election(partition, patience.since + needed, now);
         }
         input
     }

@@ -2,8 +2,7 @@
 //! is armed: the sync that shows a disk to be slow may be the very one that an election waits for.
 
 use katakv_core::{Input, Regroup, Timer};
-use katakv_platform::{self as platform, Mechanism};
-use rand::Rng;
+use katakv_platform::Mechanism;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -11,25 +10,21 @@ use tokio::time::Instant;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Patience {
     /// When its election timer was armed, or it has last counted a heartbeat.
-    since: Instant,
-    /// From 1 to 2, once it has had to wait longer. It keeps two candidates apart.
-    factor: Option<f64>,
+    pub(super) since: Instant,
 }
 
 impl Patience {
     pub(super) fn new(since: Instant) -> Patience {
-        Patience { since, factor: None }
+        Patience { since }
     }
 
     /// What the replica gets for a timer that is due, and has to run for `needed`. `None` if it has to run on.
     pub(super) fn input(&mut self, timer: Timer, needed: Duration, now: Instant) -> Option<Input> {
-        if now >= self.since + needed.mul_f64(self.factor.unwrap_or(1.0)) {
+        if now >= self.since + needed {
             *self = Patience::new(now);
             return Some(Input::Timeout(timer));
         }
         Mechanism::TimeoutStretched.reached();
-        self.factor
-            .get_or_insert_with(|| platform::rng().random_range(1.0..2.0));
         (timer == Timer::Heartbeat).then_some(Input::Regroup(Regroup::UncountedHeartbeat))
     }
 }
@@ -47,9 +42,9 @@ mod tests {
             for (at, needed, counts) in [
                 (300, 300, true),
                 (600, 800, false),
-                (1900, 800, true),
-                (2200, 800, false),
-                (2500, 1, true),
+                (1100, 800, true),
+                (1800, 800, false),
+                (1810, 1, true),
             ] {
                 let expected = counts.then_some(Input::Timeout(timer)).or(early.clone());
                 assert_eq!(

@@ -83,6 +83,12 @@ impl Timers {
         self.deadlines[usize::from(partition.0)] = Some((now + after, timer, pace));
     }
 
+    /// Lets an election timer run on `until` then. A long wait is cut into parts, because disks and links may get faster.
+    pub(super) fn postpone_election(&mut self, partition: Partition, until: Instant, now: Instant) {
+        let deadline = until.min(now + self.timing.election_min);
+        self.deadlines[usize::from(partition.0)] = Some((deadline, Timer::Election, Pace::Normal));
+    }
+
     /// Whether the partition's next heartbeat comes at the pace of an idle one.
     pub(super) fn has_idle_heartbeat(&self, partition: Partition) -> bool {
         matches!(
@@ -155,6 +161,17 @@ mod tests {
             assert_eq!(timers.pop_due(early), Some((Partition(4), Timer::Heartbeat)));
             timers.arm(Partition(4), Timer::Heartbeat, Pace::Normal, early);
             assert_eq!(timers.next(), Some(now + ms(150)));
+        }
+    }
+
+    #[test]
+    fn a_postponed_election_is_due_on_time_or_is_looked_at_again() {
+        let (timing, now) = (Timing::default(), Instant::now());
+        let mut timers = Timers::new(timing, (now, Duration::ZERO));
+        let timeout = timing.election_min;
+        for (wanted, due) in [(timeout / 2, timeout / 2), (timeout * 9, timeout)] {
+            timers.postpone_election(Partition(4), now + wanted, now);
+            assert_eq!(timers.next(), Some(now + due));
         }
     }
 

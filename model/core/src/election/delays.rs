@@ -49,9 +49,12 @@ impl Delays {
 
     /// The shortest election timeout of a replica. If it [awaits votes](Node::awaits_votes), it names its latest sync. The
     /// candidate syncs its vote and then the voter does, each perhaps after a sync that had begun before.
-    pub fn of_election(self, own_sync: Option<u64>) -> u64 {
+    ///
+    /// Each later `place` among the members waits three quarters longer. That is the time in which the request of the one before
+    /// arrives. Random timeouts of this length would split the vote in most rounds.
+    pub fn of_election(self, own_sync: Option<u64>, place: usize) -> u64 {
         let sync = own_sync.map(|own| own.min(DELAY_MAX).max(self.sync));
-        sync.unwrap_or_default() * 4 + self.round_trip * 2
+        (sync.unwrap_or_default() * 4 + self.round_trip * 2) * (4 + 3 * place as u64) / 4
     }
 }
 
@@ -90,11 +93,23 @@ mod tests {
             });
             let found = [
                 quorum.of_heartbeat(),
-                quorum.of_election(None),
-                quorum.of_election(Some(MS * 100)),
+                quorum.of_election(None, 0),
+                quorum.of_election(Some(MS * 100), 0),
             ];
             assert_eq!(found, expected.map(|ms| MS * ms), "{syncs:?}");
         }
+    }
+
+    #[test]
+    fn members_campaign_one_after_the_other() {
+        let quorum = Delays {
+            sync: 0,
+            round_trip: 200,
+        };
+        assert_eq!(
+            [0, 1, 2].map(|place| quorum.of_election(None, place)),
+            [400, 700, 1000]
+        );
     }
 
     #[test]
