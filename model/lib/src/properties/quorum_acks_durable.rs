@@ -1,5 +1,6 @@
 use super::queries::{
-    entries, holds_write, is_member, is_recovering, leaders, quorum_acks, synced_copies, write_text,
+    MemNode, entries, holds_write, is_member, is_recovering, leaders, nodes, quorum_acks, synced_copies,
+    write_text,
 };
 use super::{Property, State, System};
 use crate::world::ledger::Ack;
@@ -33,7 +34,14 @@ fn why(system: &System, state: &State) -> Option<String> {
                 "{write} was acknowledged at level {level} and is on {copies} of 3 synced disks{voters}"
             ));
         }
-        let mut later = leaders(state).filter(|(leader, _)| leader.epoch() >= ack.at.epoch);
+        // A retry may be acknowledged in a later epoch than that of its entry. The leader of an epoch in between never serves.
+        let is_between = |leader: &MemNode| {
+            state.ledger.idempotent_writes.retries > 0
+                && !leader.serving()
+                && nodes(state).any(|other| other.epoch() > leader.epoch())
+        };
+        let mut later =
+            leaders(state).filter(|(leader, _)| leader.epoch() >= ack.at.epoch && !is_between(leader));
         let (leader, _) = later.find(|(leader, _)| !holds_write(system, state, leader.log(), ack))?;
         Some(format!(
             "{} was acknowledged at level {level}, and {} leads epoch {} without it",
