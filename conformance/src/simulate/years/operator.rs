@@ -95,7 +95,10 @@ impl World<'_> {
                 FaultKind::Pause,
             ]),
         );
-        match self.host(node).is_running() {
+        let mut faults = self.plan.faults.iter().filter(|fault| fault.ends > self.now);
+        let is_paused =
+            faults.any(|fault| fault.kind == FaultKind::Pause && fault.machine == usize::from(node.0));
+        match self.host(node).is_running() && !is_paused {
             true => self.without(node, kind, |world| world.wait_up_to(SECOND)),
             false => Ok(()),
         }
