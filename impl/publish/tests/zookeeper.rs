@@ -35,8 +35,7 @@ fn zookeeper(dir: &Path, address: SocketAddr) -> Running {
     fs::write(&file, settings).unwrap();
     let mut java = Command::new("java");
     java.args(["-cp", JAR, "org.apache.zookeeper.server.ZooKeeperServerMain"])
-        .arg(file)
-        .stderr(fs::File::create(samples.path("said")).unwrap());
+        .arg(file);
     Running(java.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
 }
 
@@ -93,7 +92,8 @@ async fn leaders_are_published_fenced_and_written_again() {
     let mut publish = Command::new(PUBLISH);
     publish
         .args(["--zookeeper", &server, "--root", "/services/kv/", "--config"])
-        .arg(file);
+        .arg(file)
+        .stderr(fs::File::create(samples.path("said")).unwrap());
     // Two of them, and before ZooKeeper is there.
     let _publishers = [(); 2].map(|()| Running(publish.spawn().unwrap()));
     let first = zookeeper(&samples.path("first"), address);

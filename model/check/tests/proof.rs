@@ -169,6 +169,6 @@ fn a_wrong_step_of_an_added_node_is_reported_too() {
         actions.retain(|action| action.node() == newcomer);
         state = system.drain_step_among(&state, &actions).unwrap().1.state;
     }
-    let violated = katakv_model::properties::violated(&system, &state);
-    assert!(katakv_model::properties::names(violated).contains(&refinement::NAME));
+    let violated = katakv_model_lib::properties::violated(&system, &state);
+    assert!(katakv_model_lib::properties::names(violated).contains(&refinement::NAME));
 }

@@ -114,7 +114,7 @@ mod tests {
                     [router]\nlisten = ['127.0.0.1:4']\ntimeout_ms = 5\nprefer = '1'\n";
         let file: ConfigFile = text.parse().unwrap();
         let config = |args: Args| {
-            let config = args.router_config(Some(&file)).unwrap();
+            let (_, config) = args.router_config(Some(&file)).unwrap();
             let listen = config.listen[0].to_string();
             (listen, config.options.timeout.as_millis(), config.options.prefer)
         };
