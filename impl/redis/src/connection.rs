@@ -42,7 +42,7 @@ const PART_OVERHEAD_BYTES: usize = 128;
 const DISCARDED_BYTES_MAX: u64 = 64 << 20;
 
 /// How long the machine of a client that has left gets to reset the connection: in a pipeline that is merely long, and
-/// after commands that have taken so long that the client may well have given up.
+/// if it may well have given up: commands have taken long, or it has closed its end.
 const RESET_WITHIN: Duration = Duration::from_millis(10);
 const RESET_AFTER_STALL_WITHIN: Duration = Duration::from_millis(200);
 
@@ -232,7 +232,11 @@ impl Connection {
     async fn probe(&self, outbox: &mut Outbox, output: &mut Vec<u8>, requests: &mut Reader) {
         let mut last = Vec::from_iter(output.pop());
         self.flush(outbox, output, requests).await;
-        sleep(if self.has_stalled {
+        let has_closed = matches!(
+            unconstrained(requests.fill_buf()).now_or_never(),
+            Some(Ok([]) | Err(_))
+        );
+        sleep(if self.has_stalled || has_closed {
             RESET_AFTER_STALL_WITHIN
         } else {
             RESET_WITHIN

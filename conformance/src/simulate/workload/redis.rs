@@ -69,11 +69,21 @@ pub async fn run_redis_client(
         if let Some(mut connection) = connection {
             let is_answered = client.send_pipeline(&mut connection, history).await.is_some();
             client.set = client.set.filter(|_| is_answered);
-            pool[place] = is_answered.then_some(connection);
+            match is_answered {
+                true => pool[place] = Some(connection),
+                false => drop(tokio::spawn(close(connection.into_inner()))),
+            }
             if !is_answered && !client.abandoned.is_empty() {
                 sleep(RedisOperation::NOTICED_WITHIN).await;
             }
         }
+    }
+}
+
+/// A closed socket answers data with a reset (RFC 1122, 4.2.2.13). The simulated one resets only if it is closed with unread data.
+async fn close(mut connection: TcpStream) {
+    if connection.shutdown().await.is_ok() {
+        drop(timeout(ANSWER_TIMEOUT, connection.peek(&mut [0])).await);
     }
 }
 

@@ -90,3 +90,17 @@ async fn only_a_client_that_is_still_there_waits_longer_for_its_turn() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_may_have_given_up_gets_longer_to_reset_the_connection() {
+    let (mut connection, _) = connect(None);
+    for (has_stalled, has_closed, ms) in [(false, false, 10), (false, true, 200), (true, false, 200)] {
+        let (client, requests) = io::duplex(1);
+        let _client = (!has_closed).then_some(client);
+        let (mut outbox, _writing) = outbox::open(Box::new(io::sink()));
+        let (began, mut reader) = (Instant::now(), Reader::new(Box::new(requests)));
+        connection.has_stalled = has_stalled;
+        connection.probe(&mut outbox, &mut Vec::new(), &mut reader).await;
+        assert_eq!(began.elapsed(), Duration::from_millis(ms));
+    }
+}
