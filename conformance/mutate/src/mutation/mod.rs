@@ -27,6 +27,9 @@ const ROUNDS: [(Reach, u64); 4] = [
     (Reach::All, u64::MAX),
 ];
 
+/// A budget decides no more than this, and each further mistake would only lengthen the build.
+const MISTAKES_A_SECOND: usize = 2;
+
 /// A mistake as `cargo mutants --list --json` prints it.
 #[derive(Debug, Deserialize)]
 struct Mistake {
@@ -137,10 +140,19 @@ pub fn run(
         let (source, bodies) = &sources[&mistake.file];
         mistake.can_be_inserted(source, bodies)
     });
+    let most = budget.map_or(usize::MAX, |budget| {
+        MISTAKES_A_SECOND.saturating_mul(budget.as_secs() as usize)
+    });
+    let undecided = Vec::from_iter(
+        thin_out(&mut mistakes, most)
+            .into_iter()
+            .map(|mistake| mistake.name),
+    );
     note(format_args!("building {} mistakes", mistakes.len()));
     let (workspace, programs) = build(package, tests, &mut mistakes)?;
     let mut result = Mutation {
-        not_tried: all - mistakes.len(),
+        not_tried: all - mistakes.len() - undecided.len(),
+        undecided,
         ..Mutation::default()
     };
     let deadline = budget.map(|budget| Instant::now() + budget);
@@ -176,6 +188,12 @@ pub fn run(
     }
     result.seconds = started.elapsed().as_secs_f64();
     Ok(result)
+}
+
+/// Keeps `most` of `all` at most, evenly spread, and returns the others.
+fn thin_out<T>(all: &mut Vec<T>, most: usize) -> Vec<T> {
+    let mut places = (0..all.len().div_ceil(most.max(1))).cycle();
+    all.extract_if(.., |_| places.next() != Some(0)).collect()
 }
 
 /// The names of the `mistakes` that the tests of `tester` notice in one round.
@@ -338,6 +356,14 @@ impl fmt::Display for Mutation {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_budget_gets_mistakes_from_all_over_the_change() {
+        let mut mistakes = Vec::from_iter(0..7);
+        assert!(thin_out(&mut mistakes, 7).is_empty());
+        assert_eq!(thin_out(&mut mistakes, 3), [1, 2, 4, 5]);
+        assert_eq!(mistakes, [0, 3, 6]);
+    }
 
     #[test]
     fn it_does_not_hold_if_none_of_the_mistakes_can_be_tried() {
