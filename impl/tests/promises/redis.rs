@@ -322,3 +322,32 @@ async fn only_a_script_or_a_write_needs_all_that_it_has_read_to_be_of_one_moment
         );
     }
 }
+
+#[tokio::test]
+async fn each_key_is_counted_by_one_node_of_a_redis_cluster() {
+    let (mut nodes, addresses) = (
+        crate::settled().await,
+        [(); 3].map(|()| unused_address().to_string()),
+    );
+    let file = std::fs::read_to_string(nodes.file()).unwrap();
+    std::fs::write(nodes.file(), format!("redis_nodes = {addresses:?}\n{file}")).unwrap();
+    let mut clients = Vec::new();
+    for (node, address) in crate::FOUNDERS.into_iter().zip(addresses) {
+        nodes.restart_with(node, &format!("--redis {address}"));
+        nodes.wait_for_voter(node).await;
+        clients.push(RedisClient::connect(address.parse().unwrap()).await);
+    }
+    nodes.put("only", "one").await;
+    until("one node has the key", async || {
+        let mut counts = Vec::new();
+        for client in &mut clients {
+            counts.push((
+                client.ask("DBSIZE").await,
+                client.ask("INFO keyspace").await.contains("db0"),
+            ));
+        }
+        counts.sort();
+        counts == [("0".into(), false), ("0".into(), false), ("1".into(), true)]
+    })
+    .await;
+}

@@ -78,6 +78,10 @@ async fn an_import_ends_at_a_bad_line_with_all_lines_before_it() {
         let exported = nodes.cli().run("export", 0).await.stdout;
         assert_eq!(parsed(&exported), parsed(&line("a", "new").to_string()));
     }
+    // As in `katakv export | head`.
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    assert_eq!(nodes.cli().output_to(writer.into(), "export").await.stderr, "");
 }
 
 #[tokio::test]

@@ -54,6 +54,12 @@ struct Counted {
     took: Duration,
 }
 
+impl Counted {
+    fn is_recent(self) -> bool {
+        self.keys > FEW_KEYS && self.at.elapsed() < PAUSE_FACTOR * self.took
+    }
+}
+
 pub(super) fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         let wanted: Vec<String> = words[1..].iter().map(|section| capitals(section)).collect();
@@ -123,8 +129,7 @@ async fn keyspace(connection: &Connection) -> Option<String> {
     let figures = &connection.gateway.statistics;
     let recount = async {
         let counting = Arc::clone(&figures.counting).lock_owned().await;
-        let is_recent = |last: Counted| last.keys > FEW_KEYS && last.at.elapsed() < PAUSE_FACTOR * last.took;
-        if !figures.counted.lock().is_some_and(is_recent) {
+        if !figures.counted.lock().is_some_and(Counted::is_recent) {
             let mut fork = connection.fork();
             // A loss is for the client's own commands to find.
             fork.session = Default::default();
@@ -162,4 +167,23 @@ async fn count(connection: &mut Connection) -> Option<Counted> {
         at: Instant::now(),
         took: started.elapsed(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn many_keys_are_counted_for_a_fiftieth_of_the_time_at_most() {
+        for (keys, seconds, is_recent) in [(10_000, 0, false), (10_001, 99, true), (10_001, 100, false)] {
+            let last = Counted {
+                keys,
+                with_ttl: None,
+                at: Instant::now(),
+                took: Duration::from_secs(2),
+            };
+            tokio::time::advance(Duration::from_secs(seconds)).await;
+            assert_eq!(last.is_recent(), is_recent, "{keys} keys, after {seconds} s");
+        }
+    }
 }

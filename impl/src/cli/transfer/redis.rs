@@ -252,7 +252,7 @@ impl Source {
                 _ => *self.left_out.entry(kind).or_default() += 1,
             }
         }
-        let (mut parts, mut bytes) = (Vec::<Vec<Vec<u8>>>::new(), 0);
+        let mut sized = Vec::new();
         for (length, key) in self
             .ask::<usize>(&["STRLEN"], &strings)
             .await?
@@ -264,16 +264,9 @@ impl Source {
                 self.leave_out(&key.into(), &why);
                 continue;
             }
-            bytes += length;
-            match parts.last_mut() {
-                Some(part) if bytes <= READ_BYTES_MAX => part.push(key),
-                _ => {
-                    parts.push(vec![key]);
-                    bytes = length;
-                }
-            }
+            sized.push((key, length));
         }
-        Ok(parts)
+        Ok(in_parts(sized))
     }
 
     async fn read(&mut self, keys: Vec<Vec<u8>>) -> Result<Vec<Record>, RedisError> {
@@ -308,9 +301,31 @@ impl Source {
     }
 }
 
+/// Keys with the lengths of their values, in parts that may be read together.
+fn in_parts<K>(sized: impl IntoIterator<Item = (K, usize)>) -> Vec<Vec<K>> {
+    let (mut parts, mut bytes) = (Vec::<Vec<K>>::new(), 0);
+    for (key, length) in sized {
+        bytes += length;
+        match parts.last_mut() {
+            Some(part) if bytes <= READ_BYTES_MAX => part.push(key),
+            _ => {
+                parts.push(vec![key]);
+                bytes = length;
+            }
+        }
+    }
+    parts
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn values_are_read_together_up_to_a_bound() {
+        let lengths = [READ_BYTES_MAX - 1, 1, 1, 2, READ_BYTES_MAX];
+        assert_eq!(in_parts((0..).zip(lengths)), [&[0, 1][..], &[2, 3], &[4]]);
+    }
 
     #[test]
     fn the_advice_for_another_database_selects_it() {

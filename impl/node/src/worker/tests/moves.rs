@@ -151,6 +151,7 @@ async fn no_move_begins_to_a_node_that_is_sick_or_that_the_log_marks_as_leaving(
 #[tokio::test(start_paused = true)]
 async fn only_a_replica_that_the_layout_leaves_out_asks_the_members() {
     let mut single = SingleWorker::leading().await;
+    single.sent();
     for (at, third, questions) in [(2, 0, 0), (3, 3, 1)] {
         let (at, members, note) = (
             Index(at),

@@ -118,6 +118,8 @@ async fn only_the_write_that_is_lost_is_no_longer_waited_for() {
 async fn a_node_names_the_leader_and_lists_as_replicas_only_nodes_that_lead_nothing() {
     let mut connection = connect_to_node();
     assert_eq!(connection.ask("GET foo").await, "-MOVED 12182 ::1:11");
+    assert_eq!(connection.ask("MGET foo {foo}2").await, "-MOVED 12182 ::1:11");
+    assert!(connection.find(&["MGET", "foo", "bar"].map(Bytes::from)).is_ok());
     connection.ask("READONLY").await;
     assert!(connection.find(&["GET", "foo"].map(Bytes::from)).is_ok());
     assert_eq!(connection.ask("DEL foo").await, "-MOVED 12182 ::1:11");
