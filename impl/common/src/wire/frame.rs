@@ -204,7 +204,7 @@ async fn read_header(
     }
     let version = WireVersion(from.read_u8().await?);
     // Where the version is, TLS has the low byte of a length.
-    match is_tls(length) && version != FIRST {
+    match is_tls(length) && !(FIRST..=SPOKEN.newest).contains(&version) {
         true => Err(FrameError::Tls),
         false => Ok(Some((version, length - 1))),
     }
@@ -248,6 +248,19 @@ mod tests {
             .await
             .unwrap_err();
         assert!(matches!(error, FrameError::TooLarge { .. }), "{error}");
+    }
+
+    /// Some lengths begin like a record of TLS.
+    #[tokio::test]
+    async fn a_frame_of_any_length_is_read_in_every_version() {
+        for version in (FIRST.0..=SPOKEN.newest.0).map(WireVersion) {
+            for bytes in (0..0x400).chain(0x3_0300..0x3_0320) {
+                let (value, mut frame) = ("v".repeat(bytes), Vec::new());
+                encode_as(version, &mut frame, &value);
+                let read = read_any(&mut &frame[..], FRAME_BYTES_MAX).await.unwrap().unwrap();
+                assert_eq!(read.decode_as::<String>(version).unwrap(), value);
+            }
+        }
     }
 
     #[tokio::test]
