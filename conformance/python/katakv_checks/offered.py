@@ -176,7 +176,7 @@ def main(action: str, programs: Path, pages: Path | None) -> int:
         print(f"GONE: {line}")
     for line in sorted(new):
         is_variant = ": variant " in line and f"{line.partition(': ')[0].rpartition('::')[0]}: enum" in promised
-        print(f"NEW: {line}" + (" (programs that match on this type no longer compile)" if is_variant else ""))
+        print(f"NEW: {line}" + (" (unless the type is non_exhaustive, programs that match on it break)" if is_variant else ""))
     if gone:
         print("Users rely on what is gone. Bring it back, and add the new form beside it.")
     if new:
