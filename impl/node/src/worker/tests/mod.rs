@@ -109,6 +109,11 @@ impl SingleWorker {
     /// The leader and these followers have the whole log.
     async fn acknowledge(&mut self, partition: Partition, followers: &[NodeId]) {
         self.sync(partition).await;
+        self.hear_from(partition, followers);
+    }
+
+    /// These followers have the whole log.
+    fn hear_from(&mut self, partition: Partition, followers: &[NodeId]) {
         for from in followers.iter().copied() {
             let node = self.worker.driver.node(partition);
             let (epoch, matched) = (node.epoch(), node.log().last().index);

@@ -102,3 +102,30 @@ async fn the_followers_get_the_span_of_a_write_with_its_entry() {
     let spans: Vec<_> = single.sent().into_iter().map(|frame| frame.spans).collect();
     assert_eq!(spans, [vec![parent], vec![]], "the second one reports the commit");
 }
+
+/// The followers commit each write before the leader has it on its own disk, and so before it applies it.
+#[tokio::test(start_paused = true)]
+async fn an_acknowledged_key_with_a_ttl_counts_before_it_is_applied() {
+    let mut single = SingleWorker::leading_with(|config| config.ttl_keys_max = 2).await;
+    for (key, is_taken) in [("a", true), ("b", true), ("a", true), ("c", false)] {
+        let (key, value) = (key.into(), "v".into());
+        let (event, mut answer) = request(
+            P,
+            write(Op::PutWithTtl {
+                key,
+                value,
+                ttl_ms: 600_000,
+                since_ms: 0,
+            }),
+        );
+        single.iterate([event]);
+        single.hear_from(P, &FOLLOWERS);
+        match reply(&mut answer).unwrap() {
+            Reply::Written { .. } => assert!(is_taken),
+            refusal => assert!(
+                !is_taken && refusal == Refusal::TooManyTtlKeys.into(),
+                "{refusal}"
+            ),
+        }
+    }
+}
