@@ -38,7 +38,7 @@ pub use system::action::Action;
 pub use system::step::Transition;
 pub use system::step_cache::ReplicaStep;
 pub use trace::{ReplayError, Trace};
-pub use world::client::{CLIENT, Client, Script};
+pub use world::client::{CLIENT, Client, SECOND_CLIENT, Script};
 pub use world::disk::Disk;
 pub use world::history::History;
 pub use world::ledger::{Ack, Expects, IdempotentWrites, Ledger};

@@ -2,6 +2,7 @@
 
 mod expressions;
 mod liveness;
+mod two_clients;
 
 use katakv_core::Sound;
 use katakv_model::actors::Actors;
@@ -9,7 +10,7 @@ use katakv_model::search::check::{self, ScopeReport};
 use katakv_model::search::question::{Answer, Question};
 use katakv_model::search::shortest;
 use katakv_model::search::verdicts::PropertyVerdict;
-use katakv_model::{Action, CLIENT, Scope, State, System, Trace, diagram, mutants, scopes};
+use katakv_model::{Scope, State, System, Trace, diagram, mutants, scopes};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
@@ -322,32 +323,4 @@ fn the_types_in_itf_are_those_of_its_values() {
     for name in itf["vars"].as_array().unwrap().iter().filter_map(Value::as_str) {
         assert_eq!(itf["#meta"]["varTypes"][name], type_of(&itf["states"][2][name]));
     }
-}
-
-/// The first client writes, the second one gets its token, and only that one reads.
-#[test]
-fn a_token_carries_its_promises_to_another_client() {
-    let small = scope("two-clients with client={writes=[Leader],reads=1},epochs=1");
-    let (plain, actors) = (
-        checked(small),
-        check::exhaust(Actors::new(System::new(small, &Sound)), 1, |_| {}),
-    );
-    assert!(plain.passes() && plain.unique == actors.unique);
-    let mut counts = [0, 1, 2]
-        .map(|handovers| checked(Scope { handovers, ..small }).unique)
-        .to_vec();
-    counts.dedup();
-    assert_eq!(counts.len(), 3, "each handover adds states");
-    let system = System::new(small, mutants::find("no-token-check").unwrap().rules);
-    let second = |state: &State| state.client.clone().filter(|client| client.handovers == 1);
-    let (mut steps, _) = shortest::search(&system, 10_000, |state| state.client.as_ref().unwrap().stale)
-        .found
-        .unwrap();
-    steps.insert(3, Action::ClientRequest { node: CLIENT });
-    let trace = Trace::new(small.name, Some("no-token-check"), steps);
-    let states = trace.replay(&system).unwrap();
-    assert!(second(&states[4]).unwrap().seen.index.0 == 2 && second(states.last().unwrap()).unwrap().stale);
-    assert!(
-        diagram::page(&diagram::TraceSteps::of(&trace).unwrap()).contains("other client's token is e1:2")
-    );
 }

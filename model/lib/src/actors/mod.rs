@@ -1,6 +1,6 @@
 //! The system as Stateright actors.
 //!
-//! Three replicas, the client and its router are the actors of one [`ActorModel`], with Stateright's network
+//! Three replicas, the clients and a router are the actors of one [`ActorModel`], with Stateright's network
 //! and timers. [`Actors`] is a thin [`Model`] around it:
 //!
 //! - Stateright delivers messages and fires timers.
@@ -27,7 +27,7 @@ use crate::properties::witnesses;
 use crate::system::System;
 use crate::system::action::Action;
 use crate::system::step::{Step, Transition};
-use crate::world::client::CLIENT;
+use crate::world::client::{CLIENT, SECOND_CLIENT};
 use crate::world::ledger::Ledger;
 use crate::world::network::NetworkKind;
 use crate::world::nodes::MEMBERS;
@@ -74,6 +74,7 @@ impl Actors {
             None => MEMBERS.len() + usize::from(client.is_some()) + usize::from(router.is_some()),
             Some(last) => usize::from(last.0) + 1,
         };
+        let count = count + usize::from(system.scope.handovers > 0);
         let inner = ActorModel::new((), ledger)
             .actors((0..count).map(|_| Process(Arc::clone(&system))))
             .init_network(network::to_stateright(&system, &network));
@@ -96,6 +97,9 @@ impl Actors {
                 msg: msg.clone(),
             },
             (Action::Timeout { node, timer }, _) => ActorModelAction::Timeout(id(*node), *timer),
+            (Action::ClientRequest { node: SECOND_CLIENT }, _) => {
+                choose(self.second_client(), Incident::Request(SECOND_CLIENT))
+            }
             (Action::ClientRequest { node }, _) => choose(CLIENT, Incident::Request(*node)),
             (Action::NotifyRouter { result }, _) => choose(ROUTER, Incident::Elected(*result)),
             (Action::ResetRouter, _) => choose(ROUTER, Incident::Reset),
@@ -143,11 +147,20 @@ impl Actors {
         }
     }
 
+    /// Which actor it is.
+    fn second_client(&self) -> NodeId {
+        node(self.system.address(SECOND_CLIENT))
+    }
+
     fn view(&self, actors: &ProcessStates) -> State {
         let process = |node: NodeId| actors.actor_states.get(usize::from(node.0)).map(|state| &**state);
         let replica = |node| match process(node) {
             Some(ProcessState::Replica(step)) => Arc::clone(&step.replica),
             _ => unreachable!("{node} is a replica"),
+        };
+        let client = |node| match process(node) {
+            Some(ProcessState::Client(client)) => Some(Box::new(client.clone())),
+            _ => None,
         };
         let mut newcomers = self.system.scope.newcomers().map(replica);
         State {
@@ -156,12 +169,8 @@ impl Actors {
             further: newcomers.collect(),
             network: network::from_stateright(&self.system, &actors.network),
             ledger: Arc::clone(&actors.history),
-            client: match process(CLIENT) {
-                Some(ProcessState::Client(client)) if self.system.scope.client.is_some() => {
-                    Some(Box::new(client.clone()))
-                }
-                _ => None,
-            },
+            client: self.system.scope.client.and(client(CLIENT)),
+            second_client: client(self.second_client()),
             router: match process(ROUTER) {
                 Some(ProcessState::Router(router)) => Some(router.clone()),
                 _ => None,

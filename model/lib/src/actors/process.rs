@@ -3,7 +3,7 @@
 
 use crate::system::System;
 use crate::system::step_cache::ReplicaStep;
-use crate::world::client::{CLIENT, Client};
+use crate::world::client::{CLIENT, Client, SECOND_CLIENT};
 use crate::world::network::Msg;
 use crate::world::nodes::MEMBERS;
 use crate::world::replica::Event;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// The router's id. The founders and the client come before it. A scope with moves has the newcomer there instead.
 pub(super) const ROUTER: NodeId = NodeId(CLIENT.0 + 1);
 
-/// An actor: a replica, the client or the router, by its id.
+/// An actor: a replica, a client or the router, by its id.
 #[derive(Clone)]
 pub struct Process(pub(super) Arc<System>);
 
@@ -57,6 +57,7 @@ impl Actor for Process {
     fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> ProcessState {
         match node(id) {
             CLIENT => ProcessState::Client(Client::default()),
+            _ if self.0.at_address(id) == SECOND_CLIENT => ProcessState::Client(Client::default()),
             ROUTER if self.0.scope.moves == 0 => ProcessState::Router(Router::default()),
             member => {
                 let replica = self.0.first_start(member);
@@ -108,21 +109,15 @@ impl Actor for Process {
     fn on_random(&self, _: Id, state: &mut Cow<'_, ProcessState>, incident: &Incident, out: &mut Out<Self>) {
         match (incident, &**state) {
             (Incident::Replica(event), _) => self.happen(state, event, out),
-            (Incident::Request(CLIENT), ProcessState::Client(client)) => {
+            (Incident::Request(node), ProcessState::Client(client)) => {
                 let mut client = client.clone();
-                client.hand_over(self.0.rules);
+                for (to, msg) in self.0.client_sends(&mut client, *node) {
+                    out.send(
+                        self.0.scope.router.map_or(self.0.address(to), |_| id(ROUTER)),
+                        msg,
+                    );
+                }
                 *state = Cow::Owned(ProcessState::Client(client));
-            }
-            (Incident::Request(replica), ProcessState::Client(client)) => {
-                let mut client = client.clone();
-                let request = Msg::Request(self.0.next_request(&mut client));
-                *state = Cow::Owned(ProcessState::Client(client));
-                let to = if self.0.scope.router.is_some() {
-                    ROUTER
-                } else {
-                    *replica
-                };
-                out.send(id(to), request);
             }
             (Incident::Forward(replica, request), _) => out.send(id(*replica), Msg::Request(request.clone())),
             (Incident::Elected(result), ProcessState::Router(router)) => {
@@ -160,10 +155,11 @@ impl Process {
 
 impl System {
     /// Where an actor is on Stateright's network. Replicas reach the client through the router, if there is
-    /// one.
+    /// one. The second client is the last actor.
     pub(super) fn address(&self, node: NodeId) -> Id {
         match node {
             CLIENT if self.scope.router.is_some() => id(ROUTER),
+            SECOND_CLIENT => id(NodeId(self.scope.newcomers().last().unwrap_or(CLIENT).0 + 1)),
             node => id(node),
         }
     }
@@ -172,6 +168,7 @@ impl System {
     pub(super) fn at_address(&self, address: Id) -> NodeId {
         match node(address) {
             ROUTER if self.scope.router.is_some() => CLIENT,
+            _ if address == self.address(SECOND_CLIENT) => SECOND_CLIENT,
             node => node,
         }
     }

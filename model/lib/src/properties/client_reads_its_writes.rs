@@ -10,6 +10,6 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &System, state: &State) -> Option<String> {
-    let is_violated = state.client.as_ref()?.stale;
+    let is_violated = state.clients().any(|client| client.stale);
     is_violated.then(|| "the client got a reply without its own acknowledged write".into())
 }

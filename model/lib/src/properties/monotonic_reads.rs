@@ -9,6 +9,6 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &System, state: &State) -> Option<String> {
-    let is_violated = state.client.as_ref()?.non_monotonic;
+    let is_violated = state.clients().any(|client| client.non_monotonic);
     is_violated.then(|| "the client got a reply that is older than an earlier one".into())
 }

@@ -1,6 +1,6 @@
 //! What can happen next, and how a trace says it.
 
-use crate::world::client::CLIENT;
+use crate::world::client::{CLIENT, SECOND_CLIENT};
 use crate::world::ledger::Expects;
 use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::network::Msg;
@@ -42,7 +42,8 @@ pub enum Action {
         level: AckLevel,
         expects: Option<EntryId>,
     },
-    /// The client actor sends its next request to a replica. At [`CLIENT`], it hands its token to the other client.
+    /// The client actor sends its next request to a replica. At [`CLIENT`], it sends its token to the second client.
+    /// At [`SECOND_CLIENT`], that one sends a read, which the first replica to get it answers.
     ClientRequest { node: NodeId },
     /// A leader is asked to transfer leadership.
     Transfer { node: NodeId, to: NodeId },
@@ -78,10 +79,11 @@ pub enum Action {
 }
 
 impl Action {
-    /// The replica that the action happens at, or [`CLIENT`]: the router is on the client's side of the
-    /// network.
+    /// The replica that the action happens at, or [`CLIENT`]: the router and the second client are on the client's
+    /// side of the network.
     pub fn node(&self) -> NodeId {
         match self {
+            _ if self.is_at_second_client() => CLIENT,
             Action::Deliver { to, .. } => *to,
             Action::Timeout { node, .. }
             | Action::Sync { node }
@@ -102,6 +104,16 @@ impl Action {
             | Action::Lose { node, .. } => *node,
             Action::NotifyRouter { .. } | Action::ResetRouter => CLIENT,
         }
+    }
+
+    pub(crate) fn is_at_second_client(&self) -> bool {
+        matches!(
+            self,
+            Action::Deliver {
+                to: SECOND_CLIENT,
+                ..
+            } | Action::ClientRequest { node: SECOND_CLIENT }
+        )
     }
 
     /// The same action after the replicas have got new names.
@@ -151,6 +163,16 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let node = self.node();
         match self {
+            Action::Deliver {
+                from: SECOND_CLIENT,
+                msg,
+                ..
+            } => write!(f, "the second client asks {node}: {msg}"),
+            Action::Deliver {
+                to: SECOND_CLIENT,
+                msg,
+                ..
+            } => write!(f, "the second client gets {msg}"),
             Action::Deliver { from, msg, .. } => write!(f, "{from} → {node}: {msg}"),
             Action::Timeout { timer, .. } => match timer {
                 Timer::Election => write!(f, "{node} hears no leader"),
@@ -198,8 +220,9 @@ impl fmt::Display for Action {
             }
             Action::Register { .. } => write!(f, "a client registers at {node}"),
             Action::ClientRequest { node: CLIENT } => {
-                write!(f, "the client hands its token to the other client")
+                write!(f, "the client sends its token to the second client")
             }
+            Action::ClientRequest { node: SECOND_CLIENT } => write!(f, "the second client sends a read"),
             Action::ClientRequest { .. } => write!(f, "the client asks {node}"),
             Action::NotifyRouter { result } => {
                 let Elected { leader, epoch } = result;

@@ -14,12 +14,13 @@ pub(crate) mod property_cache;
 pub mod step;
 pub(crate) mod step_cache;
 
-use crate::world::client::{Client, FIRST_READ};
-use crate::world::network::NetworkKind;
+use crate::world::client::{CLIENT, Client, FIRST_READ, SECOND_CLIENT, SECOND_CLIENTS_READS};
+use crate::world::network::{Msg, NetworkKind};
+use crate::world::nodes::MEMBERS;
 use crate::world::replica::DynRules;
 use crate::world::scope::Scope;
 use crate::world::state::State;
-use katakv_core::{Bytes, Op, Reply, Request, RequestId};
+use katakv_core::{Bytes, NodeId, Op, Reply, RequestId};
 use observed::{Observed, Watcher};
 use property_cache::PropertyCache;
 use step_cache::StepCache;
@@ -123,9 +124,21 @@ impl System {
         *op == self.op(write, op.since_ms().unwrap_or(0))
     }
 
-    pub(crate) fn next_request(&self, client: &mut Client) -> Request {
+    /// What a client sends, and to whom, at a [`ClientRequest`](action::Action::ClientRequest) with this node.
+    pub(crate) fn client_sends(&self, client: &mut Client, node: NodeId) -> Vec<(NodeId, Msg)> {
         let script = self.scope.client.as_ref().expect("a client has a script");
-        client.next_request(script, &self.key, |write| self.op(write, 0))
+        match node {
+            CLIENT => vec![(SECOND_CLIENT, client.hand_over())],
+            SECOND_CLIENT => {
+                let read = Msg::Request(client.next_read(&self.key, SECOND_CLIENTS_READS));
+                let replicas = MEMBERS.into_iter().chain(self.scope.newcomers());
+                replicas.map(|replica| (replica, read.clone())).collect()
+            }
+            replica => {
+                let request = client.next_request(script, &self.key, |write| self.op(write, 0));
+                vec![(replica, Msg::Request(request))]
+            }
+        }
     }
 
     /// The client actor takes a reply.
@@ -144,13 +157,14 @@ impl System {
         self.scope.skip_no_op_deliveries && self.scope.network != NetworkKind::Ordered
     }
 
-    /// Whether the client actor has sent the request. It sends reads, and the writes if it has any.
+    /// The client actor that has sent the request, if one has. The first sends reads, and the writes if it has any.
     #[doc(hidden)]
-    pub fn is_client_request(&self, request: RequestId) -> bool {
-        let script = self.scope.client.as_ref();
-        script.is_some_and(|script| {
-            let reads = FIRST_READ..=FIRST_READ + u64::from(script.reads);
-            request.0 < script.writes.len() as u64 || reads.contains(&request.0)
-        })
+    pub fn sender_of(&self, request: RequestId) -> Option<NodeId> {
+        let script = self.scope.client.as_ref()?;
+        let is_read = |first: u64| (first..=first + u64::from(script.reads)).contains(&request.0);
+        match request.0 < script.writes.len() as u64 || is_read(FIRST_READ) {
+            true => Some(CLIENT),
+            false => is_read(SECOND_CLIENTS_READS).then_some(SECOND_CLIENT),
+        }
     }
 }

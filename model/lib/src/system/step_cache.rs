@@ -7,7 +7,6 @@
 //! This is a cache, not a reduction: it may forget any step at any time.
 
 use crate::system::System;
-use crate::world::client::CLIENT;
 use crate::world::digest::{Digest, digest};
 use crate::world::network::{Envelope, Msg};
 use crate::world::replica::{Event, Replica};
@@ -142,11 +141,11 @@ impl System {
     fn messages(&self, from: NodeId, effects: &[Effect]) -> Vec<Arc<Envelope>> {
         let message = |effect: &Effect| match effect {
             Effect::Send { to, message } => Some(Envelope::new(from, *to, Msg::Peer(message.clone()))),
-            Effect::Reply { request, reply } if self.is_client_request(*request) => {
-                let reply = Msg::Reply(*request, reply.clone());
-                Some(Envelope::new(from, CLIENT, reply))
+            Effect::Reply { request, reply } => {
+                let client = self.sender_of(*request)?;
+                Some(Envelope::new(from, client, Msg::Reply(*request, reply.clone())))
             }
-            Effect::Reply { .. } | Effect::Persist(_) | Effect::Arm(_) => None,
+            Effect::Persist(_) | Effect::Arm(_) => None,
         };
         effects.iter().filter_map(message).collect()
     }

@@ -1,9 +1,9 @@
 //! Entries, logs, records and messages as text.
 
 use crate::process::text::joined;
-use crate::world::client::CLIENT;
+use crate::world::client::{CLIENT, SECOND_CLIENT, TOKEN};
 use crate::world::network::{Envelope, Msg};
-use katakv_core::{Base, Entry, Index, Log, MemLog, Membership, Message, NodeId, Record};
+use katakv_core::{Base, Entry, Index, Log, MemLog, Membership, Message, NodeId, Record, Reply};
 use std::fmt;
 
 /// The epoch history of what is compacted, and then each entry, on a line of its own: `(e1..2)`, `e2:3 put
@@ -58,6 +58,7 @@ pub(crate) fn membership_text(membership: Membership) -> Option<String> {
 pub fn node_name(node: NodeId) -> String {
     match node {
         CLIENT => "client".into(),
+        SECOND_CLIENT => "client2".into(),
         _ => node.to_string(),
     }
 }
@@ -72,6 +73,7 @@ impl fmt::Display for Msg {
             }
             Msg::Peer(message) => write!(f, "{message}"),
             Msg::Request(request) => write!(f, "{}", request.body),
+            Msg::Reply(TOKEN, Reply::Written { at, .. } | Reply::Value { at, .. }) => write!(f, "Token {at}"),
             Msg::Reply(_, reply) => write!(f, "{reply}"),
         }
     }

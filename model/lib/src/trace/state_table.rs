@@ -162,8 +162,8 @@ impl StateTable {
             ));
         }
         clients.extend(state.client.as_deref().map(client));
-        let other = state.client.as_ref().and_then(|client| client.other.as_deref());
-        clients.extend(other.map(|other| client(other).replacen("client", "other client", 1)));
+        let other = state.second_client.as_deref();
+        clients.extend(other.map(|other| client(other).replacen("client", "second client", 1)));
         clients.extend(state.router.as_ref().map(|it| router(it, &ledger.published)));
         StateTable {
             rows: ROWS.map(|(_, cell)| cells(cell)).into(),

@@ -119,6 +119,7 @@ impl System {
                 ..Ledger::default()
             }),
             client: self.scope.client.map(|_| Box::default()),
+            second_client: (self.scope.handovers > 0).then(Box::default),
             router: self.scope.router.map(|_| Router::default()),
             digest: 0,
             property_digest: 0,

@@ -2,7 +2,7 @@
 
 use crate::system::System;
 use crate::system::action::Action;
-use crate::world::client::CLIENT;
+use crate::world::client::{CLIENT, SECOND_CLIENT};
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::ledger::Ledger;
 use crate::world::losses::Loss;
@@ -41,9 +41,15 @@ impl System {
                 actions.extend(no_ops.map(|input| Action::NoOp { node, input }));
             }
         }
-        if (state.client.as_ref()).is_some_and(|it| it.handovers < self.scope.handovers && it.can_hand_over())
+        if let (Some(first), Some(second), Some(script)) =
+            (&state.client, &state.second_client, &self.scope.client)
         {
-            actions.push(Action::ClientRequest { node: CLIENT });
+            if first.handovers < self.scope.handovers && first.can_hand_over() {
+                actions.push(Action::ClientRequest { node: CLIENT });
+            }
+            if second.can_send(script) && sent_reads(state) < script.reads {
+                actions.push(Action::ClientRequest { node: SECOND_CLIENT });
+            }
         }
         if self.scope.losses.0 > 0 {
             actions.retain(|action| self.assumes(state, action));
@@ -173,9 +179,14 @@ impl System {
         };
         let (node, is_write) = (replica.node().id(), client.writes_next(script));
         client.can_send(script)
+            && (is_write || sent_reads(state) < script.reads)
             && match &state.router {
                 Some(router) => router.may_send(is_write, node),
                 None => !is_write || replica.node().serving(),
             }
     }
+}
+
+fn sent_reads(state: &State) -> u8 {
+    state.clients().map(|client| client.sent_reads).sum()
 }

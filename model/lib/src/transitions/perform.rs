@@ -17,7 +17,7 @@ use crate::system::System;
 use crate::system::action::Action;
 use crate::system::step::{Step, Transition};
 use crate::system::step_cache::ReplicaStep;
-use crate::world::client::CLIENT;
+use crate::world::client::{CLIENT, SECOND_CLIENT};
 use crate::world::network::{Envelope, Msg, NetworkKind};
 use crate::world::nodes::IDS;
 use crate::world::replica::Event;
@@ -36,7 +36,7 @@ impl System {
             let place = before.network.find(*from, *to, msg)?;
             let input = || Event::Input(msg.input(*from).expect("only the client gets replies"));
             let digest = before.network.delivery_digest(place);
-            step = (*to != CLIENT).then(|| self.step_by_digest(replica(), digest, input));
+            step = (action.node() != CLIENT).then(|| self.step_by_digest(replica(), digest, input));
             // Many deliveries end here, so neither the state nor the message is copied yet.
             if step.as_ref().is_some_and(|step| step.has_no_effect)
                 && self.skips_no_op_deliveries()
@@ -74,11 +74,15 @@ impl System {
 
     /// The client and its router take their step together, as if they ran on one machine.
     fn perform_at_client(&self, next: &mut State, action: &Action) {
-        match (action, &mut next.client, &mut next.router) {
-            (Action::ClientRequest { node: CLIENT }, Some(client), _) => client.hand_over(self.rules),
+        let (name, client) = match action.is_at_second_client() {
+            true => (SECOND_CLIENT, &mut next.second_client),
+            false => (CLIENT, &mut next.client),
+        };
+        match (action, client, &mut next.router) {
             (Action::ClientRequest { node }, Some(client), _) => {
-                let request = Msg::Request(self.next_request(client));
-                next.network.send(Envelope::new(CLIENT, *node, request));
+                for (to, msg) in self.client_sends(client, *node) {
+                    next.network.send(Envelope::new(name, to, msg));
+                }
             }
             (Action::Deliver { from, msg, .. }, Some(client), router) => {
                 if let Msg::Reply(request, reply) = msg {
@@ -108,6 +112,16 @@ impl System {
     ) -> Transition {
         let effects = step.map_or_else(Arc::default, |step| Arc::clone(&step.effects));
         self.record(before, &mut next, action, &effects);
+        if let Action::Deliver {
+            from: SECOND_CLIENT,
+            to,
+            msg,
+        } = action
+        {
+            // The read has gone to this replica, and so to no other.
+            next.network
+                .drop_where(|envelope| envelope.msg == *msg && envelope.to != *to);
+        }
         if let Action::Crash { node, .. } | Action::Lose { node, .. } = action {
             if next.network.kind() == NetworkKind::Ordered {
                 // Its connections break. The next ones cannot deliver what was on them.

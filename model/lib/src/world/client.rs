@@ -4,17 +4,30 @@
 //! `specs/sessions.md`, implemented a second time: a write that is acknowledged in another epoch does not prove
 //! that an earlier one has survived. So the earlier position stays *in doubt* until a read under it is answered.
 //!
-//! With `handovers` there is a second client, with a session and requests of its own. The two share one address and one script.
+//! With `handovers` there is a second client, which only reads. It merges the tokens that the first one sends it into its own.
 
+use crate::world::network::Msg;
+use crate::world::nodes::IDS;
 use crate::world::replica::DynRules;
-use katakv_core::{AckLevel, Bytes, EntryId, NodeId, Op, REPLICAS, Reply, Request, RequestBody, RequestId};
+use katakv_core::{
+    AckLevel, Bytes, EntryId, NodeId, Op, Outcome, REPLICAS, Reply, Request, RequestBody, RequestId,
+};
 use serde::{Deserialize, Serialize};
 
 /// The client's name on the network. The replicas come before it.
 pub const CLIENT: NodeId = NodeId(REPLICAS as u8);
 
+/// The second client's name. It comes after all replicas.
+pub const SECOND_CLIENT: NodeId = NodeId(IDS as u8);
+
 /// Reads are numbered from here, writes from zero.
 pub(crate) const FIRST_READ: u64 = 1_000;
+
+/// Those of the second client.
+pub(crate) const SECOND_CLIENTS_READS: u64 = FIRST_READ + 100;
+
+/// A token travels as a reply that nobody has asked for.
+pub(crate) const TOKEN: RequestId = RequestId(u64::MAX);
 
 /// What the client does: its writes, if it has any, then reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +36,7 @@ pub struct Script {
     /// The levels of its writes. The first one writes the key that it reads, the others another key.
     #[serde(deserialize_with = "super::scope::leaked")]
     pub writes: &'static [AckLevel],
-    /// How many reads there are, those included that ask about a position in doubt.
+    /// How many reads there are, those included that ask about a position in doubt, and those of a second client.
     pub reads: u8,
 }
 
@@ -34,7 +47,7 @@ pub struct Client {
     pub seen: EntryId,
     /// The rest of the token: an entry of an earlier epoch that it has written. It may be lost.
     pub in_doubt: Option<EntryId>,
-    /// Its first write was acknowledged.
+    /// Its first write was acknowledged, or a token has told it of that write.
     pub wrote: bool,
     /// It was told that an entry it had seen is lost.
     pub saw_lost: bool,
@@ -47,12 +60,10 @@ pub struct Client {
     /// How many session reads got a value.
     pub answered: u8,
     sent_writes: u8,
-    sent_reads: u8,
+    pub(crate) sent_reads: u8,
     /// The request whose reply it waits for.
     awaited: Option<RequestId>,
-    /// The client from which it has last received a token. That one sends nothing now, but may wait for a reply.
-    pub(crate) other: Option<Box<Client>>,
-    /// How often a token was handed over.
+    /// How often it has sent its token.
     #[doc(hidden)]
     pub handovers: u8,
 }
@@ -72,47 +83,38 @@ impl Client {
         self.awaited.is_none() && !self.saw_lost && self.sent_reads < script.reads
     }
 
-    /// The positions in the tokens of both clients, the latest first.
-    fn positions(&self) -> Vec<EntryId> {
-        let both = [self].into_iter().chain(self.other.as_deref());
-        let mut positions =
-            Vec::from_iter(both.flat_map(|client| client.in_doubt.into_iter().chain([client.seen])));
-        positions.retain(|at| *at != EntryId::ZERO);
-        positions.sort_by(|one, other| other.cmp(one));
-        positions.dedup_by_key(|at| at.epoch);
-        positions
-    }
-
-    /// Whether the other client is between two requests, and the merged token would have one position or two.
+    /// Whether its token has one position. It first finds out what became of one in doubt.
     pub(crate) fn can_hand_over(&self) -> bool {
-        self.other.as_ref().is_none_or(|other| other.awaited.is_none())
-            && matches!(self.positions().len(), 1 | 2)
+        self.seen != EntryId::ZERO && self.in_doubt.is_none()
     }
 
-    /// The other client merges this one's token into its own, and takes its place. It must now see what this one has seen.
-    pub(crate) fn hand_over(&mut self, rules: &DynRules) {
-        let mut positions = self.positions().into_iter();
-        let (seen, receiver) = (
-            positions.next().unwrap_or_default(),
-            *self.other.take().unwrap_or_default(),
-        );
-        *self = Client {
-            seen,
-            in_doubt: positions.find(|lower| rules.leaves_in_doubt(*lower, seen)),
-            wrote: self.wrote | receiver.wrote,
-            has_read: self.has_read | receiver.has_read,
-            saw_lost: receiver.saw_lost,
-            awaited: None,
-            other: Some(Box::new(Client {
-                sent_writes: 0,
-                sent_reads: 0,
-                answered: 0,
-                handovers: 0,
-                ..self.clone()
-            })),
-            handovers: self.handovers + 1,
-            ..*self
+    /// Its token, for the second client. It says whether the key is written, so the receiver knows what it must read.
+    pub(crate) fn hand_over(&mut self) -> Msg {
+        self.handovers += 1;
+        let at = self.seen;
+        let reply = match self.wrote || self.has_read {
+            true => Reply::Written {
+                at,
+                copies: 1,
+                outcome: Outcome::Done,
+            },
+            false => Reply::Value {
+                value: None,
+                version: None,
+                at,
+                expires_ms: None,
+            },
         };
+        Msg::Reply(TOKEN, reply)
+    }
+
+    /// Adds a position to its token that may not be committed.
+    fn merge(&mut self, rules: &DynRules, at: EntryId) {
+        let (lower, higher) = (self.seen.min(at), self.seen.max(at));
+        if lower != EntryId::ZERO && rules.leaves_in_doubt(lower, higher) {
+            self.in_doubt = Some(lower);
+        }
+        self.seen = higher;
     }
 
     /// Whether its write is acknowledged and it has not read yet.
@@ -122,24 +124,26 @@ impl Client {
 
     /// Its next request: the write that `op` names by its number, or a read of `key`.
     pub(crate) fn next_request(&mut self, script: &Script, key: &Bytes, op: impl Fn(u8) -> Op) -> Request {
-        let request = if self.writes_next(script) {
-            let write = self.sent_writes;
-            self.sent_writes += 1;
-            let (op, level) = (op(write), script.writes[usize::from(write)]);
-            Request {
-                id: RequestId(write.into()),
-                body: RequestBody::Write { op, level },
-            }
-        } else {
-            self.sent_reads += 1;
-            let (key, seen) = (key.clone(), self.in_doubt.unwrap_or(self.seen));
-            Request {
-                id: RequestId(FIRST_READ + u64::from(self.sent_reads)),
-                body: RequestBody::Read { key, seen },
-            }
-        };
-        self.awaited = Some(request.id);
-        request
+        if !self.writes_next(script) {
+            return self.next_read(key, FIRST_READ);
+        }
+        let write = self.sent_writes;
+        self.sent_writes += 1;
+        let (op, level) = (op(write), script.writes[usize::from(write)]);
+        Request {
+            id: *self.awaited.insert(RequestId(write.into())),
+            body: RequestBody::Write { op, level },
+        }
+    }
+
+    /// Its next read of `key`. They are numbered from `first`.
+    pub(crate) fn next_read(&mut self, key: &Bytes, first: u64) -> Request {
+        self.sent_reads += 1;
+        let (key, seen) = (key.clone(), self.in_doubt.unwrap_or(self.seen));
+        Request {
+            id: *self.awaited.insert(RequestId(first + u64::from(self.sent_reads))),
+            body: RequestBody::Read { key, seen },
+        }
     }
 
     /// Takes a reply. The key is written only once, by `write`. If the client's own write is
@@ -155,10 +159,11 @@ impl Client {
         write: &Op,
         has_router: bool,
     ) {
-        if let Some(other) = &mut self.other {
-            other.receive(rules, (to, reply), write, has_router);
-            self.stale |= other.stale;
-            self.non_monotonic |= other.non_monotonic;
+        if let (TOKEN, Reply::Written { at, .. } | Reply::Value { at, .. }) = (to, reply) {
+            self.wrote |= matches!(reply, Reply::Written { .. });
+            // A read that is under way knows nothing of the token.
+            self.awaited = None;
+            return self.merge(rules, *at);
         }
         if self.awaited.take_if(|awaited| *awaited == to).is_none() {
             return;
@@ -166,11 +171,7 @@ impl Client {
         match reply {
             Reply::Written { at, .. } => {
                 self.wrote |= to.0 == 0;
-                let (lower, higher) = (self.seen.min(*at), self.seen.max(*at));
-                if lower != EntryId::ZERO && rules.leaves_in_doubt(lower, higher) {
-                    self.in_doubt = Some(lower);
-                }
-                self.seen = higher;
+                self.merge(rules, *at);
             }
             // The position in doubt is committed. This was only the question about it.
             Reply::Value { .. } if self.in_doubt.is_some() => self.in_doubt = None,
@@ -202,39 +203,6 @@ impl Client {
 mod tests {
     use super::*;
     use katakv_core::Sound;
-
-    #[test]
-    fn a_received_token_is_merged_and_the_giver_still_gets_its_reply() {
-        let at = |epoch| EntryId::new(katakv_core::Epoch(epoch), katakv_core::Index(2));
-        let mut client = Client {
-            seen: at(1),
-            wrote: true,
-            has_read: true,
-            awaited: Some(RequestId(7)),
-            ..Client::default()
-        };
-        client.hand_over(&Sound);
-        assert!(client.wrote && client.has_read && client.in_doubt.is_none() && !client.can_hand_over());
-        let reply = Reply::Value {
-            value: None,
-            version: None,
-            at: at(2),
-            expires_ms: None,
-        };
-        client.receive(
-            &Sound,
-            (RequestId(7), &reply),
-            &Op::Delete { key: "k".into() },
-            false,
-        );
-        assert!(client.stale && client.non_monotonic && client.can_hand_over());
-        client.hand_over(&Sound);
-        assert_eq!(
-            (client.seen, client.in_doubt, client.handovers),
-            (at(2), Some(at(1)), 2)
-        );
-        assert!(client.wrote && client.has_read);
-    }
 
     /// A duplicating network delivers a reply again and again.
     #[test]

@@ -111,7 +111,7 @@ pub struct Scope {
     pub registrations: u8,
     /// The client actor's script, if there is one.
     pub client: Option<Script>,
-    /// How often a client hands its token to a second one, or back. The receiver sends the script's next requests.
+    /// How often the client sends its token to a second one, which only reads. With 0 there is none.
     #[serde(default)]
     pub handovers: u8,
     /// If there is a router: how often it forgets everything.

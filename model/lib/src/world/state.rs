@@ -37,6 +37,8 @@ pub struct State {
     pub ledger: Arc<Ledger>,
     /// The client actor, in scopes that have one. In a box, because a search moves each state several times.
     pub client: Option<Box<Client>>,
+    /// The one to which it hands its token, in scopes with `handovers`.
+    pub(crate) second_client: Option<Box<Client>>,
     /// The router, in scopes that have one.
     pub router: Option<Router>,
     pub(crate) digest: u64,
@@ -66,6 +68,14 @@ impl State {
     /// Every replica, in the order of their ids.
     pub fn all(&self) -> impl Iterator<Item = &Arc<Replica>> + Clone {
         self.replicas.iter().chain(&self.newcomer).chain(&self.further)
+    }
+
+    /// The client actors: none, one or two.
+    pub fn clients(&self) -> impl Iterator<Item = &Client> {
+        self.client
+            .as_deref()
+            .into_iter()
+            .chain(self.second_client.as_deref())
     }
 
     pub(crate) fn replace(&mut self, replica: Arc<Replica>) {
@@ -160,7 +170,9 @@ impl State {
             mix(replicas) ^ newcomers,
             self.ledger_digest,
             self.ledger.digest_renamed(name),
-            self.client.as_ref().map_or(0, digest),
+            self.client
+                .as_ref()
+                .map_or(0, |client| digest(&(client, &self.second_client))),
         ]);
         let router = self.router.as_ref();
         let whole = mix([

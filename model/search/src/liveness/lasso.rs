@@ -25,7 +25,7 @@ impl Cycle {
     /// The longest cycle of timeouts, deliveries and syncs at the end of `actions`. `states` begin with the initial one.
     pub fn of(states: &[State], actions: &[Action]) -> Option<Cycle> {
         let end = states.last()?;
-        let is_as_at_the_end = |state: &State| state.all().eq(end.all()) && state.client == end.client;
+        let is_as_at_the_end = |state: &State| state.all().eq(end.all()) && state.clients().eq(end.clients());
         let before = (0..actions.len()).find(|before| {
             let (start, steps) = (&states[*before], &actions[*before..]);
             let can_repeat = |action: &Action| match action {

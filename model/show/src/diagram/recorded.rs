@@ -72,7 +72,7 @@ pub(super) fn short(text: &str) -> String {
 }
 
 impl TraceSteps {
-    /// Prepares `recorded`, which are steps of the replicas on up to four `members`. `wrong` is what is wrong after the last one.
+    /// Prepares `recorded`, which are steps of the replicas on `members`. `wrong` is what is wrong after the last one.
     pub fn of_recording(
         title: String,
         members: &[NodeId],

@@ -6,7 +6,7 @@ use katakv_model_lib::process::text::joined;
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::trace::records::node_name;
 use katakv_model_lib::world::nodes::NODES;
-use katakv_model_lib::{Action, CLIENT, Envelope, Msg, NetworkKind, System};
+use katakv_model_lib::{Action, CLIENT, Envelope, Msg, NetworkKind, SECOND_CLIENT, System};
 
 /// A message that a step has sent, or a batch of client requests.
 pub(super) struct SentMessage {
@@ -157,8 +157,12 @@ impl SentMessages {
     /// Takes the step with this number: what it delivers and what it sends.
     pub(super) fn take(&mut self, number: usize, system: &System, step: &Step<'_>) {
         let node = step.action.node();
-        if let Action::Deliver { from, to, msg } = step.action {
-            self.deliver(number, *from, *to, msg);
+        if let Action::Deliver { from, msg, .. } = step.action {
+            match *from {
+                // Only now is it known to which replica the read has gone.
+                SECOND_CLIENT => self.send(number, SECOND_CLIENT, node, vec![msg.clone()], true),
+                from => self.deliver(number, from, node, msg),
+            }
         } else if let Some(Input::Requests(requests)) = step.transition.input.as_deref() {
             let requests = requests.iter().cloned().map(Msg::Request).collect();
             self.send(number, CLIENT, node, requests, true);
@@ -169,43 +173,46 @@ impl SentMessages {
                     self.send(number, node, *to, vec![Msg::Peer(message.clone())], false);
                 }
                 Effect::Reply { request, reply } => {
-                    let is_at_once = !system.is_client_request(*request);
+                    let (actor, reply) = (system.sender_of(*request), Msg::Reply(*request, reply.clone()));
                     self.send(
                         number,
                         node,
-                        CLIENT,
-                        vec![Msg::Reply(*request, reply.clone())],
-                        is_at_once,
+                        actor.unwrap_or(CLIENT),
+                        vec![reply],
+                        actor.is_none(),
                     );
                 }
                 Effect::Persist(_) | Effect::Arm(_) => {}
             }
         }
         // The client actor's request is no effect of a replica.
-        if let Action::ClientRequest { node } = step.action
-            && *node != CLIENT
+        if let Action::ClientRequest { .. } = step.action
+            && node != CLIENT
         {
-            let is_request = |envelope: &&Envelope| (envelope.from, envelope.to) == (CLIENT, *node);
+            let is_request = |envelope: &&Envelope| (envelope.from, envelope.to) == (CLIENT, node);
             let mut in_flight = step.transition.state.network.envelopes();
             let request = in_flight.rfind(is_request).map(|request| request.msg.clone());
-            self.send(number, CLIENT, *node, Vec::from_iter(request), false);
+            self.send(number, CLIENT, node, Vec::from_iter(request), false);
         }
     }
 
     fn send(&mut self, sent: usize, from: NodeId, to: NodeId, messages: Vec<Msg>, is_at_once: bool) {
+        let name = |lane: NodeId| {
+            let real = self.lanes.iter().find(|(other, _)| *other == lane);
+            real.map_or(node_name(lane), |(_, node)| node.to_string())
+        };
+        let names = [from, to].map(name);
+        // All clients are in one lane.
+        let [from, to] = [from, to].map(|end| if end == SECOND_CLIENT { CLIENT } else { end });
         // A network that duplicates keeps one of each.
         let is_known = |other: &SentMessage| messages.iter().all(|message| other.is(from, to, message));
         if self.duplicates && !is_at_once && self.all.iter().any(is_known) {
             return;
         }
-        let name = |lane: NodeId| {
-            let real = self.lanes.iter().find(|(other, _)| *other == lane);
-            real.map_or(node_name(lane), |(_, node)| node.to_string())
-        };
         self.all.push(SentMessage {
             from,
             to,
-            names: [from, to].map(name),
+            names,
             messages,
             sent,
             delivered: Vec::from_iter(is_at_once.then_some(sent)),

@@ -138,7 +138,7 @@ pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
         ],
     );
     let message = |none: &[&str]| {
-        let end = id(&[&["client"], none].concat());
+        let end = id(&[&["client", "client2"], none].concat());
         record(
             "message",
             "epoch index",
@@ -218,11 +218,8 @@ pub(super) fn delivered(last: Option<&Action>) -> Option<(NodeId, NodeId, &Msg)>
 }
 
 fn id(node: Option<NodeId>) -> String {
-    match node {
-        None => String::new(),
-        Some(CLIENT) => "client".to_owned(),
-        Some(node) => node.to_string(),
-    }
+    node.map(katakv_model_lib::trace::records::node_name)
+        .unwrap_or_default()
 }
 
 fn message(sent: Option<(NodeId, NodeId, &Msg)>) -> Value {
