@@ -255,12 +255,14 @@ impl<'a> Cluster<'a> {
         let config = self.node_config(fault.machine);
         let host = &mut self.hosts[fault.machine];
         match fault.kind {
-            FaultKind::LostDisk if fault.is_taken_for_new() => {
+            FaultKind::LostDisk => {
                 // Another fault may have ended meanwhile, and put something there.
                 host.machine.replace_disk();
-                host.initialize(config);
+                match fault.is_taken_for_new() {
+                    true => host.initialize(config),
+                    false => host.rebuild(config),
+                }
             }
-            FaultKind::LostDisk => host.rebuild(config),
             FaultKind::OldDisk => {
                 let problem = host.restore_disk();
                 self.note(fault.machine, problem);
