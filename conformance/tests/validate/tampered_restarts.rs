@@ -7,7 +7,7 @@ use crate::tampered::{
 };
 use katakv::node::event_log::Event;
 use katakv_conformance::replay::traces::Suite;
-use katakv_conformance::validate::EventError;
+use katakv_conformance::validate::{EventError, KnownFaults, validate_with};
 use katakv_core::{EntryId, Epoch, HardState, Input, MemLog, MemStore, Message, NodeId, Record, Recovery};
 
 /// A replica restarts with another vote, another epoch, or a shorter log than it had synced.
@@ -128,6 +128,25 @@ fn a_node_restarts_with_a_partition_that_it_never_had() {
     rejected(&event_logs, position, |error| {
         error.to_string().contains("has never had")
     });
+    let blames_it = |event_logs: &EventLogs, restored| {
+        let dir = tempfile::tempdir().unwrap();
+        event_logs.save(dir.path());
+        let validated = validate_with(
+            dir.path(),
+            KnownFaults {
+                mutant: None,
+                restored,
+            },
+        );
+        validated.is_err_and(|error| error.to_string().contains("has never had"))
+    };
+    let restored = [node];
+    assert!(
+        !blames_it(&event_logs, &restored),
+        "its disk may be an earlier one"
+    );
+    event_logs.0[usize::from(node.0)][start - 1].pop();
+    assert!(!blames_it(&event_logs, &[]), "it may have come in the gap");
 }
 
 #[test]

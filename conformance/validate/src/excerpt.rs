@@ -7,8 +7,7 @@ use super::replica::ModelNode;
 use super::{KnownFaults, Rejection, ValidateError, validate_watched};
 use anyhow::{Context, bail, ensure};
 use katakv_core::{
-    Effect, Input, MemStore, Message, PARTITIONS, Partition, REPLICAS, Reply, Request, Role, SnapshotData,
-    StoreData,
+    Effect, Input, MemStore, Message, PARTITIONS, Partition, Reply, Request, Role, SnapshotData, StoreData,
 };
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_show::diagram::{RecordedStep, TraceSteps};
@@ -282,7 +281,7 @@ pub fn excerpt(
         kept.kept.drain(..kept.kept.len().saturating_sub(steps));
     }
     let last = &kept.kept.last().with_context(none)?.after;
-    let mut members = Vec::from_iter([last.id()].into_iter().chain(last.peers()).take(REPLICAS + 1));
+    let mut members = Vec::from_iter([last.id()].into_iter().chain(last.peers()));
     members.sort();
     let title = format!(
         "The last {} steps of {partition}{about}, up to {end}",

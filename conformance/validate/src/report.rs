@@ -112,3 +112,17 @@ impl fmt::Display for Report {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_has_checked_something_once_a_property_was_evaluated() {
+        let report = |times| Report {
+            checked: [("one", 0), ("other", times)].into(),
+            ..Report::default()
+        };
+        assert_eq!([0, 1].map(|times| report(times).has_checked()), [false, true]);
+    }
+}

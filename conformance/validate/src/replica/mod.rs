@@ -160,9 +160,12 @@ impl ReplayedReplica {
         Ok(())
     }
 
-    /// Whether the entry is in its log, and on its disk.
+    /// Whether the entry is in its log, and on its disk. Behind an unsynced snapshot, the disk has more than the replica counts on.
     pub fn has_durably(&self, at: EntryId) -> bool {
-        self.node.durable() >= at.index && self.node.log().epoch_at(at.index) == Some(at.epoch)
+        let (_, synced) = self.durable.state();
+        [synced, self.node.log()]
+            .iter()
+            .all(|log| log.epoch_at(at.index) == Some(at.epoch))
     }
 }
 

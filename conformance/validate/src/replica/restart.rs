@@ -311,3 +311,6 @@ fn leads_to(recovery: &Recovery<MemLog>, recorded: &RecordedNode) -> bool {
     // The last entries are compared first: that is fast, and mostly enough.
     hard == recorded.hard() && log.last() == recorded.log().last() && log == recorded.log()
 }
+
+#[cfg(test)]
+mod tests;

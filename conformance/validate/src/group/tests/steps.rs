@@ -390,3 +390,29 @@ fn a_follower_gets_two_expiries() {
     let committed = Disk::new(1, &[1; 11], 11).replayed(0);
     assert_eq!(broken(&mut group, committed, &NOTHING, &[]), None);
 }
+
+#[test]
+fn a_synced_entry_is_a_copy_also_behind_an_unsynced_snapshot() {
+    let (mut replica, _) = ReplayedReplica::first(&Disk::new(1, &[1], 1).recorded(1)).unwrap();
+    let (from, epoch, at) = (NodeId(0), Epoch(1), id("e1:2"));
+    let append = Message::Append {
+        epoch,
+        prev: id("e1:1"),
+        commit: Index(1),
+        entries: vec![entry(at)].into(),
+        durable: Index(1),
+    };
+    let epoch_history = Disk::new(1, &[1; 3], 3).recorded(0).log().epoch_history(Index(3));
+    let snapshot = katakv_core::Snapshot {
+        epoch_history,
+        state: katakv_core::SnapshotData::Stored(1),
+    }
+    .into();
+    for message in [append, Message::Snapshot { epoch, snapshot }] {
+        replica.input(None, Input::Receive { from, message }).unwrap();
+        replica.append_records();
+        assert!(!replica.has_durably(at));
+    }
+    replica.input(None, Input::Synced(1)).unwrap();
+    assert!(replica.node.durable() < at.index && replica.has_durably(at) && !replica.has_durably(id("e1:3")));
+}

@@ -1,0 +1,129 @@
+//! Replicas of the model restart at every point of a move.
+
+use super::*;
+use katakv_core::{Effect, Regroup};
+use katakv_model_lib::{Action, State, StoreAfterCrash, System, Trace, first_start_id};
+
+/// For each node: its replica if it restarted after each step, and the input of that step.
+fn lives(witness: &str) -> Vec<Vec<(RecordedNode, Option<Input>)>> {
+    let file = format!(
+        "{}/../../specs/traces/witnesses/{witness}.trace",
+        env!("CARGO_MANIFEST_DIR")
+    );
+    let trace = Trace::from_text(&std::fs::read_to_string(file).unwrap()).unwrap();
+    let system = trace.system().unwrap();
+    let life = |node| {
+        let mut state = system.empty();
+        let mut life = vec![(restarted(&system, &state, node), None)];
+        for action in system.prelude().iter().chain(&trace.steps) {
+            let transition = system.perform(&state, action).unwrap();
+            state = transition.state;
+            if action.node() == node {
+                life.push((
+                    restarted(&system, &state, node),
+                    transition.input.as_deref().cloned(),
+                ));
+            }
+        }
+        life
+    };
+    system
+        .empty()
+        .all()
+        .map(|replica| life(replica.node().id()))
+        .collect()
+}
+
+fn restarted(system: &System, state: &State, node: NodeId) -> RecordedNode {
+    let (keep, of, store) = (
+        0,
+        state.replica(node).disk().unsynced().len() as u8,
+        StoreAfterCrash::Kept,
+    );
+    let crashed = system.perform(
+        state,
+        &Action::Crash {
+            node,
+            keep,
+            of,
+            store,
+        },
+    );
+    crashed.unwrap().state.replica(node).node().clone()
+}
+
+#[test]
+fn only_a_gap_explains_a_dismissal_and_none_makes_it_a_rebuild() {
+    let mut dismissals = 0;
+    for life in lives("a-dismissed-replica-removes-its-data") {
+        for (place, (earlier, _)) in life.iter().enumerate() {
+            for (later, _) in &life[place..] {
+                let restart = |gap| ReplayedReplica::first(earlier).unwrap().0.restart(later, gap);
+                let (_, kind) = restart(true).unwrap();
+                if earlier.membership().is_voter() && !later.membership().is_voter() {
+                    assert_eq!(kind, Restart::FirstRecorded);
+                    assert!(restart(false).is_err());
+                    dismissals += 1;
+                }
+            }
+        }
+    }
+    assert!(dismissals > 0);
+}
+
+#[test]
+fn a_replica_that_was_followed_through_its_dismissal_restarts_with_its_disk() {
+    for life in lives("a-dismissed-replica-removes-its-data") {
+        for (place, (recorded, _)) in life.iter().enumerate() {
+            let (mut replica, _) = ReplayedReplica::first(&life[0].0).unwrap();
+            let start_id = first_start_id(recorded.id());
+            replica
+                .input(None, Input::Regroup(Regroup::Allow { start_id }))
+                .unwrap();
+            for input in life[..=place].iter().filter_map(|(_, input)| input.clone()) {
+                if let Input::Timeout(timer) = input {
+                    replica.armed = Some(timer);
+                }
+                replica.input(None, input).unwrap();
+                // The disks of this scope sync at once.
+                while replica.append_records() > 0 {
+                    replica.input(None, Input::Synced(1)).unwrap();
+                }
+            }
+            let has_moved = replica.has_moved;
+            assert_eq!(replica.node.applied(), recorded.applied());
+            let (replica, kind) = replica.restart(recorded, false).unwrap();
+            assert!(matches!(kind, Restart::WithDisk { .. }));
+            assert!(replica.has_moved == has_moved && replica.judged.is_some());
+        }
+    }
+}
+
+impl ReplayedReplica {
+    /// Appends the records of its last step. Returns how many are not synced.
+    pub(crate) fn append_records(&mut self) -> usize {
+        for effect in &self.effects {
+            if let Effect::Persist(record) = effect {
+                self.unsynced.push_back(record.clone());
+            }
+        }
+        self.unsynced.len()
+    }
+}
+
+#[test]
+fn a_rebuild_in_a_gap_is_no_dismissal() {
+    for (earlier, _) in &lives("a-move-is-finished")[0] {
+        let (config, log, store) = (*earlier.config(), MemLog::default(), MemStore::default());
+        let rebuilt = katakv_core::recover(config, [rebuild(7)], log, store, &mut Vec::new()).unwrap();
+        let (replica, _) = ReplayedReplica::first(earlier).unwrap();
+        assert_eq!(replica.restart(&rebuilt, true).unwrap().1, Restart::Rebuilt(7));
+    }
+}
+
+#[test]
+fn an_event_log_is_replayed_by_the_rules_of_its_release() {
+    let rules = [7, 9, 10].map(super::super::rules_of);
+    let found = rules.map(|rules| (rules.doubts_empty_disk(), rules.acknowledgements_outlast_epoch()));
+    assert_eq!(found, [(false, false), (true, false), (true, true)]);
+}
