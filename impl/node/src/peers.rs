@@ -103,3 +103,30 @@ pub fn after_removal(own: NodeId, layout: &Layout) -> String {
         None => "Its data directory can be deleted".to_owned(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_common::placement::{KnownLayout, Nodes, Placement};
+    use katakv_common::wire::ClusterId;
+    use std::net::SocketAddr;
+
+    /// A node of 0.1.0 refuses all others.
+    #[test]
+    fn before_the_first_change_only_nodes_that_share_a_partition_are_peers() {
+        let addresses = Vec::from_iter((1..=7).map(|port| SocketAddr::from(([127, 0, 0, 1], port)).into()));
+        let peers = |placement| {
+            let nodes = Nodes {
+                addresses: addresses.clone(),
+                placement,
+            };
+            let layout = KnownLayout::new(&nodes).now().clone();
+            peers_of(
+                &ServerConfig::new(ClusterId(1), NodeId(4), nodes, "data".into()),
+                &layout,
+            )
+        };
+        assert_eq!(peers(Placement::spread(7).unwrap()), [2, 3, 5, 6].map(NodeId));
+        assert_eq!(peers(Placement::THREE_NODES), [0, 1, 2, 3, 5, 6].map(NodeId));
+    }
+}

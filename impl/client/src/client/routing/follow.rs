@@ -180,12 +180,8 @@ impl Cluster {
             if asked.is_err() {
                 self.ask_join().await;
             }
-            match asked {
-                // 0.1.0 logs each such question.
-                Err(AttemptError::UnexpectedReply) if version == 0 => sleep(LAYOUT_WAIT).await,
-                _ if self.known.now().version() == version => sleep_until(began + LAYOUT_TIMEOUT).await,
-                _ => {}
-            }
+            let now = self.known.now().version();
+            sleep_until(began + pause(asked.err(), version, now)).await;
         }
     }
 
@@ -207,6 +203,16 @@ impl Cluster {
                 .until(|layout| layout.nodes().ne(nodes.iter().copied()));
             tasks.run_until(change).await;
         }
+    }
+}
+
+/// How long after a question for news the next one is asked, by the version of the layout before it and after it.
+fn pause(error: Option<AttemptError>, before: u64, after: u64) -> Duration {
+    match error {
+        // 0.1.0 logs each such question.
+        Some(AttemptError::UnexpectedReply) if before == 0 => LAYOUT_WAIT,
+        _ if after == before => LAYOUT_TIMEOUT,
+        _ => Duration::ZERO,
     }
 }
 

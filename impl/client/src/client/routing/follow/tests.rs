@@ -29,14 +29,18 @@ async fn behind(count: u8) -> Cluster {
     versions.unix_ms = Some(1);
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            answer(stream, &layout, versions).await;
+            let reply = |request| match request {
+                UpgradeRequest::Versions => UpgradeReply::Node(versions),
+                _ => UpgradeReply::Layout(versions.cluster, layout.clone().into()),
+            };
+            answer(stream, reply).await;
         }
     });
     Cluster::new(nodes, Default::default())
 }
 
 /// `None` if the client has given up.
-async fn answer(mut stream: TcpStream, layout: &Layout, versions: NodeVersions) -> Option<()> {
+async fn answer(mut stream: TcpStream, reply: impl FnOnce(UpgradeRequest) -> UpgradeReply) -> Option<()> {
     frame::read_any(&mut stream, 256).await.ok()?;
     Greeting::OWN.send(&mut stream).await.ok()?;
     let asked: UpgradeFrame = frame::read_any(&mut stream, 256)
@@ -44,10 +48,7 @@ async fn answer(mut stream: TcpStream, layout: &Layout, versions: NodeVersions) 
         .ok()??
         .decode_as(UPGRADES)
         .unwrap();
-    let reply = match asked.request {
-        UpgradeRequest::Versions => UpgradeReply::Node(versions),
-        _ => UpgradeReply::Layout(versions.cluster, layout.clone().into()),
-    };
+    let reply = reply(asked.request);
     let mut bytes = Vec::new();
     frame::encode_as(UPGRADES, &mut bytes, &reply);
     stream.write_all(&bytes).await.ok()
@@ -119,4 +120,56 @@ async fn a_router_learns_the_layout_and_the_time_from_whichever_node_answers() {
         async move { cluster.watch_clock(node, &clock).await }
     });
     until(watching, || clock.now().earliest_ms < 1 << 30).await;
+}
+
+#[test]
+fn only_news_is_followed_by_the_next_question_at_once() {
+    let old = || Some(AttemptError::UnexpectedReply);
+    let pauses = [
+        pause(None, 1, 2),
+        pause(None, 1, 1),
+        pause(old(), 1, 1),
+        pause(old(), 0, 0),
+    ];
+    assert_eq!(
+        pauses,
+        [Duration::ZERO, LAYOUT_TIMEOUT, LAYOUT_TIMEOUT, LAYOUT_WAIT]
+    );
+}
+
+/// n2 is about to leave. It answers, so it is asked like the others.
+#[tokio::test]
+async fn a_refused_promise_has_changed_nothing_only_if_it_was_the_first() {
+    for refuser in 0..3 {
+        let mut addresses = [SocketAddr::from(([127, 0, 0, 1], 0)); 3];
+        for (node, address) in (0..).zip(&mut addresses) {
+            let listener = TcpListener::bind(*address).await.unwrap();
+            *address = listener.local_addr().unwrap();
+            let mut versions = NodeVersions::silent(ClusterId(1), NodeId(node));
+            versions.program = Greeting::OWN;
+            let reply = move |request| match request {
+                UpgradeRequest::Promise(_) if node == refuser => {
+                    UpgradeReply::Failed(Error::Invalid("no room".into()))
+                }
+                _ => UpgradeReply::Node(versions),
+            };
+            tokio::spawn(async move {
+                while let Ok((stream, _)) = listener.accept().await {
+                    tokio::spawn(answer(stream, reply));
+                }
+            });
+        }
+        let options = crate::client::ClientOptions {
+            timeout: Duration::from_secs(60),
+            ..Default::default()
+        };
+        let client = crate::client::Client::with_nodes(addresses, options);
+        let error = client.allow_layout_changes(Some(NodeId(2))).await.unwrap_err();
+        assert!(error.to_string().contains("no room"), "{error}");
+        assert_eq!(
+            matches!(error, Error::OutcomeUnknown { .. }),
+            refuser > 0,
+            "{error}"
+        );
+    }
 }
