@@ -9,7 +9,7 @@ use katakv_common::Address;
 use katakv_common::placement::KnownLayout;
 use katakv_common::security::{Credentials, Holder};
 use katakv_common::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
-use katakv_common::wire::greeting::{FIRST, Greeting, UPGRADES};
+use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, UPGRADES};
 use katakv_common::wire::health::{self, HealthAnswer};
 use katakv_common::wire::{ClusterId, Hello, LAYOUT_FOLLOWS, frame};
 use katakv_core::{NodeId, WireVersion};
@@ -109,9 +109,15 @@ async fn serve(
     health.standing.introduce_to(connection);
     connection.send_layout();
     connection.ask(health.question());
+    let writing = async {
+        if version < FOUNDINGS {
+            health.standing.speak_unnamed().await?;
+        }
+        write(connection, writer, hello).await
+    };
     tokio::select! {
         biased;
-        written = write(connection, writer, hello) => written,
+        written = writing => written,
         read = seldom(read(connection, reader, health, layout)) => read,
         () = seldom(peer_restarted(connection)) => Err(ConnectionError::Replaced),
         () = seldom(upgrade.outgrows(version)) => Ok(()),

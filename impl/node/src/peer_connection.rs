@@ -151,14 +151,6 @@ impl PeerConnection {
         }
     }
 
-    /// Whether this connection is of a version without introductions.
-    pub(crate) fn cannot_introduce(&self) -> bool {
-        self.queue
-            .lock()
-            .version
-            .is_some_and(|version| version < FOUNDINGS)
-    }
-
     /// It goes before the messages that wait: the peer may need it to know what they are about.
     pub(crate) fn send_layout(&self) {
         let mut queue = self.queue.lock();

@@ -119,11 +119,19 @@ impl Standing {
         origin: Option<Origin>,
         has_changed: bool,
     ) -> io::Result<()> {
-        // If a greeting has failed, the peer takes this node for such a program. Then both must do so, or they would be strangers.
-        let connection = self.opened.get().and_then(|opened| opened.peers.get(peer));
-        let origin = origin.filter(|_| !connection.is_some_and(|it| it.cannot_introduce()));
         self.change(move |founding| founding.hear(peer, origin.clone(), has_changed))
             .await
+    }
+
+    /// Waits until the node may use a connection that has no introductions.
+    pub(crate) async fn speak_unnamed(self: &Arc<Self>) -> io::Result<()> {
+        if let Some(opened) = self.opened.get() {
+            opened
+                .founding
+                .until(|founding| founding.arrival().is_some())
+                .await;
+        }
+        self.change(Founding::speak_unnamed).await
     }
 
     /// A message of `peer` contradicts what is committed in `partition`.

@@ -75,6 +75,5 @@ fn a_peer_gets_only_the_frames_that_its_version_knows() {
         connection.introduce(&introduction);
         let is_introduced = connection.queue.lock().introduction.is_some();
         assert_eq!([is_asked, has_sent(), is_introduced], expected, "{version}");
-        assert_ne!(connection.cannot_introduce(), is_introduced);
     }
 }

@@ -162,6 +162,14 @@ impl Founding {
         self.found_if_due();
     }
 
+    /// It is about to speak in a version without introductions. After a failed greeting the peer may be of this program, and
+    /// will then say that its founding is unnamed. A node that knows no founding cannot note this, and has to stay silent.
+    pub fn speak_unnamed(&mut self) {
+        if let Origin::Known(own, _) = &mut self.origin {
+            own.has_unnamed = true;
+        }
+    }
+
     /// Time has passed. A new node loses patience only while it has company.
     pub fn wait(&mut self, ms: u64) {
         if self.arrival().is_some() || self.new_peers().next().is_some() {

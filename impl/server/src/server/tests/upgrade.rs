@@ -284,3 +284,23 @@ async fn only_the_node_that_leaves_may_be_away_when_the_layout_first_changes() {
     assert!(client.finish_upgrade().await.is_err(), "n2 does not use it");
     cluster.stop_all().await;
 }
+
+/// A peer that restarts during the greeting looks like 0.1.0, and gets no introduction. If it was rebuilt, it then knows no founders,
+/// and must not be taken for a stranger, however soon that connection ends.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_notes_on_its_disk_that_it_speaks_without_an_introduction() {
+    let mut cluster = Cluster::start().await;
+    cluster.put("k", "v", AckLevel::All).await;
+    let file = cluster.data_dir.path().join("0/founding");
+    let before = std::fs::read(&file).unwrap();
+    cluster.stop(2).await;
+    cluster.stop(1).await;
+    let listener = tokio::net::TcpListener::bind(cluster.addrs[1]).await.unwrap();
+    let mut header = [0; 5];
+    while header[4] != frame::VERSION {
+        let (mut stream, _) = guarded(listener.accept()).await.unwrap();
+        let _ = stream.read_exact(&mut header).await;
+    }
+    assert_ne!(std::fs::read(&file).unwrap(), before);
+    cluster.stop_all().await;
+}

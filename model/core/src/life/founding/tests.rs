@@ -187,3 +187,16 @@ fn a_removed_peer_stops_nothing_any_more_and_lets_no_new_node_found_a_cluster() 
         );
     }
 }
+
+#[test]
+fn a_peer_that_has_heard_no_introduction_is_no_stranger() {
+    let (mut n0, mut n1) = (founded((0, 10), (1, 11)), founded((1, 11), (0, 10)));
+    let mut n2 = node(2, Origin::Joining, false);
+    n0.speak_unnamed();
+    n2.hear(n0.own, None, false);
+    tell(&n2, &mut n0);
+    tell(&n2, &mut n1);
+    tell(&n0, &mut n1);
+    tell(&n1, &mut n2);
+    assert_eq!([&n0, &n1, &n2].map(|node| node.stopped_by(P)), [None; 3]);
+}
