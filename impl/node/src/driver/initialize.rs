@@ -105,7 +105,7 @@ impl Driver {
         for partition in config.partitions() {
             wal.append(partition.0, &record)?;
         }
-        wal.sync()?;
+        wal.seal()?;
         drop(wal);
         Stores::open(&new_dir.join("store"), config.identity())?;
         origin::mark(&new_dir).map_err(OpenError::directory(&new_dir))?;

@@ -257,3 +257,16 @@ fn a_rebuild_keeps_the_old_data_each_time_and_refuses_that_of_a_running_node() {
         assert!(segment(&old_dir).exists());
     }
 }
+
+/// Without some of them the node would claim a founding of its own, and stop its cluster.
+#[test]
+fn damage_to_the_records_of_a_rebuild_is_no_torn_tail() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let dir = data_dir.path().join("data");
+    Driver::rebuild(&dir, config(), 7).unwrap();
+    let mut bytes = std::fs::read(segment(&dir)).unwrap();
+    bytes[130] ^= 1;
+    std::fs::write(segment(&dir), bytes).unwrap();
+    let error = SingleNode::try_open(&dir, config()).err().unwrap();
+    assert!(error.needs_rebuild(), "{error}");
+}
