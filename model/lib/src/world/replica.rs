@@ -7,8 +7,8 @@ use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::nodes::MEMBERS;
 use crate::world::protocol::Protocol;
 use katakv_core::{
-    Base, Config, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership, Message, Node,
-    NodeId, Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
+    Base, Config, Effect, EntryId, Epoch, Index, Input, Log, MemLog, MemStore, Members, Membership, Message,
+    Node, NodeId, Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
@@ -46,6 +46,10 @@ struct Past {
     names_votes: bool,
     /// The last group that it knew to be committed before a restart, until it knows that again.
     forgotten: Option<(Index, Members)>,
+    /// The entries that a leader has replaced, until the disk has one of a later epoch.
+    replaced: Vec<EntryId>,
+    /// Whether it has restarted without one of them.
+    seems_to_have_lost: bool,
 }
 
 /// What can happen to a replica.
@@ -146,6 +150,16 @@ impl Replica {
         self.departure.as_deref()
     }
 
+    /// Whether a leader has replaced this entry, and the log does not show that yet.
+    pub(crate) fn was_replaced(&self, entry: EntryId) -> bool {
+        self.past.replaced.contains(&entry)
+    }
+
+    /// Whether it has restarted at such a time. It cannot tell that from a disk that has gone back.
+    pub(crate) fn seems_to_have_lost(&self) -> bool {
+        self.past.seems_to_have_lost
+    }
+
     /// The id of each life that it has begun.
     pub(crate) fn lives(&self) -> &[u64] {
         &self.past.lives
@@ -225,6 +239,9 @@ impl Replica {
             Event::Loss { loss, rebuild_id } => next.lose(rules, *loss, *rebuild_id, &mut effects),
             Event::Tick => next.clock_ms += 1,
         }
+        if self.node.config().limits.recall_attempts > 0 {
+            next.note_replaced(self.node.log(), event);
+        }
         let known = next.node.committed_group().map(|group| group.at);
         next.past.forgotten.take_if(|(at, _)| Some(*at) <= known);
         for effect in &effects {
@@ -235,6 +252,27 @@ impl Replica {
             }
         }
         (next.with_digests(), effects)
+    }
+
+    fn note_replaced(&mut self, before: &MemLog, event: &Event) {
+        let (log, past) = (self.node.log(), &mut self.past);
+        let is_gone = |id: &EntryId| log.epoch_at(id.index) != Some(id.epoch);
+        match event {
+            Event::Input(Input::Receive {
+                message: Message::Append { .. } | Message::Snapshot { .. },
+                ..
+            }) => {
+                let indexes = (1..=before.last().index.0).rev().map(Index);
+                let ids = indexes.filter_map(|index| Some(EntryId::new(before.epoch_at(index)?, index)));
+                past.replaced
+                    .extend(ids.take_while(is_gone).filter(|id| log.last().epoch <= id.epoch));
+            }
+            Event::Loss { .. } => past.replaced.clear(),
+            _ => {}
+        }
+        past.replaced
+            .retain(|id| is_gone(id) && self.disk.log().last().epoch.min(log.last().epoch) <= id.epoch);
+        past.seems_to_have_lost |= matches!(event, Event::Crash { .. }) && !past.replaced.is_empty();
     }
 
     fn handle(&mut self, rules: &DynRules, input: &Input, effects: &mut Vec<Effect>) {
