@@ -10,6 +10,7 @@
 
 use stateright::semantics::register::{Register, RegisterOp, RegisterRet};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester};
+use std::collections::BTreeMap;
 
 /// The requests of linearizable reads are numbered from here, and so are their readers. A writer has the number of its write.
 pub(crate) const READERS: u64 = 500;
@@ -19,7 +20,8 @@ const EXPIRIES: u64 = 100;
 /// One register's history. 0 is the value of an absent key.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct History {
-    tester: LinearizabilityTester<u64, Register<u8>>,
+    /// By client.
+    operations: BTreeMap<u64, Operation>,
     /// How many reads have begun.
     pub reads: u8,
     /// How many reads were answered.
@@ -30,10 +32,18 @@ pub struct History {
 
 impl Eq for History {}
 
+#[derive(Clone, Debug, PartialEq, Hash)]
+struct Operation {
+    op: RegisterOp<u8>,
+    /// The clients whose operations had ended when it began.
+    after: Vec<u64>,
+    reply: Option<RegisterRet<u8>>,
+}
+
 impl History {
     pub(crate) fn new() -> History {
         History {
-            tester: LinearizabilityTester::new(Register(0)),
+            operations: BTreeMap::new(),
             reads: 0,
             answered: 0,
             linearizable: true,
@@ -66,14 +76,80 @@ impl History {
     }
 
     fn begin(&mut self, client: u64, op: RegisterOp<u8>) {
-        let begun = self.tester.on_invoke(client, op);
-        begun.expect("each operation begins once");
+        let (after, reply) = (self.replies().into_keys().collect(), None);
+        let earlier = self.operations.insert(client, Operation { op, after, reply });
+        assert!(earlier.is_none(), "each operation begins once");
     }
 
     /// Only a reply can contradict the history, so only here is it checked.
     fn end(&mut self, client: u64, reply: RegisterRet<u8>) {
-        let ended = self.tester.on_return(client, reply);
-        ended.expect("each operation is answered once");
-        self.linearizable = self.tester.is_consistent();
+        let operation = self.operations.get_mut(&client).expect("it has begun");
+        assert!(
+            operation.reply.replace(reply).is_none(),
+            "each operation is answered once"
+        );
+        self.linearizable = self
+            .tester()
+            .expect("each reply follows its request")
+            .is_consistent();
+    }
+
+    fn replies(&self) -> BTreeMap<u64, RegisterRet<u8>> {
+        let operations = self.operations.iter();
+        operations
+            .filter_map(|(client, it)| Some((*client, it.reply.clone()?)))
+            .collect()
+    }
+
+    /// The tester tries every order of the open operations. So it gets only those that can explain a reply: the others may
+    /// never have happened.
+    fn tester(&self) -> Result<LinearizabilityTester<u64, Register<u8>>, String> {
+        let (mut tester, mut replies) = (LinearizabilityTester::new(Register(0)), self.replies());
+        let was_read = |value| replies.values().any(|reply| *reply == RegisterRet::ReadOk(value));
+        let mut operations = Vec::from_iter(&self.operations);
+        operations.retain(|(_, it)| {
+            it.reply.is_some() || matches!(it.op, RegisterOp::Write(value) if was_read(value))
+        });
+        operations.sort_by_key(|(_, it)| it.after.len());
+        for (client, operation) in operations {
+            for (earlier, reply) in operation
+                .after
+                .iter()
+                .filter_map(|earlier| replies.remove_entry(earlier))
+            {
+                tester.on_return(earlier, reply)?;
+            }
+            tester.on_invoke(*client, operation.op.clone())?;
+        }
+        for (client, reply) in replies {
+            tester.on_return(client, reply)?;
+        }
+        Ok(tester)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// With all twenty open writes, the tester would never end.
+    #[test]
+    fn only_open_writes_that_were_read_are_ordered() {
+        for (reads, is_linearizable) in [
+            ([0, 7, 7], true),
+            ([9, 7, 3], true),
+            ([7, 0, 0], false),
+            ([7, 9, 7], false),
+        ] {
+            let mut history = History::new();
+            history.write_begins(0, false);
+            history.write_ends(0);
+            (1..=20).for_each(|write| history.write_begins(write, false));
+            for (reader, write) in (READERS..).zip(reads) {
+                history.read_begins();
+                history.read_ends(reader, Some(write));
+            }
+            assert_eq!(history.linearizable, is_linearizable, "{reads:?}");
+        }
     }
 }
