@@ -169,10 +169,13 @@ impl fmt::Display for Action {
                 ..
             } => write!(f, "the second client asks {node}: {msg}"),
             Action::Deliver {
+                from,
                 to: SECOND_CLIENT,
                 msg,
-                ..
-            } => write!(f, "the second client gets {msg}"),
+            } => match *from {
+                CLIENT => write!(f, "the second client gets {msg}"),
+                _ => write!(f, "{from} answers the second client: {msg}"),
+            },
             Action::Deliver { from, msg, .. } => write!(f, "{from} → {node}: {msg}"),
             Action::Timeout { timer, .. } => match timer {
                 Timer::Election => write!(f, "{node} hears no leader"),
