@@ -66,7 +66,7 @@ impl Disk for Os {
     fn lock(&self, dir: &Path) -> io::Result<Option<Lock>> {
         let handle = fs::File::open(dir)?;
         match handle.try_lock() {
-            Ok(()) => Ok(Some(Box::new(handle))),
+            Ok(()) => Ok(Some(Box::new(Locked(handle)))),
             Err(fs::TryLockError::WouldBlock) => Ok(None),
             Err(fs::TryLockError::Error(error)) => Err(error),
         }
@@ -85,6 +85,16 @@ impl Disk for Os {
 
     fn open_tree(&self, dir: &Path) -> io::Result<Box<dyn Tree>> {
         Ok(Box::new(LsmTree::open(dir)?))
+    }
+}
+
+/// Closing the file is not enough: a child process that is just starting has it, too.
+#[derive(Debug)]
+struct Locked(fs::File);
+
+impl Drop for Locked {
+    fn drop(&mut self) {
+        let _ = self.0.unlock();
     }
 }
 
@@ -147,5 +157,16 @@ mod tests {
             ..rustix::fs::statvfs("/").unwrap()
         };
         assert_eq!(available_bytes(&stat), 5 * 4096);
+    }
+
+    #[test]
+    fn a_lock_ends_although_its_file_is_still_open_elsewhere() {
+        let dir = tempfile::tempdir().unwrap();
+        let [of_child, next] = [(); 2].map(|()| fs::File::open(dir.path()).unwrap());
+        let lock = Locked(of_child.try_clone().unwrap());
+        lock.0.try_lock().unwrap();
+        assert!(next.try_lock().is_err());
+        drop(lock);
+        assert!(next.try_lock().is_ok());
     }
 }
