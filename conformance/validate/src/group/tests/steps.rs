@@ -406,8 +406,7 @@ fn a_synced_entry_is_a_copy_also_behind_an_unsynced_snapshot() {
     let snapshot = katakv_core::Snapshot {
         epoch_history,
         state: katakv_core::SnapshotData::Stored(1),
-    }
-    .into();
+    };
     for message in [append, Message::Snapshot { epoch, snapshot }] {
         replica.input(None, Input::Receive { from, message }).unwrap();
         replica.append_records();
