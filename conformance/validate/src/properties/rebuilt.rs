@@ -5,7 +5,7 @@ use super::StepTaken;
 use crate::by_node::ByNode;
 use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use crate::replica::ModelNode;
-use katakv_core::{Effect, Index, Log, Membership, Message, NodeId, Payload, Role};
+use katakv_core::{Effect, Epoch, Index, Log, Membership, Message, NodeId, Payload, Role};
 use std::collections::BTreeSet;
 
 #[derive(Default)]
@@ -14,10 +14,15 @@ pub struct Rebuilding {
     ids: ByNode<Option<u64>>,
     /// Those that replicas have chosen in recorded steps.
     chosen: BTreeSet<u64>,
+    /// The latest epoch of an entry that a leader has replaced.
+    replaced: ByNode<Option<Epoch>>,
+    /// Whether its last start was before it had an entry of a later epoch. It cannot tell that from a disk that has gone back.
+    seems_to_have_lost: ByNode<bool>,
 }
 
 impl Rebuilding {
     pub fn restarted(&mut self, node: &ModelNode, must_trust: bool) {
+        self.seems_to_have_lost[node.id()] = Some(node.log().last().epoch) <= self.replaced[node.id()];
         let rebuilding = &mut self.ids[node.id()];
         match node.membership() {
             Membership::Learner { rebuild_id } => *rebuilding = Some(rebuild_id),
@@ -62,7 +67,12 @@ impl Rebuilding {
                 format!("{id} begins a life with the id {rebuild_id}, which an earlier one had")
             })?;
         }
-        let has_reason = step.before.is_new || step.before.joins || step.before.dismissal.is_some();
+        let (before, log) = (&step.before, step.node.log());
+        if before.dismissal.is_none() && log.last().epoch < before.last.epoch {
+            self.replaced[id] = self.replaced[id].max(Some(before.last.epoch));
+        }
+        let has_reason =
+            before.is_new || before.joins || before.dismissal.is_some() || self.seems_to_have_lost[id];
         if step.before.membership.is_voter() && !has_reason && !step.replicas.restored[step.node.id()] {
             let stays = step.node.membership().is_voter();
             checks.require(Property::NoNeedlessRebuild, stays, || {

@@ -64,7 +64,7 @@ pub(crate) fn lacks_promise(state: &State, node: NodeId, hard: HardState, log: &
         let lacks_vote = epoch == hard.epoch && voted && hard.vote.is_none();
         let lacks_entry = log.epoch_at(durable.index) != Some(durable.epoch)
             && log.last().epoch <= durable.epoch
-            && !state.replica(node).was_replaced(durable);
+            && !state.replica(node).past().replaced.contains(&durable);
         // Where members change, a replica is promoted without some who know of a later campaign of its earlier life. That
         // campaign elects nobody (`specs/rebuild.md`), and nor does that of a node which has left.
         let is_void = || {

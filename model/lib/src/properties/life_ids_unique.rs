@@ -12,7 +12,7 @@ fn why(_: &System, state: &State) -> Option<String> {
     let lives = || {
         state
             .all()
-            .flat_map(|replica| replica.lives().iter().map(|id| (replica.node().id(), id)))
+            .flat_map(|replica| replica.past().lives.iter().map(|id| (replica.node().id(), id)))
     };
     lives().enumerate().find_map(|(place, (node, id))| {
         let (first, _) = lives().take(place).find(|(_, earlier)| *earlier == id)?;

@@ -15,7 +15,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
             || matches!(step.delivered(), Some((_, _, Message::Dismissed { .. })))
             || step.transition.state.ledger.has_lost_disk(node)
             || step.before.replica(node).node().is_new()
-            || step.before.replica(node).seems_to_have_lost()
+            || step.before.replica(node).past().seems_to_have_lost
             || (matches!(step.action, Action::Crash { .. })
                 && !step.before.replica(node).disk().hard().membership.is_voter())
     },

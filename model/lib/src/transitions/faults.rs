@@ -118,7 +118,7 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
 /// crashed, or one remembers a lost entry, or else a lost vote of its last epoch. A later epoch excuses a vote, so a
 /// remembered vote is no stand-in for a forgotten acknowledgement.
 fn had_its_peers(state: &State, node: NodeId, records: u8) -> bool {
-    let mut crashed = state.all().filter(|peer| peer.has_crashed());
+    let mut crashed = state.all().filter(|peer| peer.past().has_crashed);
     crashed.all(|peer| survives((node, Mishap::OldDisk), (peer.node().id(), Mishap::Restart)))
         || state.replica(node).disk().before(records).is_some_and(|earlier| {
             let (hard, log) = earlier.state();

@@ -3,7 +3,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `state` | one state of everything, and the digest that identifies it |
-//! | `replica`, `disk` | the protocol's node with its disk, timer and clock |
+//! | `replica`, `disk`, `past` | the protocol's node with its disk, timer and clock; what is known of its earlier starts |
 //! | `nodes`, `losses` | the ids of the replicas; what a fault takes from one |
 //! | `protocol` | the rules that a replica runs: the sound ones, or a mutant's |
 //! | `network` | messages in flight |
@@ -21,6 +21,7 @@ pub(crate) mod ledger;
 pub(crate) mod losses;
 pub(crate) mod network;
 pub mod nodes;
+mod past;
 pub(crate) mod protocol;
 pub(crate) mod renaming;
 pub(crate) mod replica;

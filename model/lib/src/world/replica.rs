@@ -5,10 +5,11 @@ use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
 use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::nodes::MEMBERS;
+use crate::world::past::Past;
 use crate::world::protocol::Protocol;
 use katakv_core::{
-    Base, Config, Effect, EntryId, Epoch, Index, Input, Log, MemLog, MemStore, Members, Membership, Message,
-    Node, NodeId, Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
+    Base, Config, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership, Message, Node,
+    NodeId, Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
@@ -30,26 +31,6 @@ pub struct Replica {
     clock_ms: u64,
     past: Past,
     digests: [u64; 2],
-}
-
-/// What an observer knows of a replica's earlier starts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Past {
-    /// The id of each life that it has begun.
-    lives: Vec<u64>,
-    /// The number of the last loss that it has suffered, among those of all replicas.
-    loss: u64,
-    /// Whether its disk has gone back since its last life began.
-    has_gone_back: bool,
-    /// Only kept where disks go back.
-    has_crashed: bool,
-    names_votes: bool,
-    /// The last group that it knew to be committed before a restart, until it knows that again.
-    forgotten: Option<(Index, Members)>,
-    /// The entries that a leader has replaced, until the disk has one of a later epoch.
-    replaced: Vec<EntryId>,
-    /// Whether it has restarted without one of them.
-    seems_to_have_lost: bool,
 }
 
 /// What can happen to a replica.
@@ -150,19 +131,9 @@ impl Replica {
         self.departure.as_deref()
     }
 
-    /// Whether a leader has replaced this entry, and the log does not show that yet.
-    pub(crate) fn was_replaced(&self, entry: EntryId) -> bool {
-        self.past.replaced.contains(&entry)
-    }
-
-    /// Whether it has restarted at such a time. It cannot tell that from a disk that has gone back.
-    pub(crate) fn seems_to_have_lost(&self) -> bool {
-        self.past.seems_to_have_lost
-    }
-
-    /// The id of each life that it has begun.
-    pub(crate) fn lives(&self) -> &[u64] {
-        &self.past.lives
+    /// What an observer knows of its earlier starts.
+    pub(crate) fn past(&self) -> &Past {
+        &self.past
     }
 
     /// Whether it was promoted in a life that began after its last loss.
@@ -175,11 +146,6 @@ impl Replica {
     pub(crate) fn has_committed(&self) -> Option<(Index, Members)> {
         let known = self.node.committed_group().map(|group| (group.at, group.members));
         known.max(self.past.forgotten)
-    }
-
-    /// Whether it has ever restarted, also with another disk, in a scope where disks go back.
-    pub(crate) fn has_crashed(&self) -> bool {
-        self.past.has_crashed
     }
 
     /// What it is told after a restart, besides its start id. In place of a random number it gets one that no replica has used.
@@ -255,24 +221,16 @@ impl Replica {
     }
 
     fn note_replaced(&mut self, before: &MemLog, event: &Event) {
-        let (log, past) = (self.node.log(), &mut self.past);
-        let is_gone = |id: &EntryId| log.epoch_at(id.index) != Some(id.epoch);
         match event {
             Event::Input(Input::Receive {
                 message: Message::Append { .. } | Message::Snapshot { .. },
                 ..
-            }) => {
-                let indexes = (1..=before.last().index.0).rev().map(Index);
-                let ids = indexes.filter_map(|index| Some(EntryId::new(before.epoch_at(index)?, index)));
-                past.replaced
-                    .extend(ids.take_while(is_gone).filter(|id| log.last().epoch <= id.epoch));
-            }
-            Event::Loss { .. } => past.replaced.clear(),
+            }) => self.past.note_replaced(before, self.node.log()),
+            Event::Loss { .. } => self.past.replaced.clear(),
             _ => {}
         }
-        past.replaced
-            .retain(|id| is_gone(id) && self.disk.log().last().epoch.min(log.last().epoch) <= id.epoch);
-        past.seems_to_have_lost |= matches!(event, Event::Crash { .. }) && !past.replaced.is_empty();
+        let has_restarted = matches!(event, Event::Crash { .. } | Event::Loss { .. });
+        self.past.settle(self.node.log(), self.disk.log(), has_restarted);
     }
 
     fn handle(&mut self, rules: &DynRules, input: &Input, effects: &mut Vec<Effect>) {

@@ -173,6 +173,27 @@ fn a_voter_becomes_a_learner_although_its_disk_is_whole() {
     assert_eq!(found, Some(NoNeedlessRebuild));
 }
 
+/// A leader of e4 replaces `e3:3` by `e2:3`, and its barrier comes in a later append.
+#[test]
+fn a_restart_after_entries_were_replaced_by_older_ones_is_a_reason_to_become_a_learner() {
+    let [before, older, later] = [&[1, 1, 3][..], &[1, 1, 2], &[1, 1, 2, 4]].map(|log| Disk::new(4, log, 2));
+    for (replaced, restarts, expected) in [
+        (&older, &[&older][..], None),
+        (&older, &[], Some(NoNeedlessRebuild)),
+        (&before, &[&older], Some(NoNeedlessRebuild)),
+        (&older, &[&older, &later], Some(NoNeedlessRebuild)),
+    ] {
+        let mut group = started([&before; REPLICAS]);
+        assert_eq!(broken(&mut group, replaced.replayed(0), &NOTHING, &[]), None);
+        for disk in restarts {
+            let restarted = disk.replayed(0);
+            group.properties.restarted(&restarted, false, false).unwrap();
+        }
+        let learner = older.clone().with(Membership::Learner { rebuild_id: 7 });
+        assert_eq!(broken(&mut group, learner.replayed(0), &NOTHING, &[]), expected);
+    }
+}
+
 /// The leader is n0 in e1. A target in a later epoch has another leader, and a learner does not campaign.
 #[test]
 fn a_transfer_target_lacks_entries() {
