@@ -190,8 +190,8 @@ impl Worker {
         if self.health.standing.stops(partition) {
             return reply_slot.reply(Refusal::NotLeader { leader: None });
         }
-        if !self.has_room_for_ttl_keys(partition, &body) {
-            return reply_slot.reply(Refusal::TooManyTtlKeys);
+        if let Some(refusal) = self.refuses_ttl_keys(partition, &body) {
+            return reply_slot.reply(refusal);
         }
         if self.backpressure.refuses(self.driver.stores(), &body) {
             return reply_slot.reply(Refusal::Busy);

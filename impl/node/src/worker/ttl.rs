@@ -6,7 +6,7 @@
 use super::Worker;
 use crate::error::ServeError;
 use katakv_common::clock::Clock;
-use katakv_core::{Index, Input, Log, Op, Partition, RequestBody, Store};
+use katakv_core::{Index, Input, Log, Op, Partition, Refusal, RequestBody, Role, Store};
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -25,23 +25,28 @@ pub(super) fn stamp_ttls(body: &mut RequestBody, clock: &Clock) {
 }
 
 impl Worker {
-    /// Whether the partition can take the keys with a TTL that a request adds. Writes that are not committed are not
+    /// Why the partition cannot take the keys with a TTL that a request adds. Writes that are not committed are not
     /// counted; there are few. Those that the followers have committed are, although this disk may not have them yet.
-    pub(super) fn has_room_for_ttl_keys(&self, partition: Partition, body: &RequestBody) -> bool {
+    pub(super) fn refuses_ttl_keys(&self, partition: Partition, body: &RequestBody) -> Option<Refusal> {
         let node = self.driver.node(partition);
         let deadlines = node.store().deadlines();
         let is_new = |op: &&Op| op.since_ms().is_some() && deadlines.get(op.key()).is_none();
-        // A replica that does not serve leaves it to the leader.
-        if !body.ops().iter().any(|op| is_new(&op)) || !node.serving() {
-            return true;
+        // A replica that does not lead leaves it to the leader.
+        if !body.ops().iter().any(|op| is_new(&op)) || !matches!(node.role(), Role::Leader(_)) {
+            return None;
+        }
+        // It does not know yet what is committed, and may serve by the time that the batch has its turn.
+        if !node.serving() {
+            return Some(Refusal::NotServing);
         }
         let room = self.ttl_keys_max.saturating_sub(deadlines.len());
         let unapplied = (node.applied().index.0..node.commit().0).map(|index| Index(index).next());
         let entries = unapplied.filter_map(|index| node.log().entry(index));
         let ops = entries.map(|entry| entry.payload.ops()).chain([body.ops()]);
         // Far from the limit, no key is looked at.
-        ops.clone().map(<[Op]>::len).sum::<usize>() <= room
-            || BTreeSet::from_iter(ops.flatten().filter(is_new).map(Op::key)).len() <= room
+        let has_room = ops.clone().map(<[Op]>::len).sum::<usize>() <= room
+            || BTreeSet::from_iter(ops.flatten().filter(is_new).map(Op::key)).len() <= room;
+        (!has_room).then_some(Refusal::TooManyTtlKeys)
     }
 
     pub(super) fn report_ttl_keys(&self) {

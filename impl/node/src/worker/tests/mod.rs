@@ -79,6 +79,12 @@ impl SingleWorker {
     }
 
     async fn lead(&mut self, partition: Partition) {
+        self.win(partition).await;
+        self.acknowledge(partition, &FOLLOWERS).await;
+    }
+
+    /// It is elected, and does not serve yet.
+    async fn win(&mut self, partition: Partition) {
         let epoch = self.worker.driver.node(partition).epoch();
         self.input(partition, Input::Timeout(Timer::Election));
         for message in [Message::PreVoted { epoch }, Message::Vote { epoch: epoch.next() }] {
@@ -86,7 +92,6 @@ impl SingleWorker {
             self.input(partition, Input::Receive { from, message });
             self.sync(partition).await;
         }
-        self.acknowledge(partition, &FOLLOWERS).await;
     }
 
     fn iterate(&mut self, events: impl IntoIterator<Item = Event>) {
@@ -146,18 +151,23 @@ impl SingleWorker {
             entries: entries.into(),
             durable: Index::ZERO,
         };
-        self.iterate([Event::Peer {
-            from: FOLLOWERS[0],
-            frame: PeerFrame::new(partition, message),
-            connection: Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into())),
-            permit: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
-        }]);
+        self.iterate([from_peer(partition, message)]);
         self.sync(partition).await;
     }
 
     /// What it has sent to the first follower since the last call.
     fn sent(&self) -> Vec<PeerFrame> {
         self.worker.peer_connections.all()[0].take_messages()
+    }
+}
+
+/// A message of the first follower.
+fn from_peer(partition: Partition, message: Message) -> Event {
+    Event::Peer {
+        from: FOLLOWERS[0],
+        frame: PeerFrame::new(partition, message),
+        connection: Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into())),
+        permit: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
     }
 }
 

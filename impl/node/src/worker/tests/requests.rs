@@ -103,21 +103,37 @@ async fn the_followers_get_the_span_of_a_write_with_its_entry() {
     assert_eq!(spans, [vec![parent], vec![]], "the second one reports the commit");
 }
 
+fn with_ttl(key: Bytes) -> RequestBody {
+    write(Op::PutWithTtl {
+        key,
+        value: "v".into(),
+        ttl_ms: 600_000,
+        since_ms: 0,
+    })
+}
+
+/// The barrier is committed between the arrival of the write and the turn of its batch.
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_begins_to_serve_takes_no_key_with_a_ttl_beyond_the_limit() {
+    let mut single = SingleWorker::leading_with(|config| config.ttl_keys_max = 0).await;
+    let partition = Partition(4);
+    single.win(partition).await;
+    let barrier = single.worker.driver.node(partition).log().last();
+    let (epoch, matched) = (barrier.epoch, barrier.index);
+    for refusal in [Refusal::NotServing, Refusal::TooManyTtlKeys] {
+        let (event, mut answer) = request(partition, with_ttl(key(partition)));
+        single.iterate([event, from_peer(partition, Message::Appended { epoch, matched })]);
+        assert_eq!(reply(&mut answer), Some(refusal.into()));
+    }
+    assert_eq!(single.worker.driver.node(partition).log().last(), barrier);
+}
+
 /// The followers commit each write before the leader has it on its own disk, and so before it applies it.
 #[tokio::test(start_paused = true)]
 async fn an_acknowledged_key_with_a_ttl_counts_before_it_is_applied() {
     let mut single = SingleWorker::leading_with(|config| config.ttl_keys_max = 2).await;
     for (key, is_taken) in [("a", true), ("b", true), ("a", true), ("c", false)] {
-        let (key, value) = (key.into(), "v".into());
-        let (event, mut answer) = request(
-            P,
-            write(Op::PutWithTtl {
-                key,
-                value,
-                ttl_ms: 600_000,
-                since_ms: 0,
-            }),
-        );
+        let (event, mut answer) = request(P, with_ttl(key.into()));
         single.iterate([event]);
         single.hear_from(P, &FOLLOWERS);
         match reply(&mut answer).unwrap() {
