@@ -181,7 +181,7 @@ impl Cluster {
                 self.ask_join().await;
             }
             let now = self.known.now().version();
-            sleep_until(began + pause(asked.err(), version, now)).await;
+            sleep_until(next_question(began, asked.err(), version, now)).await;
         }
     }
 
@@ -206,13 +206,13 @@ impl Cluster {
     }
 }
 
-/// How long after a question for news the next one is asked, by the version of the layout before it and after it.
-fn pause(error: Option<AttemptError>, before: u64, after: u64) -> Duration {
+/// When the next question for news is asked, by when the last one `began`, and the version of the layout before it and after it.
+fn next_question(began: Instant, error: Option<AttemptError>, before: u64, after: u64) -> Instant {
     match error {
         // 0.1.0 logs each such question.
-        Some(AttemptError::UnexpectedReply) if before == 0 => LAYOUT_WAIT,
-        _ if after == before => LAYOUT_TIMEOUT,
-        _ => Duration::ZERO,
+        Some(AttemptError::UnexpectedReply) if before == 0 => began + LAYOUT_WAIT,
+        _ if after == before => began + LAYOUT_TIMEOUT,
+        _ => began,
     }
 }
 

@@ -125,6 +125,8 @@ async fn a_router_learns_the_layout_and_the_time_from_whichever_node_answers() {
 #[test]
 fn only_news_is_followed_by_the_next_question_at_once() {
     let old = || Some(AttemptError::UnexpectedReply);
+    let began = Instant::now();
+    let pause = |error, before, after| next_question(began, error, before, after) - began;
     let pauses = [
         pause(None, 1, 2),
         pause(None, 1, 1),
