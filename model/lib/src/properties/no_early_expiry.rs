@@ -2,6 +2,7 @@ use super::oracle::Oracle;
 use super::queries::entries;
 use super::steps::StepProperty;
 use crate::system::action::Action;
+use crate::world::ledger::Ledger;
 use katakv_core::{Effect, Entry, Payload};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -24,8 +25,8 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
                 let is_own = version.epoch == expiry.id.epoch;
                 let write = system.write_of(value).filter(|_| is_own);
                 // The client actor's writes all count from 0.
-                let accepted =
-                    write.map(|write| state.ledger.accepted_at_ms.get(usize::from(write)).unwrap_or(&0));
+                let place = |write| Ledger::first_clock(&system.scope, version.epoch) + usize::from(write);
+                let accepted = write.map(|write| state.ledger.accepted_at_ms.get(place(write)).unwrap_or(&0));
                 accepted.is_none_or(|accepted| accepted + u64::from(ttl) <= clock_ms)
             })
         };

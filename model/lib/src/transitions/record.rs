@@ -8,7 +8,7 @@ use crate::world::client::{CLIENT, Client};
 use crate::world::ledger::{Expects, Ledger};
 use crate::world::network::Msg;
 use crate::world::replica::Replica;
-use crate::world::scope::Start;
+use crate::world::scope::{Scope, Start};
 use crate::world::state::State;
 use katakv_core::{
     Effect, Epoch, Log, Membership, Message, NodeId, Outcome, Payload, Regroup, Reply, RequestId, Timer,
@@ -61,7 +61,7 @@ impl System {
         let node = action.node();
         let suspects_leader = self.scope.limits.pre_vote && suspects_leader(before, next, action);
         if self.scope.ttl.is_some() {
-            record_clock(before, next, action);
+            record_clock(&self.scope, before, next, action);
         }
         let group = |state: &State| Some(state.find(node)?.node().group()?.at);
         let regroups = group(next) > group(before);
@@ -180,9 +180,8 @@ fn suspects_leader(before: &State, next: &State, action: &Action) -> bool {
     has_reason && before.replica(action.node()).node().epoch() > Epoch::ZERO
 }
 
-/// Records the leader's clock for each write that it has appended. A later leader may append a retry again, if the
-/// first entry is truncated.
-fn record_clock(before: &State, next: &mut State, action: &Action) {
+/// Records the leader's clock for each write that it has appended.
+fn record_clock(scope: &Scope, before: &State, next: &mut State, action: &Action) {
     let sent = before.ledger.levels.len();
     let writes = match action {
         Action::Write { count, .. } => sent..sent + usize::from(*count),
@@ -192,10 +191,10 @@ fn record_clock(before: &State, next: &mut State, action: &Action) {
     };
     let [old, new] = [before, &*next].map(|state| state.replica(action.node()));
     if new.node().log().last() > old.node().log().last() {
-        let clock_ms = old.clock_ms();
+        let (clock_ms, first) = (old.clock_ms(), Ledger::first_clock(scope, old.node().epoch()));
         let clocks_ms = &mut next.ledger_mut().accepted_at_ms;
-        clocks_ms.resize(clocks_ms.len().max(writes.end), 0);
-        clocks_ms[writes].fill(clock_ms);
+        clocks_ms.resize(clocks_ms.len().max(first + writes.end), 0);
+        clocks_ms[first..][writes].fill(clock_ms);
     }
 }
 

@@ -5,7 +5,8 @@ use crate::world::digest::{Digest, digest};
 use crate::world::history::History;
 use crate::world::losses::Loss;
 use crate::world::nodes::{MEMBERS, NEWCOMER};
-use katakv_core::{AckLevel, Elected, Entry, EntryId, Index, Log, MemLog, NodeId, Outcome, RequestId};
+use crate::world::scope::Scope;
+use katakv_core::{AckLevel, Elected, Entry, EntryId, Epoch, Index, Log, MemLog, NodeId, Outcome, RequestId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
@@ -45,7 +46,8 @@ pub struct Ledger {
     pub levels: Vec<AckLevel>,
     /// Which of the writes were transactions, in order.
     pub transactions: Vec<u8>,
-    /// The leader's clock when it appended each write, in milliseconds. Only kept where writes have a TTL.
+    /// The leader's clock when it appended each write, in milliseconds. Only kept where writes have a TTL. With retries, several
+    /// leaders may append one write, and each epoch has places of its own.
     pub accepted_at_ms: Vec<u64>,
     /// The outcomes that were reported to clients, by entry, except [`Outcome::Done`].
     pub outcomes: BTreeSet<(EntryId, Outcome)>,
@@ -124,6 +126,14 @@ fn contains(set: u8, node: NodeId) -> bool {
 }
 
 impl Ledger {
+    /// Where the clocks of the leader of `epoch` begin in `accepted_at_ms`.
+    pub(crate) fn first_clock(scope: &Scope, epoch: Epoch) -> usize {
+        match scope.retries {
+            0 => 0,
+            _ => usize::from(scope.writes + scope.transactions) * epoch.0.saturating_sub(1) as usize,
+        }
+    }
+
     /// The writes so far that are no transactions.
     pub(crate) fn writes(&self) -> usize {
         self.levels.len() - self.transactions.len()
