@@ -244,6 +244,13 @@ pub trait Rules {
         barrier.max(group) <= commit
     }
 
+    /// Whether a leader sends entries to a newcomer that does not count yet. Until its `barrier` is committed, a member may have the
+    /// joint group from an earlier leader, and need the newcomer's vote. With a fresher log the newcomer would refuse that, and it
+    /// cannot campaign itself.
+    fn feeds_newcomer(&self, barrier: Index, commit: Index) -> bool {
+        barrier <= commit
+    }
+
     /// Whether a newcomer whose log is durable up to `matched` is ready for the stage after that of the entry `group`.
     fn has_caught_up(&self, matched: Index, group: Index) -> bool {
         matched >= group

@@ -94,6 +94,7 @@ scripts! {
     move_in_a_snapshot
     move_leader_counts_itself
     move_levels
+    move_newcomer_waits
     move_of_the_leader
     move_recall
     move_refused

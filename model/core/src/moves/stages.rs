@@ -4,7 +4,8 @@
 //!   somewhere have quorums that overlap, or one of them can no longer elect anybody.
 //! - It goes on when the newcomer is a voter and has the entry of the present stage. So a move never ends at a node that does
 //!   not answer, and the newcomer has all that the replica which leaves had been counted for.
-//! - All of that is in the log, so the next leader goes on where this one has stopped.
+//! - All of that is in the log, so the next leader goes on where this one has stopped. A newcomer that does not count yet gets
+//!   its entries only once its barrier is committed.
 //! - It never appends a group without itself, but transfers its leadership. It sends the last entry of a move only to those
 //!   that stay. So no leader or candidate is outside its own group.
 
@@ -104,6 +105,20 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             && self.node.leadership().is_some_and(|leadership| {
                 leadership.transfer.is_none() && self.rules.may_regroup(leadership.barrier, group, commit)
             })
+    }
+
+    /// The newcomer of a move, while this leader sends it no entries.
+    pub(crate) fn waiting_newcomer(&self) -> Option<NodeId> {
+        let newcomer = self
+            .node
+            .group()?
+            .members
+            .moving
+            .filter(|moving| !moving.is_joint)?
+            .to;
+        self.node.progress_of(newcomer)?;
+        let barrier = self.node.leadership()?.barrier;
+        (!self.rules.feeds_newcomer(barrier, self.node.commit)).then_some(newcomer)
     }
 
     /// A learner's copies are not in `matched`, so this one is a voter.

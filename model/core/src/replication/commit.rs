@@ -96,7 +96,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let epoch = self.node.log.epoch_at(reached).expect("copies are of the log");
         if reached > self.node.commit && self.rules.may_commit(epoch, self.node.epoch()) {
             self.rules.reached(Branch::Committed);
+            let waiting = self.waiting_newcomer();
             self.node.commit = reached;
+            if let Some(newcomer) = waiting {
+                self.replicate(newcomer);
+            }
         }
         self.answer_writes();
         if self.node.config.limits.push_commit {

@@ -135,7 +135,10 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     }
 
     /// Sends one append while probing, otherwise as many as the window allows.
-    fn replicate(&mut self, peer: NodeId) {
+    pub(crate) fn replicate(&mut self, peer: NodeId) {
+        if self.waiting_newcomer() == Some(peer) {
+            return;
+        }
         let Limits {
             window,
             append_entries_max,

@@ -146,6 +146,7 @@ pub const ALL: &[Mutant] = &[
     moves::quorums::NEW_GROUP_COMMITS,
     moves::quorums::IN_FORCE_WHEN_COMMITTED,
     moves::stages::REGROUPS_BEFORE_BARRIER,
+    moves::stages::NEWCOMER_FED_EARLY,
     moves::stages::TWO_STAGES_AT_ONCE,
     moves::stages::NO_JOINT_STAGE,
     moves::stages::NEWCOMER_NOT_AWAITED,

@@ -21,6 +21,23 @@ impl Rules for RegroupsBeforeBarrier {
     }
 }
 
+struct NewcomerFedEarly;
+
+pub(in crate::mutants) const NEWCOMER_FED_EARLY: Mutant = Mutant {
+    name: "newcomer-fed-early",
+    description: "a new leader sends its barrier to a newcomer that does not count yet, which then refuses the only electable member",
+    source: "KataKV 0.2.0",
+    scope: "move-rebuild with epochs=2,heartbeats=0,recall_attempts=1,unsteady=[1]",
+    rules: &NewcomerFedEarly,
+    killed_by: Killer::Stuck,
+};
+
+impl Rules for NewcomerFedEarly {
+    fn feeds_newcomer(&self, _: Index, _: Index) -> bool {
+        true
+    }
+}
+
 struct TwoStagesAtOnce;
 
 pub(in crate::mutants) const TWO_STAGES_AT_ONCE: Mutant = Mutant {

@@ -1,7 +1,7 @@
 //! The rules by which 0.2.0 lost acknowledged writes: each alone, and all together.
 
 use crate::mutants::{Killer, Mutant};
-use katakv_core::{EntryId, Membership, Rules};
+use katakv_core::{EntryId, Index, Membership, Rules};
 
 struct LearnerIsAWitness;
 
@@ -127,5 +127,9 @@ impl Rules for Former {
 
     fn names_votes(&self) -> bool {
         false
+    }
+
+    fn feeds_newcomer(&self, _: Index, _: Index) -> bool {
+        true
     }
 }
