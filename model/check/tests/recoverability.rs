@@ -43,6 +43,23 @@ fn without_pre_vote_two_timers_are_enough() {
     }
 }
 
+/// Two replicas restart, and the third has lost its disk. So each of the two waits for three timeouts.
+#[test]
+fn waiting_for_a_silent_peer_is_not_being_stuck() {
+    let bounds = "disks=immediate,crashes=2,losses=[1,[Disk]],recall_attempts=3";
+    let scope = scopes::chosen("base with start=leading,network=ordered", bounds).expect("it is accepted");
+    assert_eq!(analyze(&System::new(scope, &Sound), None).stuck, 0);
+}
+
+/// The mutant is stuck in this scope: a failover and a lost disk, while the joint group is in one log.
+#[test]
+fn a_move_recovers_from_a_leader_that_is_lost_before_its_barrier_is_committed() {
+    let mutant = mutants::find("newcomer-fed-early").expect("it is a mutant");
+    let scope = mutant_search::system(mutant).scope;
+    let report = check::run(scope, SearchOptions::with_threads(2), |_| {});
+    assert_eq!(report.recovery.map(|recovery| recovery.stuck), Some(0));
+}
+
 /// These mutants violate no property, and never get anything done.
 #[test]
 fn a_protocol_without_progress_is_stuck_from_the_start() {

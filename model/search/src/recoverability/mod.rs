@@ -17,6 +17,8 @@
 //! those is a state of the scope and is checked itself, so the search finds what gets stuck in only one of
 //! several orders.
 //!
+//! A walk has no graph. There the state is drained, and timers fire in random orders.
+//!
 //! `repair.rs` repairs a state. `drains.rs` is a shortcut that saves this second search where no state is stuck.
 
 mod drains;
@@ -25,8 +27,8 @@ mod repair;
 pub(crate) use drains::Drains;
 
 use crate::shortest;
-use katakv_model_lib::{Action, System, Trace};
-use repair::Repair;
+use katakv_model_lib::{Action, NetworkKind, State, System, Trace};
+use repair::{DRAIN_STEPS_MAX, Repair, step_in_order};
 use std::ops::ControlFlow;
 
 /// How many timers may fire until the replicas have recovered.
@@ -91,4 +93,70 @@ pub fn analyze(
         timers,
         nearest: nearest.map(|place| Trace::new(system.scope.name, mutant, reached.path(place))),
     })
+}
+
+/// For one state of a scope that is too large to analyze: deliveries and syncs after which no repair is found, if the scope
+/// asks for recoverability.
+pub(crate) fn steps_until_stuck(system: &System, state: &State) -> Option<Vec<Action>> {
+    system.scope.recoverability.then_some(())?;
+    let (mut state, mut steps) = (state.clone(), Vec::new());
+    while state.network.kind() != NetworkKind::Duplicating
+        && steps.len() < DRAIN_STEPS_MAX
+        && let Some((action, next)) = step_in_order(system, &state)
+    {
+        steps.push(action);
+        state = next;
+    }
+    (!Repair::new(system).happens_by_chance(&state)).then_some(steps)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{NodeId, Regroup, Sound};
+    use katakv_model_lib::{Loss, scopes};
+    use std::path::Path;
+
+    #[test]
+    fn a_newcomer_that_gets_a_long_log_entry_by_entry_is_not_stuck() {
+        let bounds = "start=Leading,disks=Immediate,symmetry=false,nodes=6,moves=4,moved=3,append_entries_max=1,window=4";
+        let scope = scopes::chosen("base with recoverability=true", bounds).unwrap();
+        let (system, node) = (System::new(scope, &Sound), NodeId(4));
+        let wish = Regroup::Move {
+            from: NodeId(5),
+            to: NodeId(0),
+        };
+        let asked = system.perform(&system.initial(), &Action::Regroup { node, wish });
+        assert_eq!(steps_until_stuck(&system, &asked.unwrap().state), None);
+    }
+
+    /// Its peers have left, too, and know nothing of the partition.
+    #[test]
+    fn a_new_founder_learns_from_the_layout_that_its_partition_has_moved() {
+        let scope = scopes::find("moved-away with recoverability=true").unwrap();
+        let system = System::new(scope, &Sound);
+        let lose = |state, (node, loss)| {
+            let node = NodeId(node);
+            system
+                .perform(&state, &Action::Lose { node, loss })
+                .unwrap()
+                .state
+        };
+        let losses = [(0, Loss::Disk), (1, Loss::Disk), (2, Loss::ALL_RECORDS)];
+        let state = losses.into_iter().fold(system.initial(), lose);
+        assert_eq!(steps_until_stuck(&system, &state), None);
+    }
+
+    #[test]
+    fn two_learners_of_three_are_stuck() {
+        let file = "../../specs/traces/saved/late-founder-and-an-old-disk.trace";
+        let trace = &Trace::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap()[0];
+        let system = trace.system().unwrap();
+        let states = trace.replay(&system).unwrap();
+        assert_eq!(steps_until_stuck(&system, &states[0]), None);
+        assert_eq!(
+            steps_until_stuck(&system, states.last().unwrap()),
+            Some(Vec::new())
+        );
+    }
 }

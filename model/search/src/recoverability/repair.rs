@@ -1,13 +1,17 @@
 //! Repairs a drained state: fires timers, beyond the budgets of the scope, until the replicas have recovered.
 
 use super::TIMERS_MAX;
-use katakv_core::{AckLevel, Log};
-use katakv_model_lib::{Action, Ledger, Network, NetworkKind, State, System, properties};
+use katakv_core::{AckLevel, Index, Log, Message, Regroup};
+use katakv_model_lib::world::digest::mix;
+use katakv_model_lib::{Action, Ledger, Msg, Network, NetworkKind, State, System, properties};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// How many deliveries and syncs may follow a timer. More means that messages go in circles.
-const DRAIN_STEPS_MAX: usize = 1_000;
+pub(super) const DRAIN_STEPS_MAX: usize = 1_000;
+
+/// A repair by chance is tried so many times, with so many timers each.
+const CHANCES: (u64, u64) = (20, 40);
 
 /// Repairs states in which no message is in flight and nothing is to be synced.
 pub(super) struct Repair<'a> {
@@ -25,16 +29,7 @@ impl Repair<'_> {
     /// How many timers it takes until the replicas have recovered. `None` if a message or a sync has to come
     /// first, or if no number of timers is enough.
     pub(super) fn timers_needed(&mut self, state: &State) -> Option<usize> {
-        let state = if state.network.kind() == NetworkKind::Duplicating {
-            // Such a network is never drained. So it loses all that it has, and repeats nothing from then on.
-            let mut state = self.without_budgets(state);
-            state.network = Network::new(NetworkKind::Unordered);
-            self.drain(state)?
-        } else if self.system.next_drain_step(state).is_some() {
-            return None;
-        } else {
-            self.without_budgets(state)
-        };
+        let state = self.at_rest(state)?;
         let digest = state.digest();
         if let Some(known) = self.known.get(&digest) {
             return *known;
@@ -42,6 +37,38 @@ impl Repair<'_> {
         let needed = self.repair(state);
         self.known.insert(digest, needed);
         needed
+    }
+
+    /// Whether timers in some random order repair a drained state. With six nodes there are too many orders to try all.
+    pub(super) fn happens_by_chance(&self, state: &State) -> bool {
+        let Some(start) = self.at_rest(state) else {
+            return false;
+        };
+        (0..CHANCES.0).any(|chance| {
+            let mut state = start.clone();
+            (0..CHANCES.1).any(|timer| {
+                self.is_recovered(&state) || {
+                    let timers = timers(&state);
+                    let place = mix([chance, timer]) % timers.len() as u64;
+                    state = self
+                        .fire(&state, &timers[place as usize])
+                        .unwrap_or_else(|| start.clone());
+                    false
+                }
+            })
+        })
+    }
+
+    /// Where a repair begins, unless a message or a sync has to come first.
+    fn at_rest(&self, state: &State) -> Option<State> {
+        if state.network.kind() != NetworkKind::Duplicating {
+            let is_drained = self.system.next_drain_step(state).is_none();
+            return is_drained.then(|| self.without_budgets(state));
+        }
+        // Such a network is never drained. So it loses all that it has, and repeats nothing from then on.
+        let mut state = self.without_budgets(state);
+        state.network = Network::new(NetworkKind::Unordered);
+        self.drain(state)
     }
 
     fn repair(&self, state: State) -> Option<usize> {
@@ -52,22 +79,35 @@ impl Repair<'_> {
                 return Some(timers);
             }
             let fired = nearest.iter().flat_map(|state| {
-                let timeouts = state.all().map(|replica| Action::Timeout {
-                    node: replica.node().id(),
-                    timer: replica.timer(),
-                });
-                timeouts.filter_map(move |timeout| self.system.perform(state, &timeout))
+                let timers = self::timers(state).into_iter();
+                timers.filter_map(move |timer| self.fire(state, &timer))
             });
-            let drained = fired.filter_map(|transition| self.drain(transition.state));
-            nearest = drained.filter(|state| seen.insert(state.digest())).collect();
+            nearest = fired.filter(|state| seen.insert(state.digest())).collect();
         }
         None
+    }
+
+    /// The state after `timer` and all that follows from it. The timeouts for which a restarted replica waits for a silent peer
+    /// count as one.
+    fn fire(&self, state: &State, timer: &Action) -> Option<State> {
+        let once = |state: &State| self.drain(self.system.perform(state, timer)?.state);
+        let mut state = once(state)?;
+        for _ in 1..self.system.scope.limits.recall_attempts {
+            if state
+                .replica(timer.node())
+                .node()
+                .waits_out(self.system.rules.rules())
+            {
+                state = once(&state)?;
+            }
+        }
+        Some(state)
     }
 
     /// The state after everything is delivered and synced.
     fn drain(&self, mut state: State) -> Option<State> {
         for _ in 0..DRAIN_STEPS_MAX {
-            match self.system.next_drain_step(&state) {
+            match step_in_order(self.system, &state) {
                 Some((_, next)) => state = next,
                 None => return Some(self.without_budgets(&state)),
             }
@@ -120,4 +160,39 @@ impl Repair<'_> {
                 })
         })
     }
+}
+
+/// A delivery or a sync, and the state after it. Appends arrive in the order of the log: each one that overtakes another makes the
+/// leader send its window again.
+pub(super) fn step_in_order(system: &System, state: &State) -> Option<(Action, State)> {
+    let mut actions = Vec::new();
+    system.enabled(state, &mut actions);
+    actions.sort_by_key(|action| match action {
+        Action::Deliver {
+            msg: Msg::Peer(Message::Append { prev, .. }),
+            ..
+        } => prev.index,
+        _ => Index::ZERO,
+    });
+    let (action, next) = system.drain_step_among(state, &actions)?;
+    Some((action.clone(), next.state))
+}
+
+/// The timer of each replica, and what its node learns from the layout at intervals: that the cluster has begun, and whom to ask
+/// if all its peers have left.
+fn timers(state: &State) -> Vec<Action> {
+    let mut timers = Vec::new();
+    let mut nodes = state.all().map(|replica| replica.node());
+    let leader = nodes.find(|node| node.serving() && node.committed_group().is_some());
+    for replica in state.all() {
+        let (node, timer) = (replica.node().id(), replica.timer());
+        timers.push(Action::Timeout { node, timer });
+        let wish = leader.and_then(|leader| match replica.node() {
+            own if own.is_new() => Some(Regroup::Begun),
+            own if own.is_vacant() || own.members().contains(leader.id()) => None,
+            _ => Some(Regroup::AskIfDismissed(leader.id())),
+        });
+        timers.extend(wish.map(|wish| Action::Regroup { node, wish }));
+    }
+    timers
 }
