@@ -92,6 +92,17 @@ fn a_finding_is_shrunk_and_what_is_printed_is_a_trace() {
 }
 
 #[test]
+fn a_walk_finds_a_state_from_which_the_replicas_do_not_recover() {
+    let mutant = mutants::find("heartbeat-hides-a-gap");
+    let found = run(Plan { mutant, ..WALKS }).findings;
+    let stuck = found.iter().find(|found| found.property == "recoverability");
+    let trace = &stuck.expect("it is found").trace;
+    let scope = scopes::find(&trace.scope).expect("it is a scope");
+    assert!(scope.recoverability && trace.steps.len() < 40, "{trace:?}");
+    assert_eq!(violations(trace), "");
+}
+
+#[test]
 fn only_pairs_can_hold() {
     let (code, text) = mix("--scopes 0 --shard 17/78 --json --seconds 900");
     let found: Value = serde_json::from_str(&text).expect("it is JSON");

@@ -1,6 +1,6 @@
 //! The measure of the search: which mutants it catches, without being told their scopes.
 
-use super::{Features, Mixed, Plan, left};
+use super::{Mixed, Plan, left};
 use crate::check::Verdict;
 use katakv_model_lib::mutants::Mutant;
 use katakv_model_lib::properties::witnesses;
@@ -10,10 +10,6 @@ use std::time::Instant;
 
 /// A witness is missing if the sound protocol has shown it in so many of the same scopes, and the mutant in none.
 const SHOWN_MIN: usize = 12;
-
-/// From this walked scope on, each is followed by one pair, for so many states. Pairs find stuck states, but take longer than walks.
-const PAIRS_FROM: usize = 200;
-const PAIR_STATES_MAX: usize = 20_000;
 
 /// What became of one mutant.
 pub struct Hunt {
@@ -34,7 +30,6 @@ pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], progress: &mut dyn FnMut(S
         caught_by: None,
         mixed: Mixed::default(),
     }));
-    let mut pairs = Features::combinations(2).into_iter();
     let mut shown: BTreeMap<&str, usize> = BTreeMap::new();
     for number in (0..plan.scopes).take_while(|_| has_time()) {
         let open = Vec::from_iter(hunts.iter_mut().filter(|hunt| hunt.caught_by.is_none()));
@@ -47,19 +42,9 @@ pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], progress: &mut dyn FnMut(S
             open.len(),
             mutants.len()
         ));
-        let pair = (number >= PAIRS_FROM).then(|| pairs.next()).flatten();
         let protocols = Vec::from_iter(open.iter().map(|hunt| Some(hunt.mutant)).chain([None]));
         let mut results = side_by_side(&protocols, plan.threads, |_, &mutant| {
-            let plan = Plan {
-                mutant,
-                states_max: PAIR_STATES_MAX,
-                ..*plan
-            };
-            let mut mixed = plan.walk(number, &has_time);
-            if let Some(pair) = pair.filter(|_| mixed.findings.is_empty()) {
-                mixed.add(plan.exhaust(pair, left(plan.time, started)));
-            }
-            Some(mixed)
+            Some(Plan { mutant, ..*plan }.walk(number, &has_time))
         });
         let sound = results.pop().expect("the sound protocol is the last one");
         // What the sound protocol violates too says nothing about a mutant.

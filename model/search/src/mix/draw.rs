@@ -1,9 +1,9 @@
 //! Scopes that have given features: a small one to exhaust, and large ones to walk.
 
 use super::dice::Dice;
-use super::features::{FEATURES, Feature, Features, OTHER_LIMITS, VARIATIONS};
+use super::features::{FEATURES, Feature, Features, OTHER_LIMITS, UPHEAVALS, VARIATIONS};
 use katakv_core::Limits;
-use katakv_model_lib::{Scope, scopes};
+use katakv_model_lib::{Scope, Start, scopes};
 
 const PLAIN: &str = "network=Ordered,disks=Immediate,start=Leading,writes=1";
 
@@ -43,13 +43,34 @@ pub(super) fn small(features: Features) -> Scope {
     with(scope, "recoverability=true")
 }
 
-/// These features and some others, several times each.
-pub(super) fn large(features: Features, dice: &mut Dice) -> Scope {
-    let others = dice.one_of(&[0.0, 0.15, 0.3, 0.7]);
-    let others = Features::of((0..FEATURES.len()).filter(|_| dice.share() < others));
+/// A scope to walk. One in three has upheavals in place of the `features`, since most lost writes lie where those meet.
+pub(super) fn walked(features: Features, dice: &mut Dice) -> Scope {
+    let share = dice.one_of(&[0.0, 0.15, 0.3, 0.7]);
+    let others = Features::of((0..FEATURES.len()).filter(|_| dice.share() < share));
+    let scope = match dice.below(3) {
+        0 => large(
+            Features(features.0 | others.0),
+            dice.one_of(&[&[], OTHER_LIMITS]),
+            dice,
+        ),
+        1 => lean(features, dice),
+        _ => lean(Features(UPHEAVALS.0 & (dice.word() | dice.word()) as u32), dice),
+    };
+    match must_recover(&scope) {
+        true => with(scope, "recoverability=true"),
+        false => scope,
+    }
+}
+
+/// A founder that comes late looks like a lost disk. Together with a real one, it makes the partition wait for an operator.
+pub(super) fn must_recover(scope: &Scope) -> bool {
+    scope.start != Start::Fresh || scope.limits.recall_attempts == 0 || scope.losses.0 == 0
+}
+
+/// These features, several times each.
+fn large(features: Features, limits: &[(usize, &[&str])], dice: &mut Dice) -> Scope {
     let add = |scope, feature| with_feature(scope, feature, 1 + dice.below(4));
-    let all = Features(features.0 | others.0);
-    let mut scope = all.each().fold(with(Scope::BASE, PLAIN), add);
+    let mut scope = features.each().fold(with(Scope::BASE, PLAIN), add);
     scope.limits = Limits::of_server();
     let (epochs, writes) = (dice.one_of(&[2, 3, 4, 6, 9, 9]), 2 + dice.below(3));
     let budgets = format!("epochs={epochs},writes={writes},heartbeats=40,pre_votes=30");
@@ -61,15 +82,37 @@ pub(super) fn large(features: Features, dice: &mut Dice) -> Scope {
     if let Some(levels) = dice.one_of(&[None, Some("Quorum"), Some("Leader,Leader"), Some("Leader,All")]) {
         scope = with_client_writes(scope, levels);
     }
-    for (percent, bounds) in VARIATIONS
-        .iter()
-        .chain(dice.one_of(&[&[], OTHER_LIMITS, OTHER_LIMITS]))
-    {
-        if dice.below(100) < *percent {
-            scope = with_if_possible(scope, dice.one_of(bounds));
+    varied(varied(scope, VARIATIONS, dice), limits, dice)
+}
+
+/// The same with few messages for each request, and little else that can happen. A walk gets several times as far in it.
+fn lean(features: Features, dice: &mut Dice) -> Scope {
+    let scope = large(features, OTHER_LIMITS, dice);
+    let scope = with(
+        scope,
+        "pre_vote=false,push_commit=false,quorum_heartbeats=0,no_ops=false",
+    );
+    let (timers, unsteady): (_, &[_]) = match (scope.moves, scope.moved) {
+        (0, _) => ("heartbeats=2,pre_votes=1", &["unsteady=[]"]),
+        (_, 0) => ("heartbeats=8,pre_votes=3", &["unsteady=[2]", "unsteady=[2,4]"]),
+        _ => ("heartbeats=8,pre_votes=3", &["unsteady=[0,1,2]"]),
+    };
+    let fewer: [(_, &[_]); 4] = [
+        (90, &["disks=Immediate"]),
+        (60, unsteady),
+        (50, &["epochs=2", "epochs=2", "epochs=3"]),
+        (if scope.writes > 0 { 40 } else { 0 }, &["writes=0", "writes=1"]),
+    ];
+    varied(with(scope, timers), &fewer, dice)
+}
+
+fn varied(scope: Scope, variations: &[(usize, &[&str])], dice: &mut Dice) -> Scope {
+    variations.iter().fold(scope, |scope, (percent, bounds)| {
+        match dice.below(100) < *percent {
+            true => with_if_possible(scope, dice.one_of(bounds)),
+            false => scope,
         }
-    }
-    scope
+    })
 }
 
 #[cfg(test)]
@@ -80,7 +123,7 @@ mod tests {
     fn every_key_of_a_scope_is_drawn_and_so_is_every_variation() {
         let mut dice = Dice::new([1]);
         let triples = Features::combinations(3).into_iter().cycle().take(1_000);
-        let mut drawn = Vec::from_iter(triples.map(|triple| large(triple, &mut dice)));
+        let mut drawn = Vec::from_iter(triples.map(|triple| walked(triple, &mut dice)));
         drawn.push(small(Features(3)));
         let fields = Vec::from_iter(drawn.iter().map(Scope::fields));
         let is_constant = |key: &&String| fields.iter().all(|other| other[*key] == fields[0][*key]);

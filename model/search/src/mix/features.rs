@@ -18,6 +18,9 @@ const fn feature(name: &'static str, bounds: &'static str, occurs: fn(&Step<'_>)
     Feature { name, bounds, occurs }
 }
 
+/// The first six features. They change which replicas have the data, and which of them decide.
+pub(super) const UPHEAVALS: Features = Features(0b11_1111);
+
 /// Every feature.
 #[rustfmt::skip]
 pub const FEATURES: &[Feature] = &[
@@ -62,7 +65,7 @@ pub(super) const VARIATIONS: &[(usize, &[&str])] = &[
     (40, &["handovers=1"]),
 ];
 
-/// The same for limits. A third of the walked scopes keep those of a server.
+/// The same for limits. Half of the large scopes keep those of a server.
 #[rustfmt::skip]
 pub(super) const OTHER_LIMITS: &[(usize, &[&str])] = &[
     (85, &["pre_vote=false"]),

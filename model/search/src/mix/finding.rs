@@ -1,10 +1,12 @@
 //! A violation, in as few steps and within as small bounds as can be found.
 
+use super::draw;
 use super::schedule::kind;
+use crate::recoverability;
 use crate::shrink::fewer_steps;
 use katakv_model_lib::process::interrupt;
-use katakv_model_lib::properties::{self, Property};
-use katakv_model_lib::{Action, Scope, System, Trace, scopes};
+use katakv_model_lib::properties;
+use katakv_model_lib::{Action, Scope, State, System, Trace, scopes};
 use serde_json::Value;
 
 /// Something that does not hold.
@@ -16,22 +18,39 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Shrinks steps and bounds in turn, since each makes room for the other. A path to a stuck state is a shortest one already.
+    /// Shrinks steps and bounds in turn, since each makes room for the other.
     pub(super) fn shrink(&mut self) {
-        let Some(property) = properties::ALL.iter().find(|known| known.name == self.property) else {
-            return;
-        };
+        if let Some(property) = properties::ALL.iter().find(|known| known.name == self.property) {
+            self.shrink_while(|system, steps| {
+                let (taken, state) = follow(system, steps, |state| property.holds(system, state));
+                (!property.holds(system, &state)).then_some(taken)
+            });
+        } else if self.property == recoverability::NAME {
+            let until_stuck = |system: &System, steps: &[Action]| {
+                (draw::must_recover(&system.scope) && !interrupt::requested()).then_some(())?;
+                let (taken, state) = follow(system, steps, |_| true);
+                Some((taken, recoverability::steps_until_stuck(system, &state)?))
+            };
+            self.shrink_while(|system, steps| Some(until_stuck(system, steps)?.0));
+            let system = self.trace.system().expect("it was just searched");
+            let last = until_stuck(&system, &self.trace.steps).map(|(_, last)| last);
+            self.trace.steps.extend(last.into_iter().flatten());
+        }
+    }
+
+    /// `violates` returns those of the steps that lead to the violation.
+    fn shrink_while(&mut self, violates: impl Fn(&System, &[Action]) -> Option<Vec<Action>>) {
         loop {
             let before = self.trace.clone();
             let system = before.system().expect("it was just searched");
-            self.trace.steps = fewer_steps(before.steps.clone(), |steps| violates(&system, &steps, property));
+            self.trace.steps = fewer_steps(before.steps.clone(), |steps| violates(&system, &steps));
             let mut scope = system.scope;
             for (key, base) in Scope::BASE.fields() {
                 let bounds = smaller(&scope.fields()[&key], &base).into_iter();
                 let mut scopes = bounds.filter_map(|value| scopes::with_value(scope, &key, &value).ok());
                 let shrunk = scopes.find_map(|scope| {
                     let mut trace = Trace::new(scope.name, before.mutant.as_deref(), Vec::new());
-                    trace.steps = violates(&trace.system().ok()?, &self.trace.steps, property)?;
+                    trace.steps = violates(&trace.system().ok()?, &self.trace.steps)?;
                     (!scope.trusts_old_disks()).then_some((scope, trace))
                 });
                 if let Some(shrunk) = shrunk {
@@ -64,16 +83,19 @@ fn smaller(value: &Value, base: &Value) -> Vec<Value> {
     values
 }
 
-/// Follows `steps` as nearly as it can, and returns those that it has taken until `property` is violated. Without an earlier step,
+/// Follows `steps` as nearly as it can, for as long as it `goes_on`, and returns those that it has taken. Without an earlier step,
 /// later messages have other numbers in them. So a step that is not possible stands for one of its kind, or else for none.
-fn violates(system: &System, steps: &[Action], property: &Property) -> Option<Vec<Action>> {
+fn follow(system: &System, steps: &[Action], goes_on: impl Fn(&State) -> bool) -> (Vec<Action>, State) {
     let outline = |action: &Action| match action {
         Action::Deliver { from, to, .. } => (kind(action), *from, *to),
         _ => (kind(action), action.node(), action.node()),
     };
     let (mut state, mut taken, mut steps) = (system.initial(), Vec::new(), steps.iter());
-    while property.holds(system, &state) {
-        let (wanted, mut enabled) = (steps.next().filter(|_| !interrupt::requested())?, Vec::new());
+    while goes_on(&state)
+        && !interrupt::requested()
+        && let Some(wanted) = steps.next()
+    {
+        let mut enabled = Vec::new();
         system.enabled(&state, &mut enabled);
         let same = enabled.iter().find(|action| *action == wanted);
         if let Some(action) =
@@ -84,5 +106,5 @@ fn violates(system: &System, steps: &[Action], property: &Property) -> Option<Ve
             taken.push(action.clone());
         }
     }
-    Some(taken)
+    (taken, state)
 }

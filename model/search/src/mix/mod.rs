@@ -229,7 +229,7 @@ impl Plan {
         let (number, count) = (self.shard.first_walk(number as u64), triples.len() as u64);
         triples.sort_by_cached_key(|triple| Dice::new([self.seed, number / count, triple.0.into()]).word());
         let mut dice = Dice::new([self.seed, number]);
-        let scope = draw::large(triples[(number % count) as usize], &mut dice);
+        let scope = draw::walked(triples[(number % count) as usize], &mut dice);
         let steps = STEPS << number.trailing_ones().min(DOUBLINGS);
         let system = self.system(scope).with_all_witnesses();
         let walked = walks::walk(&system, &mut dice, &|taken| taken < steps && has_time());
@@ -238,9 +238,7 @@ impl Plan {
             scopes: 1,
             steps: walked.steps,
             unrefined: (self.mutant.is_some() || !system.observed.vouches_for(refinement::NAME)).into(),
-            findings: Vec::from_iter(
-                (walked.violated != 0).then(|| self.finding(&scope, walked.path.clone())),
-            ),
+            findings: Vec::from_iter(walked.fails.then(|| self.finding(&scope, walked.path.clone()))),
             samples: vec![self.trace(&scope, walked.path)],
             together: walked.together,
             witnessed: system.observed.witnessed.bits(),

@@ -6,6 +6,7 @@
 
 use super::dice::Dice;
 use katakv_core::{Message, NodeId, Timer};
+use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::world::digest::digest;
 use katakv_model_lib::{Action, Msg, Replica, State, System, Transition};
 use std::mem::discriminant;
@@ -13,7 +14,19 @@ use std::mem::discriminant;
 /// What is held happens only if nothing else can.
 const HELD: f64 = 1e-9;
 
+/// What kind of walk it is.
+#[derive(Clone, Copy, PartialEq)]
+enum Weather {
+    Changeable,
+    /// It begins with up to four crashes and lost disks in a row.
+    Storm,
+    /// After its first step, faults and elections come only when all is quiet. While a leader serves, nobody hears of a later
+    /// epoch. So a leader that is being replaced goes on for long.
+    Calm,
+}
+
 pub struct Schedule {
+    weather: Weather,
     dice: Dice,
     /// Decides the weights, and what is held when.
     seed: u64,
@@ -43,6 +56,7 @@ impl Schedule {
             .filter(|_| dice.below(4) > 0)
             .map(|late| (kind(late), late.node()));
         Schedule {
+            weather: Weather::Changeable,
             side: dice.one_of(&sides),
             late: outlived.or(late.map(|envelope| (kind_of_message(&envelope.msg), envelope.to))),
             kicks: dice.one_of(&[0, 1, 1, 2]),
@@ -51,6 +65,18 @@ impl Schedule {
             steps: 0,
             dice,
         }
+    }
+
+    /// The same, or a storm, or a calm. In a calm a late message has the time to do harm.
+    pub(super) fn in_any_weather(dice: &mut Dice, state: &State, outlived: Option<&Action>) -> Schedule {
+        let mut schedule = Schedule::new(Dice::new([dice.word()]), state, outlived);
+        if dice.below(outlived.map_or(6, |_| 2)) == 0 {
+            (schedule.weather, schedule.kicks) = (Weather::Calm, schedule.kicks.min(1));
+            (schedule.side, schedule.held) = (0, 0.0);
+        } else if dice.below(4) == 0 {
+            (schedule.weather, schedule.kicks) = (Weather::Storm, dice.one_of(&[1, 2, 3, 4]));
+        }
+        schedule
     }
 
     /// A step that changes `state`, if there is one.
@@ -91,22 +117,44 @@ impl Schedule {
                 .envelopes()
                 .any(|late| late.to == node && decisive(&late.msg, state.replica(node)) != 0)
         };
+        let (is_kick, is_calm) = (self.steps <= self.kicks, self.weather == Weather::Calm);
+        let replica = state.find(node).map(|replica| replica.node());
+        let is_news = |message: &Message| {
+            let is_behind = |node: &MemNode| node.epoch() < message.epoch();
+            let mut nodes = state.all().map(|replica| replica.node());
+            replica.is_some_and(is_behind) && nodes.any(|node| node.serving() && is_behind(node))
+        };
         match action {
+            _ if is_kick && self.weather == Weather::Storm => match action {
+                Action::Crash { .. } | Action::Lose { .. } => 1.0,
+                Action::Deliver { .. } | Action::Sync { .. } => 1e-3,
+                _ => HELD,
+            },
             // Every second walk aims its lost disks.
             Action::Lose { .. } if self.seed.is_multiple_of(2) && awaits_decision() => 4.0,
-            Action::Deliver { .. } | Action::Sync { .. } if self.steps <= self.kicks => HELD,
-            Action::Timeout { .. } if self.steps <= self.kicks => 1.0,
-            _ if self.steps <= self.kicks => halved(u64::MAX, 4),
+            Action::Deliver { .. } | Action::Sync { .. } if is_kick => HELD,
+            Action::Timeout { .. } if is_kick => 1.0,
+            _ if is_kick => halved(u64::MAX, 4),
             Action::Deliver {
                 from,
                 msg: Msg::Peer(_),
                 ..
             } if side(*from) != side(node) || self.late == Some((kind, node)) => HELD,
+            Action::Deliver {
+                msg: Msg::Peer(message),
+                ..
+            } if is_calm && is_news(message) => HELD,
             Action::Deliver { from, .. } => {
                 let (from, to) = (id(*from), id(node));
                 unless_held(&[[from, from], [to, to], [from, to], [kind, to]])
             }
             Action::Sync { .. } => unless_held(&[[kind, id(node)]]) * halved(id(node), 6),
+            _ if is_calm => match action {
+                Action::Timeout { timer, .. } if *timer == Timer::Heartbeat => 1e-3,
+                Action::Timeout { .. } | Action::Crash { .. } | Action::Lose { .. } => 1e-6,
+                _ if replica.is_some_and(|own| !own.serving()) => 0.02,
+                _ => halved(u64::MAX, 3) / 5.0,
+            },
             Action::Crash { .. } | Action::Lose { .. } => rare() / 8.0,
             Action::Timeout { timer, .. } if *timer == Timer::Election => rare() / 2.0,
             _ => rare(),

@@ -4,7 +4,8 @@
 use super::dice::Dice;
 use super::features::Features;
 use super::schedule::{Schedule, decisive};
-use katakv_core::Log;
+use crate::recoverability;
+use katakv_core::{EntryId, Log};
 use katakv_model_lib::properties::{self, witnesses};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::world::digest::digest;
@@ -17,6 +18,8 @@ use std::mem::discriminant;
 const DEPTH_MAX: usize = 1_000;
 /// How many times as often a walk begins where a message has outlived its receiver.
 const OUTLIVED_WEIGHT: usize = 16;
+/// At the end of one walk in so many the replicas must recover. That takes longer than the walk.
+const RECOVERY_EVERY: usize = 16;
 
 /// What the walks through one scope have seen.
 #[derive(Default)]
@@ -26,8 +29,8 @@ pub(super) struct Walked {
     pub(super) together: BTreeSet<Features>,
     /// The path to a violation, or else the longest of those with the most features.
     pub(super) path: Vec<Action>,
-    /// The properties that are violated at its end, as bits.
-    pub(super) violated: u64,
+    /// Whether a property is violated at its end, or the replicas are stuck there.
+    pub(super) fails: bool,
 }
 
 /// The end of a path.
@@ -90,7 +93,7 @@ impl Archive {
     }
 }
 
-/// Walks until a property is violated, or `goes_on` is false of the number of steps.
+/// Walks until a property is violated, the replicas are stuck, or `goes_on` is false of the number of steps.
 pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> bool) -> Walked {
     let mut start = End {
         state: system.initial(),
@@ -101,7 +104,7 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
     };
     system.judge(&mut start.state, None);
     let mut walked = Walked {
-        violated: properties::observe(system, &start.state),
+        fails: properties::observe(system, &start.state) != 0,
         ..Walked::default()
     };
     // Each step with the one before it.
@@ -109,12 +112,12 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
     let mut archive = Archive::default();
     let (mut best, mut walks) = (start.clone(), 0);
     // A walk that can take no step counts as one, so that this ends.
-    while walked.violated == 0 && goes_on(taken.len().max(walks)) {
+    while !walked.fails && goes_on(taken.len().max(walks)) {
         walks += 1;
         let mut end = archive.draw(dice).unwrap_or(&start).clone();
-        let mut schedule = Schedule::new(Dice::new([dice.word()]), &end.state, end.outlived.as_ref());
+        let mut schedule = Schedule::in_any_weather(dice, &end.state, end.outlived.as_ref());
         let depth_max = DEPTH_MAX.min(end.depth + dice.one_of(&[8, 8, 16, 16, 16, 32, 32, 64, 128]));
-        while walked.violated == 0
+        while !walked.fails
             && end.depth < depth_max
             && let Some((action, transition)) = schedule.step(system, &end.state)
         {
@@ -138,7 +141,8 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
                 features,
                 outlived,
             };
-            walked.violated = properties::observe(system, &end.state);
+            walked.fails = properties::observe(system, &end.state) != 0;
+            archive.add(digest(&(shape(&end.state), end.outlived.is_some())), &end);
             archive.add(features.0.into(), &end);
             match end.state.find(node) {
                 Some(replica) => archive.add(
@@ -151,9 +155,18 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
                 None => archive.add(digest(&end.state.client), &end),
             }
         }
+        if !walked.fails
+            && walks % RECOVERY_EVERY == 1
+            && let Some(steps) = recoverability::steps_until_stuck(system, &end.state)
+        {
+            walked.fails = true;
+            for action in steps {
+                taken.push((end.step.replace(taken.len()), action));
+            }
+        }
         walked.together.insert(end.features);
         let rank = |end: &End| (end.features.0.count_ones(), end.depth);
-        if walked.violated != 0 || rank(&end) > rank(&best) {
+        if walked.fails || rank(&end) > rank(&best) {
             best = end;
         }
     }
@@ -198,6 +211,20 @@ fn situation(state: &State, replica: &Replica) -> u64 {
         .filter(|envelope| envelope.to == node.id());
     let coming = coming.fold(0, |kinds, envelope| kinds | decisive(&envelope.msg, replica));
     digest(&(own, among_others, coming))
+}
+
+/// A digest of what all replicas are, without their names. So faults at several of them add up.
+fn shape(state: &State) -> u64 {
+    let nodes = || state.all().map(|replica| replica.node());
+    let latest = nodes().map(|node| node.epoch()).max();
+    let each = nodes().map(|node| {
+        digest(&(
+            (node.serving(), Some(node.epoch()) < latest),
+            (discriminant(&node.membership()), node.is_recalling()),
+            (node.is_vacant(), node.log().last() == EntryId::ZERO),
+        ))
+    });
+    each.fold(0, u64::wrapping_add)
 }
 
 /// The delivery of a decisive message, if its receiver ends a life in `step`.
