@@ -1,7 +1,23 @@
 //! A node that does nothing until it is told: the driver, its log and its stores, without sockets and clocks.
 //!
 //! The conformance suite steps three or four of them beside the model. It calls [`Lockstep`] in its own process, or sends
-//! [`Command`]s to `katakv lockstep`. `specs/conformance.md` has that protocol.
+//! [`Command`]s to `katakv lockstep`.
+//!
+//! That process reads one command a line from stdin, as JSON, and writes one line to stdout: `{"ok":ANSWER}`, or
+//! `{"error":"why"}`, after which it exits. Its first line comes unasked: `{"ok":{"protocol":1,"version":"0.3.0"}}`. A line has at
+//! most 16 MiB, and an answer takes at most 30 s. Bytes are strings with `\x..` escapes.
+//!
+//! | command | what the node does | answer |
+//! |---|---|---|
+//! | `{"open":SETUP}` | starts in the directory of the [`Setup`], which may be empty. Ids are 0 to 2, and 4 to 6 for newcomers | a list of [`Done`] |
+//! | `{"rebuild":[SETUP,ID]}` | before `open`: makes the directory of a node that has lost its disk | `null` |
+//! | `{"recover":SETUP}` | before `open`: recovers its log alone | the records |
+//! | `{"handle":[PARTITION,INPUT]}` | takes one step, such as for `{"Timeout":"Election"}` | a list of [`Done`] |
+//! | `"sync"` | syncs its log | the number of the last record |
+//! | `{"flush":PARTITION}` | syncs its stores | [`Flushed`] |
+//! | `{"stage":[PARTITION,PAGES]}` | stores a snapshot that has arrived | its name and its data |
+//! | `{"refusal":[PARTITION,FROM,MESSAGE]}` | nothing | why it would refuse the message, or `null` |
+//! | `{"state":PARTITION}` | nothing | the whole replica |
 
 use crate::driver::{Driver, DriverConfig, HandleError, OpenError, OutgoingSnapshot, Output, Replica};
 use katakv_codec::{self as codec, DecodeError};

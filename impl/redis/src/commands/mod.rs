@@ -250,26 +250,18 @@ fn capitals(word: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::fmt::Write;
 
     /// The commands as `specs/redis.md` has them.
     fn documented() -> String {
-        let mut text = String::new();
-        for (group, commands) in GROUPS {
-            write!(text, "### {group}\n\n| command | what it does |\n|---|---|\n").unwrap();
-            for Command {
-                name,
-                syntax,
-                summary,
-                ..
-            } in commands
-            {
-                let line = format!("{name} {syntax}");
-                writeln!(text, "| `{}` | {summary} |", line.trim_end().replace('|', "\\|")).unwrap();
-            }
-            text.push('\n');
-        }
-        text
+        let shown = |command: &Command| {
+            let line = format!("{} {}", command.name, command.syntax);
+            format!("`{}`", line.trim_end().replace('|', "\\|"))
+        };
+        let rows = GROUPS.map(|(group, commands)| {
+            let commands = Vec::from_iter(commands.iter().map(shown));
+            format!("| {group} | {} |\n", commands.join(", "))
+        });
+        rows.concat()
     }
 
     #[test]

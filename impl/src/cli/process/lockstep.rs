@@ -13,7 +13,7 @@ const LINE_BYTES_MAX: u64 = 16 << 20;
 /// Be one node of a conformance test, which takes a step for each line of stdin
 ///
 /// It opens no socket, and no directory of a real cluster. Each line is a command as JSON, and gets one line as its
-/// answer: see specs/conformance.md. The first error ends the program.
+/// answer: see impl/node/src/lockstep.rs. The first error ends the program.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
