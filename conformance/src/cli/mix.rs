@@ -19,7 +19,7 @@ pub const STATES_SHORT: usize = 5_000;
 /// It is bounded by work and not by time, so every machine gets the same result.
 pub fn mix(is_long: bool, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
     let (scopes, states_max, replayed) = match is_long {
-        true => (1_200, usize::MAX, 64),
+        true => (2_400, usize::MAX, 64),
         false => (24, STATES_SHORT, 6),
     };
     let plan = Plan {

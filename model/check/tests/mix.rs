@@ -73,7 +73,7 @@ fn features_count_only_where_they_have_occurred() {
         let is_possible = |name: &&str| ["crash", "lost disk", "old disk", "init", "client"].contains(name);
         assert!(triple.names().iter().all(is_possible), "{:?}", triple.names());
     }
-    let sound = run(WALKS);
+    let sound = run(Plan { scopes: 60, ..WALKS });
     assert!(sound.findings.is_empty(), "{:?}", sound.findings[0].trace);
     assert!(sound.missing_triples().len() < triples.len() / 2);
 }
@@ -132,7 +132,7 @@ fn only_pairs_can_hold() {
 
 #[test]
 fn mutants_are_caught_without_their_scopes() {
-    let names = ["commit-on-one-copy", "life-id-from-logs", "never-steps-down"];
+    let names = ["commit-on-one-copy", "life-id-from-logs", "reads-join-a-round"];
     let chosen = names.map(|name| mutants::find(name).expect("it is a mutant"));
     let hunts = blind::hunt(&Plan { scopes: 200, ..WALKS }, &chosen, &mut |_| {});
     let by_witness = hunts

@@ -136,21 +136,18 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// Sends one append while probing, otherwise as many as the window allows.
     pub(crate) fn replicate(&mut self, peer: NodeId) {
-        if self.waiting_newcomer() == Some(peer) {
-            return;
-        }
         let Limits {
             window,
             append_entries_max,
             append_bytes_max,
             ..
         } = self.node.config.limits;
-        let last = self.node.log.last().index;
+        let (last, is_waiting) = (self.node.log.last().index, self.waiting_newcomer() == Some(peer));
         while self.progress(peer).next <= last {
             let progress = self.progress(peer);
             let window = if progress.probing { 1 } else { window };
             let (next, in_flight) = (progress.next, progress.in_flight.len() as u64);
-            if self.rules.limit_reached(in_flight, window.into()) {
+            if is_waiting || self.rules.limit_reached(in_flight, window.into()) {
                 return self.rules.reached(Branch::WindowFull);
             }
             if next <= self.node.log.compacted().index {

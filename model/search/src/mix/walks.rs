@@ -18,6 +18,8 @@ use std::mem::discriminant;
 const DEPTH_MAX: usize = 1_000;
 /// How many times as often a walk begins where a message has outlived its receiver.
 const OUTLIVED_WEIGHT: usize = 16;
+/// One walk in so many begins where most features have occurred.
+const RICHEST_EVERY: usize = 6;
 /// At the end of one walk in so many the replicas must recover. That takes longer than the walk.
 const RECOVERY_EVERY: usize = 16;
 
@@ -79,6 +81,10 @@ impl Archive {
         }
     }
 
+    fn cheapest(&self, situation: u64) -> Option<&End> {
+        Some(&self.situations[*self.places.get(&situation)?].1)
+    }
+
     /// The rarest of a few, and rather one with a message to an earlier life. Now and then none.
     fn draw(&mut self, dice: &mut Dice) -> Option<&End> {
         let few = dice.below(5).min(self.situations.len());
@@ -114,7 +120,11 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
     // A walk that can take no step counts as one, so that this ends.
     while !walked.fails && goes_on(taken.len().max(walks)) {
         walks += 1;
-        let mut end = archive.draw(dice).unwrap_or(&start).clone();
+        let from = match walks % RICHEST_EVERY {
+            0 => archive.cheapest(best.features.0.into()),
+            _ => archive.draw(dice),
+        };
+        let mut end = from.unwrap_or(&start).clone();
         let mut schedule = Schedule::in_any_weather(dice, &end.state, end.outlived.as_ref());
         let depth_max = DEPTH_MAX.min(end.depth + dice.one_of(&[8, 8, 16, 16, 16, 32, 32, 64, 128]));
         while !walked.fails

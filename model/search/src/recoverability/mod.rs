@@ -148,15 +148,17 @@ mod tests {
     }
 
     #[test]
-    fn two_learners_of_three_are_stuck() {
-        let file = "../../specs/traces/saved/late-founder-and-an-old-disk.trace";
-        let trace = &Trace::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap()[0];
-        let system = trace.system().unwrap();
-        let states = trace.replay(&system).unwrap();
-        assert_eq!(steps_until_stuck(&system, &states[0]), None);
-        assert_eq!(
-            steps_until_stuck(&system, states.last().unwrap()),
-            Some(Vec::new())
-        );
+    fn two_learners_of_three_are_stuck_and_a_leader_that_has_left_is_not() {
+        let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/traces/saved");
+        for (name, is_stuck) in [
+            ("late-founder-and-an-old-disk", true),
+            ("leader-that-has-left", false),
+        ] {
+            let trace = &Trace::read(&saved.join(name).with_extension("trace")).unwrap()[0];
+            let system = trace.system().unwrap();
+            let states = trace.replay(&system).unwrap();
+            let last = states.last().unwrap();
+            assert_eq!(steps_until_stuck(&system, last).is_some(), is_stuck, "{name}");
+        }
     }
 }

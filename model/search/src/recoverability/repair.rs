@@ -1,7 +1,7 @@
 //! Repairs a drained state: fires timers, beyond the budgets of the scope, until the replicas have recovered.
 
 use super::TIMERS_MAX;
-use katakv_core::{AckLevel, Index, Log, Message, Regroup};
+use katakv_core::{AckLevel, Index, Log, Message, Regroup, Timer};
 use katakv_model_lib::world::digest::mix;
 use katakv_model_lib::{Action, Ledger, Msg, Network, NetworkKind, State, System, properties};
 use std::collections::{HashMap, HashSet};
@@ -179,11 +179,12 @@ pub(super) fn step_in_order(system: &System, state: &State) -> Option<(Action, S
 }
 
 /// The timer of each replica, and what its node learns from the layout at intervals: that the cluster has begun, and whom to ask
-/// if all its peers have left.
+/// if all its peers have left. A leader that is no member any more gets no answers, so check-quorum makes it step down.
 fn timers(state: &State) -> Vec<Action> {
     let mut timers = Vec::new();
-    let mut nodes = state.all().map(|replica| replica.node());
-    let leader = nodes.find(|node| node.serving() && node.committed_group().is_some());
+    let nodes = state.all().map(|replica| replica.node());
+    let leaders = nodes.filter(|node| node.serving() && node.committed_group().is_some());
+    let leader = leaders.max_by_key(|node| node.epoch());
     for replica in state.all() {
         let (node, timer) = (replica.node().id(), replica.timer());
         timers.push(Action::Timeout { node, timer });
@@ -193,6 +194,8 @@ fn timers(state: &State) -> Vec<Action> {
             _ => Some(Regroup::AskIfDismissed(leader.id())),
         });
         timers.extend(wish.map(|wish| Action::Regroup { node, wish }));
+        let has_left = leader.is_some_and(|leader| !leader.members().contains(node));
+        timers.extend((has_left && timer == Timer::Heartbeat).then_some(Action::StepDown { node }));
     }
     timers
 }
