@@ -6,7 +6,7 @@
 //!
 //! # The protocol
 //!
-//! A partition has three replicas; two of them are a quorum. The protocol is Raft (Ongaro's thesis,
+//! A partition has three replicas; two of them are a quorum. The protocol is a variant of Raft (Ongaro's thesis,
 //! *Consensus: Bridging Theory and Practice*, 2014). Raft's term is called an *epoch* here.
 //!
 //! **How a leader is elected.** A follower that hears no leader asks the others whether they would vote for
