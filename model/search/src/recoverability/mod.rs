@@ -28,7 +28,7 @@ pub(crate) use drains::Drains;
 
 use crate::shortest;
 use katakv_model_lib::{Action, NetworkKind, State, System, Trace};
-use repair::{DRAIN_STEPS_MAX, Repair, step_in_order};
+use repair::{Repair, drained};
 use std::ops::ControlFlow;
 
 /// How many timers may fire until the replicas have recovered.
@@ -99,14 +99,10 @@ pub fn analyze(
 /// asks for recoverability.
 pub(crate) fn steps_until_stuck(system: &System, state: &State) -> Option<Vec<Action>> {
     system.scope.recoverability.then_some(())?;
-    let (mut state, mut steps) = (state.clone(), Vec::new());
-    while state.network.kind() != NetworkKind::Duplicating
-        && steps.len() < DRAIN_STEPS_MAX
-        && let Some((action, next)) = step_in_order(system, &state)
-    {
-        steps.push(action);
-        state = next;
-    }
+    let (steps, state) = match state.network.kind() {
+        NetworkKind::Duplicating => (Vec::new(), state.clone()),
+        _ => drained(system, state.clone()),
+    };
     (!Repair::new(system).happens_by_chance(&state)).then_some(steps)
 }
 

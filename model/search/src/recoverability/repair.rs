@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// How many deliveries and syncs may follow a timer. More means that messages go in circles.
-pub(super) const DRAIN_STEPS_MAX: usize = 1_000;
+const DRAIN_STEPS_MAX: usize = 1_000;
 
 /// A repair by chance is tried so many times, with so many timers each.
 const CHANCES: (u64, u64) = (20, 40);
@@ -105,14 +105,9 @@ impl Repair<'_> {
     }
 
     /// The state after everything is delivered and synced.
-    fn drain(&self, mut state: State) -> Option<State> {
-        for _ in 0..DRAIN_STEPS_MAX {
-            match step_in_order(self.system, &state) {
-                Some((_, next)) => state = next,
-                None => return Some(self.without_budgets(&state)),
-            }
-        }
-        None
+    fn drain(&self, state: State) -> Option<State> {
+        let (steps, state) = drained(self.system, state);
+        (steps.len() < DRAIN_STEPS_MAX).then(|| self.without_budgets(&state))
     }
 
     /// The same state with fresh budgets, and with only that part of the ledger that the steps of a repair
@@ -162,9 +157,21 @@ impl Repair<'_> {
     }
 }
 
+/// Delivers and syncs until nothing is left, or messages go in circles. Returns those steps, and the state after them.
+pub(super) fn drained(system: &System, mut state: State) -> (Vec<Action>, State) {
+    let mut steps = Vec::new();
+    while steps.len() < DRAIN_STEPS_MAX
+        && let Some((action, next)) = step_in_order(system, &state)
+    {
+        steps.push(action);
+        state = next;
+    }
+    (steps, state)
+}
+
 /// A delivery or a sync, and the state after it. Appends arrive in the order of the log: each one that overtakes another makes the
 /// leader send its window again.
-pub(super) fn step_in_order(system: &System, state: &State) -> Option<(Action, State)> {
+fn step_in_order(system: &System, state: &State) -> Option<(Action, State)> {
     let mut actions = Vec::new();
     system.enabled(state, &mut actions);
     actions.sort_by_key(|action| match action {
