@@ -16,13 +16,14 @@ pub struct Rebuilding {
     chosen: BTreeSet<u64>,
     /// The latest epoch of an entry that a leader has replaced.
     replaced: ByNode<Option<Epoch>>,
-    /// Whether its last start was before it had an entry of a later epoch. It cannot tell that from a disk that has gone back.
+    /// Whether its last start was as a voter, before it had an entry of a later epoch. It cannot tell that from a disk that has gone back.
     seems_to_have_lost: ByNode<bool>,
 }
 
 impl Rebuilding {
     pub fn restarted(&mut self, node: &ModelNode, must_trust: bool) {
-        self.seems_to_have_lost[node.id()] = Some(node.log().last().epoch) <= self.replaced[node.id()];
+        self.seems_to_have_lost[node.id()] =
+            node.membership().is_voter() && Some(node.log().last().epoch) <= self.replaced[node.id()];
         let rebuilding = &mut self.ids[node.id()];
         match node.membership() {
             Membership::Learner { rebuild_id } => *rebuilding = Some(rebuild_id),

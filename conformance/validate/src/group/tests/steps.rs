@@ -177,11 +177,13 @@ fn a_voter_becomes_a_learner_although_its_disk_is_whole() {
 #[test]
 fn a_restart_after_entries_were_replaced_by_older_ones_is_a_reason_to_become_a_learner() {
     let [before, older, later] = [&[1, 1, 3][..], &[1, 1, 2], &[1, 1, 2, 4]].map(|log| Disk::new(4, log, 2));
+    let rebuilt = older.clone().with(Membership::Learner { rebuild_id: 7 });
     for (replaced, restarts, expected) in [
         (&older, &[&older][..], None),
         (&older, &[], Some(NoNeedlessRebuild)),
         (&before, &[&older], Some(NoNeedlessRebuild)),
         (&older, &[&older, &later], Some(NoNeedlessRebuild)),
+        (&older, &[&rebuilt], Some(NoNeedlessRebuild)),
     ] {
         let mut group = started([&before; REPLICAS]);
         assert_eq!(broken(&mut group, replaced.replayed(0), &NOTHING, &[]), None);
@@ -189,8 +191,7 @@ fn a_restart_after_entries_were_replaced_by_older_ones_is_a_reason_to_become_a_l
             let restarted = disk.replayed(0);
             group.properties.restarted(&restarted, false, false).unwrap();
         }
-        let learner = older.clone().with(Membership::Learner { rebuild_id: 7 });
-        assert_eq!(broken(&mut group, learner.replayed(0), &NOTHING, &[]), expected);
+        assert_eq!(broken(&mut group, rebuilt.replayed(0), &NOTHING, &[]), expected);
     }
 }
 
