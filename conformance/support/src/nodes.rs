@@ -10,7 +10,7 @@ use katakv::wire::PartitionStatus;
 use katakv_core::{AckLevel, NodeId, Partition};
 use katakv_server::child::Child;
 use std::fs::File;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -58,6 +58,21 @@ impl Process {
 pub fn signal(signal: &str, pid: u32) {
     let sent = Command::new("kill").args([signal, &pid.to_string()]).status();
     assert!(sent.unwrap().success());
+}
+
+/// The first of `count` consecutive ports of 127.0.0.1. No other call returns them, in this process or in another one.
+pub fn free_ports(count: u16) -> u16 {
+    const BLOCK: u16 = 16;
+    assert!(count <= BLOCK);
+    let is_ours = |&first: &u16| {
+        // The UDP port claims the block until the process ends.
+        let claim = UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).map(std::mem::forget);
+        let is_free = |port| TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_err();
+        claim.is_ok() && (first..first + BLOCK).all(is_free)
+    };
+    // Below those of `unused_addresses`.
+    let mut blocks = (8_192..10_000).step_by(BLOCK.into());
+    blocks.find(is_ours).expect("some ports are free")
 }
 
 /// A paused process. It goes on when this is dropped.

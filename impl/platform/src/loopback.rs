@@ -4,8 +4,9 @@
 //! server starts, or while the server is down. So each process has a loopback host of its own, and uses no port twice.
 //! Where 127.0.0.1 is the only one, as on macOS, processes share it, and each claims blocks of its ports.
 
+use socket2::{Domain, Socket, Type};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::ops::Range;
 use std::process;
 use std::sync::{Mutex, PoisonError};
@@ -56,8 +57,14 @@ impl Ports {
                 };
                 self.claims.push(claim);
             }
-            if let Some(listener) = unless_in_use(TcpListener::bind((host, port)))? {
-                return listener.local_addr();
+            // It must not listen: a child that another thread starts has it for a moment, and would keep the server out.
+            let (probe, address) = (
+                Socket::new(Domain::IPV4, Type::STREAM, None)?,
+                SocketAddr::from((host, port)),
+            );
+            probe.set_reuse_address(true)?;
+            if unless_in_use(probe.bind(&address.into()))?.is_some() {
+                return Ok(address);
             }
         }
         Err(io::Error::other(format!("no port is left at {host}")))
@@ -75,6 +82,7 @@ fn unless_in_use<T>(bound: io::Result<T>) -> io::Result<Option<T>> {
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
+    use std::net::TcpListener;
 
     #[test]
     fn processes_that_share_a_host_get_different_ports() {
@@ -82,6 +90,31 @@ mod tests {
         let addresses = (0..600).map(|turn| processes[turn % 2].next_at(Ipv4Addr::LOCALHOST).unwrap());
         assert_eq!(addresses.collect::<BTreeSet<_>>().len(), 600);
         assert!(unless_in_use::<()>(Err(io::ErrorKind::AddrNotAvailable.into())).is_err());
+    }
+
+    #[test]
+    fn a_port_at_which_somebody_listens_is_left_out() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let taken = listener.local_addr().unwrap().port();
+        let mut ports = Ports {
+            left: taken..taken + 1,
+            ..Ports::ALL
+        };
+        assert!(ports.next_at(Ipv4Addr::LOCALHOST).is_err());
+    }
+
+    /// A child has every socket of its parent until its program starts.
+    #[test]
+    fn an_address_is_free_at_once_although_children_are_started_meanwhile() {
+        let children = std::thread::spawn(|| {
+            for _ in 0..200 {
+                process::Command::new("true").status().unwrap();
+            }
+        });
+        for _ in (0..15_000).take_while(|_| !children.is_finished()) {
+            let [address] = unused_addresses().unwrap();
+            TcpListener::bind(address).unwrap();
+        }
     }
 
     /// Among so many ports that the system chooses, some would be the same.

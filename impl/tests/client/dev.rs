@@ -15,6 +15,8 @@ use std::process::{Child, Stdio};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+pub use katakv_test_support::nodes::free_ports;
+
 /// A running `katakv dev`. It is killed when this is dropped, and its children end with it.
 struct Dev {
     process: Child,
@@ -90,17 +92,6 @@ impl Drop for Dev {
     fn drop(&mut self) {
         let _ = self.process.kill();
         let _ = self.process.wait();
-    }
-}
-
-/// The first of `count` consecutive ports that are free now.
-pub fn free_ports(count: u16) -> u16 {
-    loop {
-        let first = rand::random_range(20_000..32_000u16);
-        let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
-        if (first..first + count).all(bind) {
-            return first;
-        }
     }
 }
 
