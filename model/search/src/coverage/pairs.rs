@@ -75,7 +75,7 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
     (
         "linearizable read",
         &["increment", "TTL", "conditional write", "idempotent write"],
-        "the linearizability tester knows only puts that stay",
+        "`mix` draws scopes with reads and each kind of write",
     ),
     (
         "linearizable read",

@@ -1,7 +1,7 @@
 //! Scopes that have given features: a small one to exhaust, and large ones to walk.
 
 use super::dice::Dice;
-use super::features::{FEATURES, Feature, Features, OTHER_LIMITS, UPHEAVALS, VARIATIONS};
+use super::features::{FEATURES, Feature, Features, OTHER_LIMITS, VARIATIONS};
 use katakv_core::Limits;
 use katakv_model_lib::{Scope, Start, scopes};
 
@@ -54,7 +54,7 @@ pub(super) fn walked(features: Features, dice: &mut Dice) -> Scope {
             dice,
         ),
         1 => lean(features, dice),
-        _ => lean(Features(UPHEAVALS.0 & (dice.word() | dice.word()) as u32), dice),
+        _ => lean(Features((dice.word() | dice.word()) as u32).upheavals(), dice),
     };
     match must_recover(&scope) {
         true => with(scope, "recoverability=true"),

@@ -12,24 +12,35 @@ pub struct Feature {
     pub(super) bounds: &'static str,
     /// Whether it occurs in this step. That it was allowed, or asked for, is not enough.
     occurs: fn(&Step<'_>) -> bool,
+    /// Whether it changes which replicas have the data, or which of them decide.
+    is_upheaval: bool,
 }
 
 const fn feature(name: &'static str, bounds: &'static str, occurs: fn(&Step<'_>) -> bool) -> Feature {
-    Feature { name, bounds, occurs }
+    Feature {
+        name,
+        bounds,
+        occurs,
+        is_upheaval: false,
+    }
 }
 
-/// The first six features. They change which replicas have the data, and which of them decide.
-pub(super) const UPHEAVALS: Features = Features(0b11_1111);
+const fn upheaval(name: &'static str, bounds: &'static str, occurs: fn(&Step<'_>) -> bool) -> Feature {
+    Feature {
+        is_upheaval: true,
+        ..feature(name, bounds, occurs)
+    }
+}
 
 /// Every feature.
 #[rustfmt::skip]
 pub const FEATURES: &[Feature] = &[
-    feature("failover", "epochs=2", is_reelected),
-    feature("crash", "crashes=#,stores=[Kept,Lost]", |step| matches!(step.action, Action::Crash { .. })),
-    feature("lost disk", "losses=[#,[Disk]],heartbeats=1", |step| matches!(loss(step), Some(Loss::Disk))),
-    feature("old disk", "losses=[#,[{Latest=1},{Latest=2}]],recall_attempts=1", |step| matches!(loss(step), Some(Loss::Latest(1 | 2)))),
-    feature("init", "losses=[#,[{Latest=255}]],recall_attempts=1", |step| loss(step) == Some(Loss::ALL_RECORDS)),
-    feature("move", "moves=#,symmetry=false", has_moved),
+    upheaval("failover", "epochs=2", is_reelected),
+    upheaval("crash", "crashes=#,stores=[Kept,Lost]", |step| matches!(step.action, Action::Crash { .. })),
+    upheaval("lost disk", "losses=[#,[Disk]],heartbeats=1", |step| matches!(loss(step), Some(Loss::Disk))),
+    upheaval("old disk", "losses=[#,[{Latest=1},{Latest=2}]],recall_attempts=1", |step| matches!(loss(step), Some(Loss::Latest(1 | 2)))),
+    upheaval("init", "losses=[#,[{Latest=255}]],recall_attempts=1", |step| loss(step) == Some(Loss::ALL_RECORDS)),
+    upheaval("move", "moves=#,symmetry=false", has_moved),
     feature("compaction", "compactions=#", |step| matches!(step.action, Action::Compact { .. })),
     feature("transfer", "transfers=#,epochs=2", hands_over),
     feature("read", "reads=#", |step| grows(step, |state| state.ledger.history.as_ref().map(|history| history.answered))),
@@ -107,6 +118,12 @@ impl Features {
     pub(super) fn each(self) -> impl Iterator<Item = &'static Feature> {
         let all = FEATURES.iter().enumerate();
         all.filter_map(move |(place, feature)| (self.0 >> place & 1 == 1).then_some(feature))
+    }
+
+    /// The upheavals among these.
+    pub(super) fn upheavals(self) -> Features {
+        let all = Features::of((0..FEATURES.len()).filter(|place| FEATURES[*place].is_upheaval));
+        Features(self.0 & all.0)
     }
 
     pub(super) fn includes(self, other: Features) -> bool {
