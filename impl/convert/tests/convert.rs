@@ -2,12 +2,15 @@
 
 #![allow(clippy::unwrap_used)]
 
+use katakv::client::{AckLevel, Session};
 use katakv::node::driver::{Driver, inspect};
 use katakv::wal::Wal;
 use katakv::wire::ClusterId;
+use katakv_core::Epoch;
 use katakv_test_support::samples::{CLUSTER, Nodes, Samples, files};
 use std::fs;
 use std::io::{BufRead, BufReader};
+use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 
 const ALL: &str = "node2 node0 node1 --into new --cluster 2";
@@ -59,8 +62,17 @@ async fn every_key_arrives_and_the_old_directories_stay_as_they_are_even_after_c
     }
     convert(&samples, ALL, 0);
     assert!(old() == before && !samples.path("new.converting").exists());
+    let mode = samples.path("new").metadata().unwrap().permissions().mode();
+    assert_eq!(mode & 0o077, 0, "others cannot read it");
     assert!(convert(&samples, ALL, 1).contains("exists already"));
-    serve_converted(&samples).await.assert_quarantine(&samples).await;
+    let nodes = serve_converted(&samples).await;
+    nodes.assert_quarantine(&samples).await;
+    let (client, mut session) = (nodes.client(), Session::default());
+    let written = client.put(&mut session, "first", "later", AckLevel::Quorum).await;
+    assert!(
+        written.unwrap().at.epoch >= Epoch(1000),
+        "its version is newer than any old one"
+    );
 }
 
 /// The logs of these two have lost their first segments, and have entries that their stores lack.
@@ -74,7 +86,26 @@ async fn two_of_three_nodes_are_enough() {
 #[test]
 fn what_could_lose_data_is_refused() {
     let (samples, later) = (Samples::of("03a69246"), Samples::of("8eb902ca"));
+    let prepare = r#"
+        cp -r node0 copy; mkdir mixed; cp -r node0/wal node1/store mixed
+        echo 'cluster = "2"
+        nodes = ["a:1", "b:1", "c:1", "d:1"]
+        placement = [[0,1,2], [0,1,2], [0,1,2], [0,1,2], [0,1,2], [0,1,2], [0,1,2], [0,1,2], [0,1,2], [0,1,3]]' > four.toml"#;
+    let prepared = Command::new("sh")
+        .args(["-ec", prepare])
+        .current_dir(samples.dir.path())
+        .status();
+    assert!(prepared.unwrap().success());
     for (arguments, why) in [
+        ("node0 copy --into new --cluster 2", "Name each node once"),
+        (
+            "mixed node1 --into new --cluster 2",
+            "belongs to another node than its log",
+        ),
+        (
+            "node0 node1 --into new --cluster 2 --config four.toml",
+            "another placement",
+        ),
         ("node0 --into new --cluster 2", "1 of the 3 voters"),
         ("node0 node0/../node0 --into new --cluster 2", "is in use"),
         ("node0 backup --into new --cluster 2", "not the data directory"),

@@ -80,11 +80,12 @@ pub fn scopes_summary(reports: &[ScopeReport]) -> String {
         properties_table(reports)
     );
     for report in reports.iter().filter(|report| !report.missing.is_empty()) {
-        text += &format!(
-            "\n{} does not show: {}\n",
-            report.scope.name,
-            report.missing.join("; ")
-        );
+        let lacks = if report.exhausted {
+            "does not show"
+        } else {
+            "has not shown so far"
+        };
+        text += &format!("\n{} {lacks}: {}\n", report.scope.name, report.missing.join("; "));
     }
     let is_cut_off =
         |report: &&ScopeReport| report.verdict() == Verdict::NotExhausted && report.walks.is_none();

@@ -1,8 +1,10 @@
 //! A user's own scopes, questions and traces.
 
 mod expressions;
+mod files;
 mod liveness;
 mod two_clients;
+mod verdicts;
 
 use katakv_core::Sound;
 use katakv_model::actors::Actors;

@@ -1,0 +1,146 @@
+//! What has failed, or was not finished, never ends with the exit code 0.
+
+use crate::{in_file, run};
+use serde_json::Value;
+use std::io::{BufRead, BufReader, Read};
+use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Stdio};
+
+fn program(words: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_katakv-model"));
+    command.args(words.split(' '));
+    command
+}
+
+#[test]
+fn a_search_that_is_stopped_names_the_bounds_to_lower() {
+    for limit in ["--memory-mib=1", "--seconds=0"] {
+        for search in [&["check", "main"][..], &["find", "main", "writes == 7"]] {
+            let printed = run(&[search, &[limit]].concat(), 3);
+            for said in ["not exhausted", "states a second", "--with epochs=1"] {
+                assert!(printed.contains(said), "{search:?} {limit}: {printed}");
+            }
+            assert!(!printed.contains("does not show"), "{printed}");
+        }
+    }
+}
+
+#[test]
+fn ctrl_c_prints_what_is_known_so_far() {
+    let mut search = program("check storm --seconds 100");
+    let mut search = search
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    let mut output = BufReader::new(search.stdout.take().unwrap());
+    assert!(
+        output
+            .by_ref()
+            .lines()
+            .any(|line| line.unwrap().starts_with("scope"))
+    );
+    let sent = Command::new("kill")
+        .args(["-INT", &search.id().to_string()])
+        .status();
+    assert!(sent.unwrap().success());
+    let rest = std::io::read_to_string(output).unwrap();
+    assert_eq!(search.wait().unwrap().code(), Some(130), "{rest}");
+    assert!(rest.contains("not exhausted: storm"), "{rest}");
+}
+
+#[test]
+fn junit_and_json_have_the_verdict_of_the_exit_code() {
+    // The words of JUnit for it, and of JSON.
+    for (words, code, in_junit, in_json) in [
+        ("check base", 0, "failures=\"0\"", "\"verdict\": \"holds\"\n}"),
+        (
+            "check tiny --mutant acknowledge-before-sync",
+            1,
+            "<failure",
+            "\"verdict\": \"fails\"\n}",
+        ),
+        (
+            "check base --eventually false",
+            1,
+            "<failure",
+            "\"verdict\": \"fails\"\n}",
+        ),
+        (
+            "check main --seconds 0",
+            3,
+            "<skipped",
+            "\"verdict\": \"not exhausted\"\n}",
+        ),
+        (
+            "mutants acknowledge-before-sync",
+            0,
+            "failures=\"0\"",
+            "\"as_expected\": true",
+        ),
+        (
+            "mutants acknowledge-before-sync --scope base",
+            1,
+            "<failure",
+            "\"as_expected\": false",
+        ),
+    ] {
+        in_file("", |file| {
+            let command = format!("{words} --json --junit {}", file.display());
+            let json = run(&Vec::from_iter(command.split(' ')), code);
+            let junit = std::fs::read_to_string(file).unwrap();
+            assert!(junit.contains(in_junit), "{words}: {junit}");
+            assert!(json.contains(in_json), "{words}: {json}");
+        });
+    }
+    run(
+        &[
+            "mutants",
+            "no-token-check",
+            "--scope",
+            "base",
+            "--until",
+            "log matching",
+        ],
+        1,
+    );
+}
+
+#[test]
+fn the_walks_are_those_of_the_given_seed_and_number() {
+    let found = run(
+        &["check", "storm", "--seconds=0", "--seed=7", "--from=9", "--json"],
+        3,
+    );
+    let found: Value = serde_json::from_str(&found).unwrap();
+    let walks = &found["scopes"][0]["walks"];
+    assert_eq!([&walks["seed"], &walks["from"]], [7, 9]);
+}
+
+/// A stand-in for z3 gives the same answer to every question.
+#[test]
+fn a_solver_that_is_silent_unsure_or_finds_everything_impossible_proves_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let z3 = dir.path().join("z3");
+    // This process does not write it: a child of another test could inherit the open file, which then cannot be run.
+    let script = "#!/bin/sh\nexec sed -n \"s/.*(check-sat).*/$ANSWER\"";
+    let written = in_file(script, |file| Command::new("cp").arg(file).arg(&z3).status());
+    assert!(written.unwrap().success());
+    std::fs::set_permissions(&z3, PermissionsExt::from_mode(0o700)).unwrap();
+    let path = format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap());
+    for (words, answer, said) in [
+        ("prove", "/", "0 answers to"),
+        ("prove", "unknown/p", "it has answered `unknown`"),
+        ("prove", "unsat/p", "NEVER POSSIBLE"),
+        ("prove --json", "unsat/p", "\"holds\": false"),
+        ("prove --wrong count-older-epochs", "unsat/p", "NOT REFUTED"),
+    ] {
+        let output = program(words)
+            .envs([("PATH", &*path), ("ANSWER", answer)])
+            .output()
+            .unwrap();
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(1), "{words}: {printed}");
+        assert!(printed.contains(said), "{words}: {printed}");
+    }
+}
