@@ -140,3 +140,38 @@ fn the_limits_are_those_of_the_manual() {
         assert_eq!([limit, limit + 1].map(is_accepted), [true, false], "{words}");
     }
 }
+
+#[test]
+fn prove_prints_its_text_or_its_questions_and_draws_a_counterexample() {
+    assert_eq!(
+        run(&["prove", "--protocol"], 0).trim_end(),
+        katakv_model::proof::TEXT.trim_end()
+    );
+    assert!(run(&["prove", "--smt"], 0).contains("(check-sat)"));
+    for (words, hint) in [
+        (["--wrong", "-o", "all.svg"], "name it"),
+        (["--wrong", "-o", "a.png"], ".svg or .html"),
+        (["--json", "--wrong", "count-older-epoch"], "did you mean"),
+    ] {
+        assert!(
+            run(&[&["prove"], &words[..]].concat(), 2).contains(hint),
+            "{hint}"
+        );
+    }
+    if katakv_model_proof::is_there_for_tests() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("older.svg");
+        let printed = run(
+            &[
+                "prove",
+                "--wrong",
+                "count-older-epochs",
+                "-o",
+                &file.to_string_lossy(),
+            ],
+            0,
+        );
+        assert!(printed.contains("commit(a = n0"), "{printed}");
+        assert!(std::fs::read_to_string(file).unwrap().starts_with("<svg"));
+    }
+}

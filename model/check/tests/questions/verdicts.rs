@@ -133,7 +133,12 @@ fn a_solver_that_is_silent_unsure_or_finds_everything_impossible_proves_nothing(
         ("prove", "unknown/p", "it has answered `unknown`"),
         ("prove", "unsat/p", "NEVER POSSIBLE"),
         ("prove --json", "unsat/p", "\"holds\": false"),
-        ("prove --wrong count-older-epochs", "unsat/p", "NOT REFUTED"),
+        ("prove --wrong", "unsat/p", "NOT REFUTED"),
+        (
+            "prove --wrong count-older-epochs --json",
+            "unsat/p",
+            "\"counterexample\": null",
+        ),
     ] {
         let output = program(words)
             .envs([("PATH", &*path), ("ANSWER", answer)])
