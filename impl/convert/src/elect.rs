@@ -152,3 +152,6 @@ pub(crate) fn items(snapshot: StoreSnapshot) -> impl Iterator<Item = Result<(Byt
     });
     pages.flatten()
 }
+
+#[cfg(test)]
+mod tests;

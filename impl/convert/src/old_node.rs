@@ -183,3 +183,28 @@ fn copy_directory(from: &Path, to: &Path) -> std::io::Result<()> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+impl OldNode {
+    /// A node whose log has this one record of p0, and whose store in `dir` has these rows.
+    pub(crate) fn example(id: NodeId, dir: &Path, record: Record, rows: &[(Vec<u8>, Vec<u8>)]) -> OldNode {
+        let database = Database::builder(dir).open().unwrap();
+        let store = database
+            .keyspace("store", KeyspaceCreateOptions::default)
+            .unwrap();
+        for (key, row) in rows {
+            store.insert(key, row).unwrap();
+        }
+        let mut log = Recovery::new(MemLog::default(), true);
+        log.push(record).unwrap();
+        OldNode {
+            cluster: ClusterId(1),
+            id,
+            logs: vec![log],
+            dir: dir.to_owned(),
+            identity: Identity([0; 16]),
+            store: Some((store, database)),
+            _lock: Box::new(()),
+        }
+    }
+}
