@@ -65,6 +65,8 @@ fn the_steps_end_at_the_event_that_is_named() {
         printed.contains("of p4, up to the end") && printed.contains("→ client: written"),
         "{printed}"
     );
+    let (is_shown, printed, _) = run(&event_logs, "show", &["--key", "k"]);
+    assert!(is_shown && printed.contains("→ client: written"), "{printed}");
     for (args, said) in [
         (&["--at", "999999"][..], "no event log has"),
         (&["--key", "nobody"], "no step about the key"),

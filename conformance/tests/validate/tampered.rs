@@ -148,13 +148,15 @@ fn the_recording_is_valid_before_it_is_tampered_with() {
     let data_dir = tempfile::tempdir().unwrap();
     let event_logs = event_logs();
     event_logs.save(data_dir.path());
-    let report = validate(data_dir.path()).unwrap();
+    let mut report = validate(data_dir.path()).unwrap();
     assert_eq!((report.gaps, report.unrecorded, report.skipped), (0, 0, 0));
     let events: Vec<&Event> = event_logs.0.iter().flatten().flatten().collect();
     let inputs = events.iter().filter(|event| is_input(event, |_| true)).count();
     assert_eq!((report.events, report.inputs), (events.len(), inputs));
     assert!(report.checked["election safety"] > 0, "{report}");
     assert_eq!(report.checked["one expiry at a time"], 0, "{report}");
+    report.checked.clear();
+    assert!(report.unchecked() >= inputs as u64, "{report}");
 }
 
 #[test]

@@ -306,7 +306,7 @@ mod tests {
     fn the_story_of_a_key_has_its_requests_copies_and_answers_and_the_election() {
         let trace = katakv_model_show::trace_source::find("tiny", Some("acknowledged at quorum"), 0).unwrap();
         let system = trace.system().unwrap();
-        let story = |key: &str| {
+        let story = |key: &str, kept: &str| {
             let partition = Partition::of_key(key.as_bytes());
             let mut watch = Watch {
                 keeps: Some((partition, 0)),
@@ -332,10 +332,16 @@ mod tests {
             let mut steps = Vec::from_iter(steps.filter(|step| watch.counts(partition, step.input.as_ref())));
             let later = (0..100).filter(|_| watch.counts(partition, Some(&Input::Synced(1))));
             assert!(later.count() < ANSWERED_WITHIN);
-            keep_story_of(key, &mut steps);
+            let elsewhere = Partition((partition.0 + 1) % PARTITIONS);
+            for step in &steps {
+                watch.counts(elsewhere, step.input.as_ref());
+            }
+            assert_eq!(watch.steps[usize::from(elsewhere.0)], 0);
+            keep_story_of(kept, &mut steps);
             Vec::from_iter(steps.iter().map(RecordedStep::description))
         };
-        let (written, other) = (story("k"), story("other"));
+        let (written, other) = (story("k", "k"), story("other", "other"));
+        assert_eq!(story("k", "other"), other);
         assert_eq!((written.len(), &other[..]), (4, &written[..1]), "{written:?}");
         assert_eq!(
             ["p7", "7", "10"].map(|text| partition(text).ok().map(|it| it.0)),

@@ -237,6 +237,7 @@ mod tests {
     use super::*;
     use crate::peer_connection::PeerConnection;
     use katakv_common::wire::greeting::UPGRADES;
+    use katakv_core::{Config, Limits, MemLog, MemStore, recover};
     use tokio::time::advance;
 
     const PEERS: [NodeId; 2] = [NodeId(1), NodeId(2)];
@@ -306,5 +307,39 @@ mod tests {
         assert!(!fit.leaves_work_to(PEERS));
         advance(bounds::HEALTH_KNOWN_FOR).await;
         assert_eq!(found(), (false, true));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn timeouts_wait_for_the_one_peer_that_answers_and_a_slow_one_is_reported_each_minute() {
+        let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), Limits::default());
+        let replica = recover(
+            config,
+            [],
+            MemLog::default(),
+            MemStore::default(),
+            &mut Vec::new(),
+        )
+        .unwrap();
+        for (sync_ms, round_trip_ms, heartbeat_ms, is_slow) in
+            [(0, 99, 99, false), (0, 100, 100, true), (100, 0, 100, true)]
+        {
+            let (own, peer) = (health(), health());
+            peer.hang(0, Duration::from_millis(sync_ms)).await;
+            let needed = |timer| {
+                own.hears(PEERS[0], &peer);
+                own.peers
+                    .get(PEERS[0])
+                    .unwrap()
+                    .round_trip_ms
+                    .store(round_trip_ms, Ordering::Relaxed);
+                own.time_needed(&replica, timer).as_millis() as u64
+            };
+            assert_eq!(needed(Timer::Heartbeat), heartbeat_ms);
+            assert_eq!(needed(Timer::Election), 4 * sync_ms + 2 * round_trip_ms);
+            assert_eq!(own.warned.lock().is_some(), is_slow);
+            advance(SLOW_REPORTED_EVERY).await;
+            needed(Timer::Heartbeat);
+            assert_eq!(*own.warned.lock(), Some(Instant::now()));
+        }
     }
 }

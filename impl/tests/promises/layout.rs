@@ -2,9 +2,10 @@
 
 use crate::{FOUNDERS, key_in, settled, status, until, unused_address};
 use katakv_core::NodeId;
-use katakv_test_support::cli::Cli;
+use katakv_test_support::cli::{Cli, katakv, words};
 use katakv_test_support::nodes::{Nodes, Process};
 use serde_json::json;
+use std::process::Stdio;
 
 /// Initializes and starts a node that has been added.
 async fn start(nodes: &Nodes, id: u8) -> Process {
@@ -104,6 +105,7 @@ async fn a_node_is_added_gets_its_share_and_another_one_leaves() {
     for _ in 0..2 {
         cli.run(a_move, 0).await.prints("p3 is on n0 n2 n3");
     }
+    cli.run("balance --dry-run", 0).await.prints("would move");
     cli.run(&format!("node add {new} --balance"), 0)
         .await
         .prints("6 of 6: moved");
@@ -196,9 +198,18 @@ async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
         cli.output(&format!("{slowly} --dry-run")).await.code == Some(0)
     })
     .await;
-    let words = katakv_test_support::cli::words(&format!("{slowly} --config {}", nodes.file().display()));
-    let mut command = katakv_test_support::cli::katakv(&words);
-    let mut command = command.stderr(std::process::Stdio::null()).spawn().unwrap();
+    let begin = |command: &str| {
+        let command = words(&format!(
+            "{command} --timeout-ms 60000 --config {}",
+            nodes.file().display()
+        ));
+        katakv(&command)
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap()
+    };
+    let mut command = begin(slowly);
     let is_shown = async || {
         cli.output("status")
             .await
@@ -219,6 +230,16 @@ async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
     cli.run("move p6 --undo", 0).await.prints("p6 is on n0 n1 n2");
     until("n3 has nothing", async || {
         held(&nodes).await == [10, 10, 10, 0, 0]
+    })
+    .await;
+
+    // A node is marked before it is emptied, so that nobody moves anything to it meanwhile.
+    let mut command = begin("node remove 2 --rate-mib 1");
+    until("the first partition moves", async || held(&nodes).await[3] > 0).await;
+    command.kill().unwrap();
+    command.wait().unwrap();
+    until("n2 is marked", async || {
+        status(&nodes).await["nodes"][2]["leaving"] == true
     })
     .await;
 }

@@ -144,3 +144,17 @@ impl EventReader {
         closed + self.open.as_ref().map_or(0, EventLogReader::events)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_node_has_the_id_255() {
+        let dir = tempfile::tempdir().unwrap();
+        for name in ["n4-00000001.events", "n255-00000001.events", "notes"] {
+            std::fs::write(dir.path().join(name), "").unwrap();
+        }
+        assert_eq!(last_node(dir.path()), NodeId(4));
+    }
+}

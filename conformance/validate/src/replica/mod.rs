@@ -183,7 +183,7 @@ fn wrong_step(mutant: &DynRules, node: &mut ModelNode, mut input: Input, effects
 }
 
 /// Whether an input shows that the members of the partition have changed.
-fn is_of_move(input: &Input, config: &Config) -> bool {
+pub(crate) fn is_of_move(input: &Input, config: &Config) -> bool {
     match input {
         Input::Regroup(wish) => matches!(wish, Regroup::Join { .. }),
         Input::Receive { from, message } => {

@@ -80,3 +80,9 @@ fn peers_share_a_partition() {
     let peers = Placement::THREE_NODES.peers_of(NodeId(1));
     assert!(peers.eq([NodeId(0), NodeId(2)]));
 }
+
+#[test]
+fn nodes_with_the_highest_ids_share_the_leaderships_too() {
+    let nodes = [253, 254, 255].map(NodeId);
+    assert_eq!(Placement::all_on(nodes).leaders()[..3], nodes);
+}

@@ -208,3 +208,36 @@ async fn the_role_read_runs_scripts_and_leaves_the_known_ones_alone() {
         assert!(answer.starts_with(expected), "{command}: {answer}");
     }
 }
+
+#[tokio::test]
+async fn a_script_that_only_reads_does_so_under_the_session_if_its_connection_does() {
+    let node = FakeNode::replying(0, [value(1, 5)]).await;
+    let pipeline = ["READONLY", "EVAL_RO \"return redis.call('get', KEYS[1])\" 1 a"];
+    assert_eq!(
+        ask_through_router(&node, &pipeline.map(String::from)).await,
+        ["OK", "v"]
+    );
+    let requests = node.requests();
+    assert!(
+        requests
+            .iter()
+            .all(|request| matches!(request, RequestBody::Read { .. })),
+        "{requests:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_part_that_every_release_takes_is_not_split_again() {
+    let refusal = || Reaction::Other(ClientReply::Failed(Error::Invalid("no".into())));
+    let node = FakeNode::start(0, move |_, before| match before {
+        0..20 => refusal(),
+        _ => Reaction::Reply(written(1, 5)),
+    })
+    .await;
+    let pairs = String::from_iter((0..65).map(|number| format!(" {{k}}{number} v")));
+    let answers = ask_through_router(&node, &[format!("MSET{pairs}")]).await;
+    assert!(
+        answers[0].starts_with("ERR") && node.requests().len() < 20,
+        "{answers:?}"
+    );
+}

@@ -181,3 +181,35 @@ fn two_lives_begin_with_the_same_id() {
         );
     }
 }
+
+#[test]
+fn only_a_stranger_a_dismissal_or_a_join_shows_that_the_members_have_changed() {
+    let confirm = |from| Input::Receive {
+        from: NodeId(from),
+        message: Message::PreVoted { epoch: Epoch(1) },
+    };
+    for (input, has_moved) in [
+        (confirm(1), false),
+        (confirm(3), true),
+        (dismissal("e1:3"), true),
+        (Input::Regroup(Regroup::Seed(1)), false),
+        (Input::Regroup(Regroup::Join { start_id: 1 }), true),
+    ] {
+        let recorded = Disk::new(0, &[], 0).recorded(0);
+        assert_eq!(
+            crate::replica::is_of_move(&input, recorded.config()),
+            has_moved,
+            "{input:?}"
+        );
+    }
+}
+
+#[test]
+fn a_replica_that_joins_becomes_a_learner_without_a_fault() {
+    let mut group = Group::default();
+    group.add(&Disk::new(0, &[], 0).recorded(0)).unwrap();
+    group
+        .input(NodeId(0), None, Input::Regroup(Regroup::Join { start_id: 1 }))
+        .unwrap();
+    assert!(!group.replica(NodeId(0)).unwrap().node.membership().is_voter());
+}

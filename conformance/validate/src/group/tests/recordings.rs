@@ -125,3 +125,16 @@ fn a_vote_that_leaves_before_its_record_is_synced_leaves_the_proved_protocol() {
         "{error}"
     );
 }
+
+#[test]
+fn a_restart_is_checked_against_the_proved_protocol_unless_the_disk_may_have_gone_back() {
+    let checked = |may_be_restored| {
+        let disk = Disk::new(1, &[1], 0);
+        let mut group = started([&disk; REPLICAS]);
+        group.replicas.restored[NodeId(0)] = may_be_restored;
+        group.process_ended(NodeId(0), may_be_restored);
+        group.restart(&disk.recorded(0), false).unwrap();
+        group.properties.times_checked()[crate::properties::Property::Refinement as usize]
+    };
+    assert_eq!(checked(false), checked(true) + 1);
+}

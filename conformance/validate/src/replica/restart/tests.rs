@@ -127,3 +127,25 @@ fn an_event_log_is_replayed_by_the_rules_of_its_release() {
     let found = rules.map(|rules| (rules.doubts_empty_disk(), rules.acknowledgements_outlast_epoch()));
     assert_eq!(found, [(false, false), (true, false), (true, true)]);
 }
+
+#[test]
+fn a_restart_does_not_forget_that_the_members_have_changed() {
+    let (recorded, _) = &lives("a-move-is-finished")[0][0];
+    let (mut replica, _) = ReplayedReplica::first(recorded).unwrap();
+    replica.has_moved = true;
+    assert!(replica.restart(recorded, false).unwrap().0.has_moved);
+}
+
+#[test]
+fn only_a_dismissal_empties_a_store_that_was_never_seen_empty() {
+    let life = lives("a-dismissed-replica-removes-its-data").concat();
+    let find = |is_it: fn(&RecordedNode) -> bool| {
+        life.iter()
+            .map(|(node, _)| node)
+            .find(|node| is_it(node))
+            .unwrap()
+    };
+    let store = RewindableStore::new(find(|node| node.applied() != EntryId::ZERO).store().clone());
+    assert!(earlier_store(&store, None, find(is_dismissed)).is_some());
+    assert!(earlier_store(&store, None, &life[0].0).is_none());
+}

@@ -100,7 +100,7 @@ impl Connection {
     }
 
     /// Answers the first commands: those that it gets to `within` this time.
-    async fn execute_in_order(&mut self, calls: &[Call], within: Duration) -> Vec<Answer> {
+    pub(super) async fn execute_in_order(&mut self, calls: &[Call], within: Duration) -> Vec<Answer> {
         let (mut answers, began) = (Vec::with_capacity(calls.len()), Instant::now());
         while let left @ [next, ..] = &calls[answers.len()..] {
             let reads_one = |call: &&Call| call.is_plain_read() && call.keys().count() == 1;

@@ -184,7 +184,7 @@ mod tests {
     fn each_part_fits_into_a_transaction_of_one_partition() {
         let large: Bytes = vec![0; TRANSACTION_BYTES_MAX / 3].into();
         let pairs = (0..20_000).flat_map(|number| {
-            let value = if number < 20 { large.clone() } else { "1".into() };
+            let value = if number < 40 { large.clone() } else { "1".into() };
             [format!("key:{number}").into(), value]
         });
         let words: Vec<Bytes> = std::iter::once("MSET".into()).chain(pairs).collect();
@@ -197,7 +197,8 @@ mod tests {
             let keys: Vec<&Bytes> = part.words[1..].iter().step_by(2).collect();
             assert_eq!((&*part.words[0], keys.len()), (&b"MSET"[..], part.places.len()));
             assert!(keys.iter().all(|key| Partition::of_key(key) == partition));
-            assert!(keys.len() <= TRANSACTION_PARTS_MAX && part.bytes <= TRANSACTION_BYTES_MAX);
+            let bytes: usize = part.words[1..].iter().map(|word| word.len()).sum();
+            assert!(keys.len() <= TRANSACTION_PARTS_MAX && bytes <= TRANSACTION_BYTES_MAX);
             let whole = part.places.iter().map(|place| &words[1 + 2 * place]);
             assert!(whole.eq(keys));
             places.extend(part.places);

@@ -3,7 +3,11 @@ use super::batches::first_jobs;
 use super::jobs::{self, Kind, Plan};
 use super::*;
 use crate::commands::{self, Run};
+use crate::connection::tests::connect;
 use katakv_core::{AckLevel, EntryId, Epoch, Index};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::time::Instant;
 
 pub(super) fn id(epoch: u64, index: u64) -> EntryId {
     EntryId::new(Epoch(epoch), Index(index))
@@ -182,5 +186,48 @@ fn reads_are_of_one_moment_if_one_state_had_all_their_values() {
         let mut known = known(id(1, 5));
         known.get_mut(&"b".into()).unwrap().at = id(1, absent_at);
         assert_eq!(are_of_one_moment(&known), is_one, "{absent_at}");
+    }
+}
+
+#[test]
+fn what_is_seen_counts_towards_the_bounds_of_a_transaction() {
+    let (known, large) = (BTreeMap::new(), "x".repeat(1 << 20));
+    for (value, keys, fits) in [
+        ("", 1000, true),
+        ("", 1001, false),
+        (&large, 1, true),
+        (&large, 999, false),
+    ] {
+        let mut view = View::new(&known, true, 0);
+        let (bytes, expires_ms) = (value.into(), None);
+        view.put(&"a".into(), Value { bytes, expires_ms });
+        let keys = Vec::from_iter((0..keys).map(|key| key.to_string().into()));
+        assert_eq!(view.are_absent(&keys), Ok(true));
+        assert_eq!(view.has_overflowed, !fits, "{}", keys.len());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_job_is_answered_and_keeps_its_memory_only_if_it_writes_nothing() {
+    let ((mut connection, _), patience) = (connect(None), Patience::new());
+    tokio::time::advance(connection.client.timeout()).await;
+    let began = Instant::now();
+    for (text, is_answered) in [("EVAL return('a') 0", true), ("SET a 1&GET a", false)] {
+        let outcome = connection.attempt_alone(&jobs(text), false, patience).await;
+        assert_eq!(matches!(outcome, Outcome::Answered(_)), is_answered, "{text}");
+        assert_eq!(connection.reply_memory.len(), 1, "{text}");
+    }
+    assert_eq!(Instant::now(), began, "no node was asked");
+}
+
+/// No node answers. A wrong command needs none.
+#[tokio::test(start_paused = true)]
+async fn the_rest_of_a_pipeline_is_left_out_only_after_a_timeout() {
+    for (first, may_have_left, second) in [("SET a 1 NO", true, "-ERR"), ("SET a 1", false, "-CLUSTERDOWN")] {
+        let (mut connection, _) = connect(None);
+        connection.may_have_left.store(may_have_left, Ordering::Relaxed);
+        let calls = [first, "SET b 1 NO"].map(call);
+        let answers = connection.execute_in_order(&calls, Duration::MAX).await;
+        assert!(answers[1].as_sent().starts_with(second), "{first}: {answers:?}");
     }
 }

@@ -259,3 +259,18 @@ fn message(error: &mlua::Error) -> String {
 fn failure(error: mlua::Error) -> Failure {
     Failure::error(message(&error))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_small_interpreter_is_kept_for_the_next_script() {
+        for (bytes, is_kept) in [(1, true), (KEPT_BYTES_MAX, false)] {
+            let interpreter = Interpreter::new().unwrap();
+            drop(interpreter.lua.create_string(vec![0; bytes]).unwrap());
+            interpreter.keep();
+            assert_eq!(KEPT.take().is_some(), is_kept);
+        }
+    }
+}

@@ -35,6 +35,10 @@ fn values_are_converted_as_in_redis() {
             "redis.call('set', 'k', 2^53) return redis.call('get', 'k')",
             "$16 9007199254740992",
         ),
+        (
+            "redis.call('set', 'k', 'abc') return redis.call('getrange', 'k', 1, 1)",
+            "$1 b",
+        ),
         ("return redis.status_reply('a\\r\\n+b')", "+a  +b"),
         ("return redis.error_reply('MINE no')", "-MINE no"),
         (

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::commands::keyspace::patience::Patience;
+use crate::failure::Failure;
 use tokio::io::BufReader;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -102,5 +103,20 @@ async fn a_client_that_may_have_given_up_gets_longer_to_reset_the_connection() {
         connection.has_stalled = has_stalled;
         connection.probe(&mut outbox, &mut Vec::new(), &mut reader).await;
         assert_eq!(began.elapsed(), Duration::from_millis(ms));
+    }
+}
+
+#[tokio::test]
+async fn only_a_late_error_of_a_timeout_ends_a_pipeline_also_within_a_transaction() {
+    let (connection, _) = connect(None);
+    let [late, wrong] = [Failure::not_begun(), Failure::syntax()].map(Answer::Failed);
+    for (took, answer, is_timeout) in [
+        (TIMEOUT, late.clone(), true),
+        (TIMEOUT, Answer::List(vec![Answer::OK, late.clone()]), true),
+        (TIMEOUT / 2, late, false),
+        (TIMEOUT, Answer::List(vec![wrong]), false),
+        (TIMEOUT, Answer::OK, false),
+    ] {
+        assert_eq!(connection.is_timeout(took, &[answer]), is_timeout, "{took:?}");
     }
 }

@@ -61,6 +61,19 @@ async fn a_connection_keeps_no_memory_of_a_reply_with_many_values() {
 }
 
 #[tokio::test]
+async fn quit_is_answered_although_more_has_arrived() {
+    let ((mut connection, _capacity), (mut answers, writer)) = (connect(None), io::duplex(64));
+    let (outbox, writing) = outbox::open(Box::new(writer));
+    let (ended, _) = tokio::join!(
+        connection.run(Box::new(&b"QUIT\r\nPING\r\n"[..]), outbox),
+        writing
+    );
+    let mut text = String::new();
+    answers.read_to_string(&mut text).await.unwrap();
+    assert_eq!((ended.is_ok(), &*text), (true, "+OK\r\n"));
+}
+
+#[tokio::test]
 async fn the_patterns_of_settings_are_short_together() {
     let (mut connection, _capacity) = connect(None);
     for (patterns, are_short) in [(1, true), (2, false)] {
@@ -148,15 +161,60 @@ async fn only_the_replicas_of_a_partition_have_its_slots_the_leader_first() {
     assert_eq!(ports, [1, 5, 2]);
 }
 
+/// Other clients take all the memory for replies.
+fn take_all_memory(capacity: &Capacity) -> Vec<Share> {
+    let take = |host| capacity.unread_replies.take(&handle(host), 16 << 20);
+    let taken = Vec::from_iter((2..=u8::MAX).filter_map(take));
+    assert!(!capacity.unread_replies.has_room(&handle(1)));
+    taken.iter().for_each(Share::keep);
+    taken
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_one_small_part_of_the_output_needs_no_memory() {
+    for (is_full, sizes, is_sent) in [
+        (true, &[FRAME_PART_BYTES][..], true),
+        (true, &[FRAME_PART_BYTES + 2], false),
+        (true, &[1, 1], false),
+        (false, &[1, 3 << 20], true),
+    ] {
+        let (connection, capacity) = connect(None);
+        let _taken = is_full.then(|| take_all_memory(&capacity));
+        let (mut outbox, _never_written) = outbox::open(Box::new(io::sink()));
+        let mut reader = Reader::new(Box::new(io::empty()));
+        let sending = async {
+            for size in sizes {
+                connection
+                    .flush(&mut outbox, &mut vec![0; *size], &mut reader)
+                    .await;
+            }
+        };
+        drop(timeout(Duration::from_secs(1), sending).await);
+        assert_eq!(outbox.unread() >= sizes.iter().sum(), is_sent, "{sizes:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_has_to_read_from_the_moment_at_which_a_reply_is_sent() {
+    let (mut connection, capacity) = connect(None);
+    while connection.take_reply_memory(1 << 20).is_ok() {}
+    let (mut outbox, _never_written) = outbox::open(Box::new(io::sink()));
+    let mut reader = Reader::new(Box::new(io::empty()));
+    connection.flush(&mut outbox, &mut vec![0], &mut reader).await;
+    sleep(MEMORY_KEPT_FOR).await;
+    assert!(capacity.unread_replies.take(&handle(1), 1 << 20).is_some());
+
+    // The request after this one is cut off.
+    let (mut connection, _capacity) = connect(None);
+    let requests = Box::new(&b"PING\r\n*1\r\n$4\r\nPI"[..]);
+    assert!(connection.run(requests, outbox).await.is_err());
+    assert!(connection.has_unread);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_client_that_reads_is_answered_although_others_have_all_the_memory_for_replies() {
     let (mut connection, capacity) = connect(None);
-    let mut taken = Vec::new();
-    for host in 2..=u8::MAX {
-        taken.extend(capacity.unread_replies.take(&handle(host), 16 << 20));
-    }
-    assert!(!capacity.unread_replies.has_room(&connection.handle));
-    taken.iter().for_each(Share::keep);
+    let _taken = take_all_memory(&capacity);
     let (outbox, _writing) = outbox::open(Box::new(io::sink()));
     let serving = connection.run(Box::new(&b"PING\r\n"[..]), outbox);
     timeout(Duration::from_secs(1), serving).await.unwrap().unwrap();

@@ -3,8 +3,8 @@
 use super::connections::peer_hello;
 use super::{CLUSTER, Cluster, bind, closed, connect, guarded};
 use crate::server::ServerConfig;
-use katakv_client::client::{Client, ClientOptions, Error, Session, UpgradeStep};
-use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, Release, SPOKEN};
+use katakv_client::client::{Client, ClientOptions, Error, LayoutChange, Session, UpgradeStep};
+use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, Release, SPOKEN, UPGRADES};
 use katakv_common::wire::{Introduction, frame};
 use katakv_core::{
     AckLevel, EntryId, Epoch, Index, Message, NodeId, Origin, UpgradeState, WireVersion, WireVersions,
@@ -120,6 +120,10 @@ async fn no_node_promises_while_one_is_old_or_away_or_named_twice() {
         "{refused}"
     );
 
+    let old_twice = Client::with_nodes([n0, old, old], options());
+    let has_answered = async |node: usize| old_twice.versions().await.unwrap().nodes[node].is_ok();
+    guarded(async { while !has_answered(1).await {} }).await;
+    assert!(!has_answered(2).await, "n1 has answered in place of n2");
     let twice = Client::with_nodes([n0, n1, n1], options()).finish_upgrade().await;
     assert!(matches!(twice, Err(Error::Unavailable { .. })), "{twice:?}");
 
@@ -302,5 +306,40 @@ async fn a_node_notes_on_its_disk_that_it_speaks_without_an_introduction() {
         let _ = stream.read_exact(&mut header).await;
     }
     assert_ne!(std::fs::read(&file).unwrap(), before);
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_can_be_added_under_the_version_of_0_2_0() {
+    let mut cluster = Cluster::start().await;
+    for node in 0..3 {
+        cluster.stop(node).await;
+        let data = cluster.data_dir.path().join(node.to_string());
+        let config = ServerConfig::new(CLUSTER, NodeId(node as u8), cluster.addrs, data);
+        version_file::write(
+            &config.data,
+            config.driver().identity(),
+            UpgradeState::at(UPGRADES),
+        )
+        .unwrap();
+        cluster.restart(node).await;
+    }
+    cluster.put("k", "v", AckLevel::All).await;
+    let (address, redis) = (bind().await.local_addr().unwrap().into(), None);
+    let (client, add) = (
+        Client::with_nodes(cluster.addrs, options()),
+        LayoutChange::Add { address, redis },
+    );
+    guarded(async {
+        while client
+            .change_layout(add.clone())
+            .await
+            .unwrap()
+            .address(NodeId(3))
+            .is_none()
+        {}
+    })
+    .await;
+    assert_eq!(states(&cluster), [UpgradeState::at(UPGRADES); 3]);
     cluster.stop_all().await;
 }

@@ -179,3 +179,38 @@ async fn after_a_conflict_the_others_go_on_without_a_slow_script() {
     assert_eq!(prepare(std::slice::from_ref(&slow)).plan.answers.len(), 1);
     assert!(!slow.is_slow.load(Ordering::Relaxed), "this time it was fast");
 }
+
+#[tokio::test]
+async fn a_slot_pauses_for_the_entries_of_others_unless_it_has_had_a_gap() {
+    let ((connection, _), lanes) = (connect(None), Lanes::default());
+    // A break has begun.
+    let (partition, slot, now_ms) = (Partition::of_key(b"a"), slot_of_key(b"a"), 480);
+    for index in [5, 7] {
+        lanes.note_entry(partition, id(1, index), now_ms);
+    }
+    let mut shared = lanes.of(partition);
+    shared.turn(slot).arrive(0);
+    assert_eq!(shared.pause_ms(slot, now_ms), 32);
+    shared.enter(ticket(&connection, "INCR a").0, now_ms);
+    assert_eq!(shared.pause_ms(slot, now_ms), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_attempt_that_is_answered_in_time_makes_a_client_more_patient() {
+    for (text, is_contended) in [("SET a 1 NO", true), ("SET a 1", false)] {
+        let (mut lane, mut waiting) = lane(&[text]);
+        lane.attempt().await;
+        assert_eq!(
+            waiting[0].try_recv().unwrap().2.is_contended,
+            is_contended,
+            "{text}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_answer_without_a_value_takes_no_memory() {
+    let (mut lane, _waiting) = lane(&["INCR a"]);
+    assert!(lane.admit(&prepare(&lane.first_jobs())));
+    assert!(lane.tickets[0].fork.reply_memory.is_empty());
+}

@@ -45,6 +45,7 @@ async fn each_step_counts() {
         ("[bcdef]", None, 801),
         ("%f[bcdef]", None, 801),
         ("^%bab", None, 100),
+        ("()%1", None, 200),
         ("aab", Some(false), 299),
     ] {
         bounds.begin(Allowance::WHOLE);
