@@ -110,7 +110,8 @@ fn the_limits_are_those_of_the_manual() {
         trace["steps"] = vec![one_step["steps"][0].clone(); steps].into();
         trace.to_string()
     };
-    let limits: [(&str, usize, &dyn Fn(usize) -> bool); 10] = [
+    type IsAccepted<'a> = &'a dyn Fn(usize) -> bool;
+    let limits: [(_, _, IsAccepted<'_>); 10] = [
         ("8 writes", 8, &|count| bounds(format!("writes={count}"))),
         ("8 reads", 8, &|count| bounds(format!("reads={count}"))),
         ("100 epochs", 100, &|count| bounds(format!("epochs={count}"))),
