@@ -46,7 +46,11 @@ fn ctrl_c_prints_what_is_known_so_far() {
     assert!(sent.unwrap().success());
     let rest = std::io::read_to_string(output).unwrap();
     assert_eq!(search.wait().unwrap().code(), Some(130), "{rest}");
-    assert!(rest.contains("not exhausted: storm"), "{rest}");
+    // The search may not have begun yet.
+    assert!(
+        rest.contains("election safety") && !rest.contains("  holds"),
+        "{rest}"
+    );
 }
 
 #[test]
