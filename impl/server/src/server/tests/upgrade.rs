@@ -30,6 +30,15 @@ fn states(cluster: &Cluster) -> [UpgradeState; 3] {
     ["0", "1", "2"].map(|node| version_file::read(&cluster.data_dir.path().join(node)).unwrap())
 }
 
+/// Restarts a node with this state on its disk.
+async fn restart_in(state: UpgradeState, cluster: &mut Cluster, node: usize) {
+    cluster.stop(node).await;
+    let data = cluster.data_dir.path().join(node.to_string());
+    let config = ServerConfig::new(CLUSTER, NodeId(node as u8), cluster.addrs, data);
+    version_file::write(&config.data, config.driver().identity(), state).unwrap();
+    cluster.restart(node).await;
+}
+
 /// Asks until every node has answered in time.
 pub(super) async fn finish(client: &Client) -> Result<(), Error> {
     guarded(async {
@@ -144,11 +153,7 @@ async fn an_interrupted_upgrade_goes_on_by_itself_only_if_every_node_has_promise
     for node in 0..3 {
         cluster.put("k", "v", AckLevel::All).await;
         assert!(states(&cluster).iter().all(|state| state.active == FIRST));
-        cluster.stop(node).await;
-        let data = cluster.data_dir.path().join(node.to_string());
-        let config = ServerConfig::new(CLUSTER, NodeId(node as u8), cluster.addrs, data);
-        version_file::write(&config.data, config.driver().identity(), promised).unwrap();
-        cluster.restart(node).await;
+        restart_in(promised, &mut cluster, node).await;
     }
     guarded(async {
         while states(&cluster) != [UpgradeState::at(NEWEST); 3] {
@@ -313,16 +318,7 @@ async fn a_node_notes_on_its_disk_that_it_speaks_without_an_introduction() {
 async fn a_node_can_be_added_under_the_version_of_0_2_0() {
     let mut cluster = Cluster::start().await;
     for node in 0..3 {
-        cluster.stop(node).await;
-        let data = cluster.data_dir.path().join(node.to_string());
-        let config = ServerConfig::new(CLUSTER, NodeId(node as u8), cluster.addrs, data);
-        version_file::write(
-            &config.data,
-            config.driver().identity(),
-            UpgradeState::at(UPGRADES),
-        )
-        .unwrap();
-        cluster.restart(node).await;
+        restart_in(UpgradeState::at(UPGRADES), &mut cluster, node).await;
     }
     cluster.put("k", "v", AckLevel::All).await;
     let (address, redis) = (bind().await.local_addr().unwrap().into(), None);
