@@ -25,7 +25,7 @@ fn at_most_one_node_is_away_and_no_two_share_a_machine() {
     let nodes = "matchLabels: {app: katakv, tier: node}";
     assert_has(
         object("PodDisruptionBudget", "katakv"),
-        &["maxUnavailable: 1 ", nodes],
+        &["maxUnavailable: 1 selector:", nodes],
     );
     let apart = format!(
         "requiredDuringSchedulingIgnoredDuringExecution: - topologyKey: kubernetes.io/hostname labelSelector: {nodes}"

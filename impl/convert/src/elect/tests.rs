@@ -1,4 +1,4 @@
-//! Replicas that differ. Those of the samples all have the same log.
+//! Replicas that differ. With the samples, no test sees which one is taken.
 
 use super::*;
 use katakv::wal::Identity;
