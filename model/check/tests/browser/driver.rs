@@ -6,7 +6,7 @@ use fantoccini::wd::WebDriverCompatibleCommand;
 use fantoccini::{Client, ClientBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
-use std::io::{BufRead, BufReader, Write};
+use std::io::{self, BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
@@ -30,6 +30,32 @@ pub struct Browser {
 
 struct Driver(Child);
 
+impl Driver {
+    /// Starts the driver, and returns it with its port.
+    ///
+    /// It lets the system choose a port at `::1`, and exits if somebody has the same one at 127.0.0.1, be it a
+    /// connection that was closed a moment ago. Then it is started again.
+    fn start(command: &mut Command) -> io::Result<(Driver, u16)> {
+        let command = command.stdout(Stdio::piped()).stderr(Stdio::null());
+        for _ in 0..100 {
+            let mut driver = Driver(command.spawn()?);
+            let mut said = String::new();
+            for line in BufReader::new(driver.0.stdout.take().expect("it is piped")).lines() {
+                let line = line.expect("the driver speaks");
+                if let Some((_, port)) = line.split_once("successfully on port ") {
+                    return Ok((driver, port.trim_end_matches('.').parse().expect("it is a port")));
+                }
+                said += &line;
+            }
+            assert!(
+                said.contains("port not available"),
+                "the driver has exited: {said}"
+            );
+        }
+        panic!("the driver finds no free port");
+    }
+}
+
 impl Drop for Driver {
     fn drop(&mut self) {
         let _ = self.0.kill();
@@ -40,13 +66,8 @@ impl Drop for Driver {
 impl Browser {
     /// Starts a browser. Returns `None` if none is installed; with `KATAKV_BROWSER` set, that is a failure.
     pub fn start() -> Option<Browser> {
-        let command = Command::new("chromedriver")
-            .arg("--port=0")
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn();
-        let mut driver = match command {
-            Ok(driver) => Driver(driver),
+        let (driver, port) = match Driver::start(Command::new("chromedriver").arg("--port=0")) {
+            Ok(started) => started,
             Err(error) => {
                 let missing = format!("no chromedriver ({error}): apt-get install chromium chromium-driver");
                 assert!(std::env::var_os("KATAKV_BROWSER").is_none(), "{missing}");
@@ -55,12 +76,6 @@ impl Browser {
                 return None;
             }
         };
-        let mut lines = BufReader::new(driver.0.stdout.take().expect("it is piped")).lines();
-        let port = lines.find_map(|line| {
-            let line = line.expect("the driver speaks");
-            let port = line.split("successfully on port ").nth(1)?;
-            port.trim_end_matches('.').parse::<u16>().ok()
-        });
         let profile = tempfile::tempdir().expect("there is room for a profile");
         let directory = format!("--user-data-dir={}", profile.path().display());
         let arguments = [
@@ -75,7 +90,7 @@ impl Browser {
             &directory,
         ];
         let options = ("goog:chromeOptions".to_owned(), json!({ "args": arguments }));
-        let address = format!("http://127.0.0.1:{}", port.expect("the driver says its port"));
+        let address = format!("http://127.0.0.1:{port}");
         let mut builder = ClientBuilder::new(HttpConnector::new());
         builder.capabilities([options].into_iter().collect());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -172,4 +187,14 @@ impl WebDriverCompatibleCommand for DevTools {
     fn method_and_body(&self, _: &url::Url) -> (http::Method, Option<String>) {
         (http::Method::POST, Some(self.0.to_string()))
     }
+}
+
+#[cfg(unix)]
+#[test]
+fn a_driver_whose_port_is_taken_is_started_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let script =
+        "mkdir first && echo 'IPv4 port not available. Exiting...' || echo 'successfully on port 7.'";
+    let (_, port) = Driver::start(Command::new("sh").args(["-c", script]).current_dir(&dir)).unwrap();
+    assert_eq!(port, 7);
 }
