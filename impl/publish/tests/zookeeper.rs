@@ -2,11 +2,12 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
+use katakv::loopback::unused_addresses;
 use katakv_core::{NodeId, Partition};
 use katakv_test_support::samples::{CLUSTER, Nodes, Samples};
 use serde_json::{Value, json};
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -79,10 +80,7 @@ async fn leaders_are_published_fenced_and_written_again() {
     }
     let samples = Samples::of("8eb902ca");
     let nodes = Nodes::serve(samples.dir.path(), CLUSTER, |config| config.balance_after = None);
-    let address = TcpListener::bind((nodes.addresses[0].ip(), 0))
-        .unwrap()
-        .local_addr()
-        .unwrap();
+    let [address] = unused_addresses().unwrap();
     let (server, file) = (address.to_string(), samples.path("published.toml"));
     fs::write(
         &file,
