@@ -174,5 +174,9 @@ fn prove_prints_its_text_or_its_questions_and_draws_a_counterexample() {
         );
         assert!(printed.contains("commit(a = n0"), "{printed}");
         assert!(std::fs::read_to_string(file).unwrap().starts_with("<svg"));
+        let all = run(&["prove", "--wrong"], 0);
+        let names = Vec::from_iter(all.lines().filter_map(|line| line.split(' ').next()));
+        let wrong = katakv_model::proof::wrong_protocols();
+        assert_eq!(names, Vec::from_iter(wrong.iter().map(|wrong| wrong.name)));
     }
 }
