@@ -18,7 +18,7 @@ use std::{fs, thread};
 /// A test that takes longer without a mistake hangs.
 const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A program with more tests than this has generated them. They run in groups.
+/// A program with more tests than this has generated them. They run as one, since it may take only one name.
 const TESTS_MAX: usize = 500;
 
 #[derive(Default)]
@@ -39,7 +39,7 @@ pub struct Suite {
 #[derive(Default)]
 struct Test {
     program: PathBuf,
-    /// One, or those of a group.
+    /// One, or all that the program has generated.
     names: Vec<String>,
     /// How long it takes without a mistake.
     takes: Duration,
@@ -116,7 +116,7 @@ impl Suite {
             let names = String::from_utf8(output.stdout)?;
             let names = names.lines().filter_map(|line| line.strip_suffix(": test"));
             let names: Vec<String> = names.map(String::from).collect();
-            let group = if names.len() > TESTS_MAX { TESTS_MAX } else { 1 };
+            let group = if names.len() > TESTS_MAX { names.len() } else { 1 };
             waiting.extend(names.chunks(group).map(|names| Test {
                 program: program.clone(),
                 names: names.to_vec(),
@@ -280,8 +280,11 @@ impl Suite {
     }
 
     fn command<'a>(&self, program: &Path, tests: impl IntoIterator<Item = &'a String>) -> Command {
-        let mut command = Command::new(program);
-        command.args(tests).arg("--exact").current_dir(&self.directory);
+        let (mut command, tests) = (Command::new(program), Vec::from_iter(tests));
+        if tests.len() <= TESTS_MAX {
+            command.args(tests).arg("--exact");
+        }
+        command.current_dir(&self.directory);
         command
     }
 }
@@ -331,6 +334,24 @@ mod tests {
             directory,
             waiting,
             ..Suite::default()
+        }
+    }
+
+    #[test]
+    fn generated_tests_take_part_although_their_program_takes_no_list_of_names() {
+        let dir = tempfile::tempdir().unwrap();
+        for (count, runs, takes_names) in [(TESTS_MAX, TESTS_MAX, true), (2 * TESTS_MAX + 1, 1, false)] {
+            // Another process writes it: a child of another test could inherit the open file, which then cannot be run.
+            let write = format!("printf '#!/bin/sh\\nseq -f \"%%g: test\" {count}' > tests; chmod +x tests");
+            let written = Command::new("sh").args(["-c", &write]).current_dir(&dir).status();
+            assert!(written.unwrap().success());
+            let suite = Suite::new(dir.path().to_owned(), &[dir.path().join("tests")], None).unwrap();
+            assert_eq!(suite.waiting.len(), runs);
+            let all = suite.command(
+                Path::new("tests"),
+                suite.waiting.iter().flat_map(|test| &test.names),
+            );
+            assert_eq!(all.get_args().len() > 0, takes_names);
         }
     }
 
