@@ -206,3 +206,28 @@ fn timers(state: &State) -> Vec<Action> {
     }
     timers
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::recoverability::steps_until_stuck;
+    use katakv_model_lib::Trace;
+    use std::path::Path;
+
+    #[test]
+    fn a_network_that_repeats_messages_adds_no_delivery_to_a_counterexample() {
+        let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/traces/saved");
+        let trace = &Trace::read(&saved.join("late-founder-and-an-old-disk.trace")).unwrap()[0];
+        let system = trace.system().unwrap();
+        let mut stuck = trace.replay(&system).unwrap().pop().unwrap();
+        for (kind, has_steps) in [(NetworkKind::Unordered, true), (NetworkKind::Duplicating, false)] {
+            stuck.network = Network::new(kind);
+            let sends = |timer| {
+                Some(system.perform(&stuck, timer)?.state).filter(|next| next.network.envelopes().len() > 0)
+            };
+            let timers = timers(&stuck);
+            let steps = steps_until_stuck(&system, &timers.iter().find_map(sends).unwrap());
+            assert_eq!(steps.map(|steps| !steps.is_empty()), Some(has_steps), "{kind:?}");
+        }
+    }
+}
