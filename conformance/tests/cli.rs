@@ -220,15 +220,16 @@ fn processes_of_another_program_follow_traces() {
 
 #[test]
 fn a_program_that_does_something_else_is_found_out() {
-    use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
-    let wrong = dir.path().join("wrong");
+    let [text, wrong] = ["text", "wrong"].map(|name| dir.path().join(name));
     let script = format!(
         "#!/bin/sh\n'{}' lockstep | sed -u s/Heartbeat/Election/\n",
         katakv().display()
     );
-    std::fs::write(&wrong, script).unwrap();
-    std::fs::set_permissions(&wrong, PermissionsExt::from_mode(0o755)).unwrap();
+    std::fs::write(&text, script).unwrap();
+    // Another process writes the program: a child of another test could inherit the open file, which then cannot be run.
+    let installed = Command::new("install").args([&text, &wrong]).status();
+    assert!(installed.unwrap().success());
     let trace = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../specs/traces/witnesses/a-leader-serves.trace"
