@@ -87,6 +87,15 @@ local function list(items, place)
   return items
 end
 
+-- Lua counts the results in a C `int`, and writes beyond its stack if that overflows (CVE-2025-46817).
+local function bounded_unpack(items, first, last)
+  if type(items) ~= "table" then return unpack(items) end
+  first, last = as_whole(first or 1), as_whole(last or #items)
+  if first > last then return end
+  if first < -2 ^ 30 or last >= 2 ^ 30 then error("too many results to unpack", 2) end
+  return unpack(items, first, last)
+end
+
 local function caught(is_ok, ...)
   if is_ok then
     return true, ...
@@ -160,6 +169,7 @@ local globals = {
       end)
     end,
   },
+  unpack = bounded_unpack,
   pcall = protected,
   -- Lua would call the handler at a moment at which nothing is counted.
   xpcall = function(work, handler)
@@ -170,7 +180,7 @@ local globals = {
 }
 for _, name in ipairs {
   "assert", "error", "getmetatable", "ipairs", "next", "pairs", "rawequal", "rawget", "rawset", "select", "setmetatable",
-  "tonumber", "tostring", "type", "unpack",
+  "tonumber", "tostring", "type",
 } do
   globals[name] = _G[name]
 end

@@ -252,3 +252,12 @@ async fn a_script_does_not_hold_up_the_thread_of_its_server() {
     let own = || std::thread::current().id();
     assert_ne!(Scripts::default().apart(own).await.unwrap(), own());
 }
+
+#[test]
+fn unpack_refuses_a_range_whose_length_overflows() {
+    for range in ["0, 2147483647", "-2147483648, 2147483647", "0, 2^32 + 2147483647"] {
+        let (answer, _) = run(&format!("return {{unpack({{1, 2, 3}}, {range})}}"));
+        assert!(answer.contains("too many results to unpack"), "{range}: {answer}");
+    }
+    assert_eq!(run("return {unpack({1, 2, 3}, 2)}").0, "*2 :2 :3");
+}
