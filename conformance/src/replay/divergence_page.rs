@@ -2,8 +2,8 @@
 
 use crate::replay::real::Mismatch;
 use crate::replay::shrink::ShrunkTrace;
-use katakv_model_lib::ReplayError;
 use katakv_model_show::diagram::{self, TraceSteps};
+use katakv_model_trace::ReplayError;
 
 pub fn page(shortest: &ShrunkTrace) -> Result<String, ReplayError> {
     let mut steps = TraceSteps::of(&shortest.trace)?;

@@ -3,8 +3,9 @@
 
 use crate::replay::real::{Mismatch, RealCluster};
 use katakv_model_lib::process::panic_guard::guard_panic;
-use katakv_model_lib::{Action, System, Trace};
+use katakv_model_lib::{Action, System};
 use katakv_model_search::edge_class::EdgeClass;
+use katakv_model_trace::Trace;
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Display};
 use std::path::{Path, PathBuf};

@@ -7,8 +7,8 @@ use crate::replay::divergence_page;
 use crate::replay::harness::{Divergence, replay_on};
 use crate::replay::traces::save;
 use anyhow::Context;
-use katakv_model_lib::Trace;
 use katakv_model_search::shrink::fewer_steps;
+use katakv_model_trace::Trace;
 use std::path::{Path, PathBuf};
 use std::{fmt, fs, slice};
 

@@ -3,11 +3,12 @@
 use crate::replay::shrink;
 use anyhow::{Context, anyhow, ensure};
 use katakv_core::Sound;
-use katakv_model_lib::trace::file::ReadError;
-use katakv_model_lib::{Scope, System, Trace, scopes};
+use katakv_model_lib::{Scope, System, scopes};
 use katakv_model_search::check;
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_search::graph::Graph;
+use katakv_model_trace::Trace;
+use katakv_model_trace::file::ReadError;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufWriter, Write};

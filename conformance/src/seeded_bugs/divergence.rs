@@ -3,7 +3,7 @@
 use crate::replay::harness::replay;
 use crate::replay::shrink::shrink;
 use crate::replay::traces::load;
-use katakv_model_lib::Trace;
+use katakv_model_trace::Trace;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::path::Path;

@@ -159,7 +159,7 @@ impl fmt::Display for Matrix {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_model_lib::Trace;
+    use katakv_model_trace::Trace;
 
     fn row(bug: &str, caught_by: &[Layer], reproducible: Option<bool>) -> Row {
         let shortest = |reproducible| ShrunkDivergence {

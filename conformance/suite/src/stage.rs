@@ -3,7 +3,8 @@
 
 use katakv_core::{EntryId, Input, Log, Message, Role, Timer};
 use katakv_model_lib::mutants::protocol::MemNode;
-use katakv_model_lib::{Scope, Trace, scopes};
+use katakv_model_lib::{Scope, scopes};
+use katakv_model_trace::Trace;
 
 /// A part of the protocol. Each builds on those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]

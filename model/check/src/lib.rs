@@ -20,12 +20,13 @@
 #[doc(inline)]
 pub use katakv_model_lib::{
     Ack, Action, CLIENT, Client, Disk, Disks, DynRules, Envelope, Event, Expects, History, IdempotentWrites,
-    Ledger, Loss, MEMBERS, Msg, NEWCOMER, Network, NetworkKind, Renaming, ReplayError, Replica, ReplicaStep,
-    Router, Scope, ScopeSet, Script, Stage, Start, State, Stop, StoreAfterCrash, System, Trace, Transition,
-    first_start_id,
+    Ledger, Loss, MEMBERS, Msg, NEWCOMER, Network, NetworkKind, Renaming, Replica, ReplicaStep, Router,
+    Scope, ScopeSet, Script, Stage, Start, State, Stop, StoreAfterCrash, System, Transition, first_start_id,
 };
 #[doc(inline)]
 pub use katakv_model_search::Walks;
+#[doc(inline)]
+pub use katakv_model_trace::{ReplayError, Trace};
 
 /// Replicas, clients and the router as Stateright actors.
 pub mod actors {
@@ -263,12 +264,12 @@ pub mod show {
 /// Paths through a scope, as JSON and as sentences.
 pub mod trace {
     #[doc(inline)]
-    pub use katakv_model_lib::{ReplayError, Trace};
+    pub use katakv_model_trace::{ReplayError, Trace};
 
     /// Files of traces, in both forms.
     pub mod file {
         #[doc(inline)]
-        pub use katakv_model_lib::trace::file::{ReadError, STEPS_MAX, Unreadable, files};
+        pub use katakv_model_trace::file::{ReadError, STEPS_MAX, Unreadable, files};
     }
 }
 
@@ -281,6 +282,6 @@ pub mod world {
     /// A state as plain values.
     pub mod facts {
         #[doc(inline)]
-        pub use katakv_model_lib::trace::facts::{NAMES, of};
+        pub use katakv_model_trace::facts::{NAMES, of};
     }
 }

@@ -17,9 +17,9 @@
 //! | [`actors`] | replicas, clients and the router as Stateright actors |
 //! | [`scopes`] | the bounded worlds that are searched |
 //! | [`mutants`] | deliberately wrong protocols, each of which a property must catch |
-//! | [`trace`] | paths through a scope, as JSON and as sentences |
+//! | [`words`] | states, steps and messages in words |
 //!
-//! Replicas keep their names along a [`Trace`]. States that differ only in those names share a digest and
+//! Replicas keep their names along a path. States that differ only in those names share a digest and
 //! count once.
 
 pub mod actors;
@@ -29,15 +29,14 @@ pub mod process;
 pub mod properties;
 pub mod scopes;
 pub mod system;
-pub mod trace;
 pub mod transitions;
+pub mod words;
 pub mod world;
 
 pub use system::System;
 pub use system::action::Action;
 pub use system::step::Transition;
 pub use system::step_cache::ReplicaStep;
-pub use trace::{ReplayError, Trace};
 pub use world::client::{CLIENT, Client, SECOND_CLIENT, Script};
 pub use world::disk::Disk;
 pub use world::history::History;

@@ -5,7 +5,8 @@ use crate::own::{Condition, Outcome, Own, Spent};
 use katakv_core::Sound;
 use katakv_model_lib::mutants::Mutant;
 use katakv_model_lib::process::text::grouped;
-use katakv_model_lib::{Scope, System, Trace, scopes};
+use katakv_model_lib::{Scope, System, scopes};
+use katakv_model_trace::Trace;
 
 /// What a [`ScopeReport`] has no room for.
 #[derive(Default)]

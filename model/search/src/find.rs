@@ -39,7 +39,7 @@ pub fn flagged(system: &System, progress: impl FnMut(&Progress)) -> Answer {
     answer
 }
 
-/// Looks for a state. Of those that have the same [facts](katakv_model_lib::trace::facts), `is_it` sees only one.
+/// Looks for a state. Of those that have the same [facts](katakv_model_trace::facts), `is_it` sees only one.
 pub fn by_facts<E>(
     system: &System,
     mut is_it: impl FnMut(&State) -> Result<bool, E>,

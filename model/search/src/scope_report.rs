@@ -3,8 +3,9 @@
 use crate::coverage;
 use crate::random_walks::Walks;
 use crate::recoverability::Recoverability;
-use katakv_model_lib::{Scope, Trace};
+use katakv_model_lib::Scope;
 use katakv_model_proof::refinement;
+use katakv_model_trace::Trace;
 
 /// The result for one scope.
 pub struct ScopeReport {

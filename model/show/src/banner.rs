@@ -8,9 +8,10 @@
 use crate::diagram::{self, escape};
 use crate::state_panel;
 use katakv_model_lib::process::text::grouped;
-use katakv_model_lib::{Action, State, System, Trace, properties};
+use katakv_model_lib::{Action, State, System, properties};
 use katakv_model_search::liveness::Cycle;
 use katakv_model_search::own::Own;
+use katakv_model_trace::Trace;
 use std::fmt::Write;
 
 /// What a person who explores a system should know about it.

@@ -5,9 +5,10 @@ use crate::explored::{Explored, NAMED_MAX};
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::mutants::{self, Mutant};
 use katakv_model_lib::properties::{self, witnesses};
-use katakv_model_lib::{State, System, Trace};
+use katakv_model_lib::{State, System};
 use katakv_model_search::check::SystemModel;
 use katakv_model_search::own::{self, Own};
+use katakv_model_trace::Trace;
 use stateright::{Model, Path};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 

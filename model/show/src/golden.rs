@@ -13,9 +13,10 @@ pub use crate::trace_source::golden_file as of_mutant;
 use katakv_core::Sound;
 use katakv_model_lib::mutants::{self, Killer, Mutant};
 use katakv_model_lib::properties::witnesses::{self, Witness};
-use katakv_model_lib::{ReplayError, ScopeSet, System, Trace, scopes};
+use katakv_model_lib::{ScopeSet, System, scopes};
 use katakv_model_search::liveness::{BuiltIn, Cycle};
 use katakv_model_search::shortest;
+use katakv_model_trace::{ReplayError, Trace};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 

@@ -1,7 +1,7 @@
 //! The last state of a path as markup, with what its step has changed.
 
 use crate::diagram::escape;
-use katakv_model_lib::trace::state_table::{ROWS, StateTable};
+use katakv_model_lib::words::state_table::{ROWS, StateTable};
 use katakv_model_lib::{Action, State};
 
 /// `states` begin with the initial one, and `actions` lead from each to the next.

@@ -4,10 +4,11 @@ use katakv_core::Sound;
 use katakv_model_lib::mutants::{self, Killer, Mutant};
 use katakv_model_lib::process::suggest;
 use katakv_model_lib::properties::witnesses;
-use katakv_model_lib::trace::file::ReadError;
-use katakv_model_lib::{Scope, System, Trace, scopes};
+use katakv_model_lib::{Scope, System, scopes};
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::{mutant_search, random_walks, shortest};
+use katakv_model_trace::Trace;
+use katakv_model_trace::file::ReadError;
 use std::io;
 use std::path::Path;
 

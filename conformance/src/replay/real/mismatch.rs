@@ -11,7 +11,7 @@ pub enum Mismatch {
     #[error(transparent)]
     Node(#[from] NodeError),
     #[error(transparent)]
-    UnknownTrace(#[from] katakv_model_lib::ReplayError),
+    UnknownTrace(#[from] katakv_model_trace::ReplayError),
     /// The trace is no path of the model.
     #[error(
         "this step is not possible in the model: generate the trace again, it may be from another version"

@@ -1,7 +1,7 @@
 //! `node.py`, its mistakes and its harmless variations.
 
 use super::*;
-use katakv_model_lib::Trace;
+use katakv_model_trace::Trace;
 use std::collections::BTreeMap;
 
 #[derive(serde::Deserialize)]

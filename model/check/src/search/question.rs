@@ -3,9 +3,10 @@
 
 use super::expression::Expression;
 use katakv_model_lib::properties::witnesses::{self, Witness};
-use katakv_model_lib::{DynRules, Scope, System, Trace};
+use katakv_model_lib::{DynRules, Scope, System};
 use katakv_model_search::own::Own;
 use katakv_model_search::{check::Progress, find};
+use katakv_model_trace::Trace;
 use std::sync::Arc;
 use std::time::Duration;
 

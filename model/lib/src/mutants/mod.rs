@@ -21,7 +21,7 @@ mod writes;
 
 #[doc(hidden)]
 pub use recalls::former::Former;
-pub(crate) use recalls::former::RULES_OF_0_2_0;
+pub use recalls::former::RULES_OF_0_2_0;
 
 use crate::world::replica::DynRules;
 

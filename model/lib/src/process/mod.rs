@@ -7,4 +7,4 @@ pub mod panic_guard;
 pub mod suggest;
 pub mod terminal;
 pub mod text;
-pub(crate) mod text_file;
+pub mod text_file;

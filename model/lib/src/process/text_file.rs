@@ -5,15 +5,16 @@ use std::io::{self, Read};
 use std::path::Path;
 
 /// What a file is, as far as its beginning tells.
-pub(crate) struct Beginning {
-    pub(crate) is_json: bool,
+pub struct Beginning {
+    /// Whether it begins like JSON.
+    pub is_json: bool,
     /// A pipe or a device may never end.
-    pub(crate) has_an_end: bool,
+    pub has_an_end: bool,
 }
 
 /// Reads UTF-8, or UTF-16 with a byte order mark. The text has no such mark, and only `\n` at the ends of lines.
 /// A file that is longer than `bytes_max` says is refused.
-pub(crate) fn read(path: &Path, bytes_max: impl Fn(Beginning) -> u64) -> io::Result<String> {
+pub fn read(path: &Path, bytes_max: impl Fn(Beginning) -> u64) -> io::Result<String> {
     let (mut file, mut bytes) = (File::open(path)?, Vec::new());
     (&mut file).take(1 << 10).read_to_end(&mut bytes)?;
     let metadata = file.metadata()?;
@@ -44,13 +45,14 @@ pub(crate) fn read(path: &Path, bytes_max: impl Fn(Beginning) -> u64) -> io::Res
 }
 
 /// Without byte order marks, and with `\n` at the ends of lines.
-pub(crate) fn plain(text: &str) -> String {
+pub fn plain(text: &str) -> String {
     text.replace('\u{feff}', "")
         .replace("\r\n", "\n")
         .replace('\r', "\n")
 }
 
-pub(crate) fn is_json(text: &str) -> bool {
+/// Whether `text` begins like JSON.
+pub fn is_json(text: &str) -> bool {
     text.trim_start_matches('\u{feff}')
         .trim_start()
         .starts_with(['{', '['])

@@ -94,11 +94,11 @@ fn follows_promotion(system: &System, state: &State, learner: &Replica, ack: &Ac
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Trace;
+    use crate::scopes;
+    use katakv_core::Sound;
 
     /// n1 is a learner until it hears that its promotion is committed.
-    const WRITE_AFTER_PROMOTION: &str = "scope: rebuild
-
+    const WRITE_AFTER_PROMOTION: &str = "\
    1. n0 sends heartbeats
    2. n1 loses its disk, and is rebuilt
    3. n0 → n1: Append e1 prev e1:1 commit 1 entries []
@@ -112,9 +112,15 @@ mod tests {
 
     /// The write is on the disks of n0 and n2.
     fn written() -> (System, Vec<State>) {
-        let trace = Trace::from_text(WRITE_AFTER_PROMOTION).expect("it is a trace");
-        let system = trace.system().expect("the scope exists");
-        let states = trace.replay(&system).expect("each step is possible");
+        let system = System::new(scopes::find("rebuild").expect("it is a scope"), &Sound);
+        let mut states = vec![system.initial()];
+        for line in WRITE_AFTER_PROMOTION.lines() {
+            let (state, mut enabled) = (&states[states.len() - 1], Vec::new());
+            system.enabled(state, &mut enabled);
+            let action = enabled.iter().find(|action| line.ends_with(&action.to_string()));
+            let step = action.and_then(|action| system.perform(state, action));
+            states.push(step.expect("each step is possible").state);
+        }
         (system, states)
     }
 

@@ -93,7 +93,8 @@ pub fn find(name: &str) -> Option<Scope> {
     by_name(name).ok()
 }
 
-pub(crate) fn by_name(name: &str) -> Result<Scope, ScopeError> {
+/// The same, or why there is no such scope.
+pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
     let (root, bounds) = name.split_once(bounds::WITH).unwrap_or((name, ""));
     let unknown = || ScopeError(suggest::unknown("scope", root, &names(), "`katakv-model scopes`"));
     with(among(&ALL, root.trim()).ok_or_else(unknown)?, bounds)

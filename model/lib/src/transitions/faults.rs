@@ -41,7 +41,8 @@ impl System {
     }
 
     /// The assumption about faults that `action` is beyond in `state`, if there is one.
-    pub(crate) fn beyond(&self, state: &State, action: &Action) -> Option<&'static str> {
+    #[doc(hidden)]
+    pub fn beyond(&self, state: &State, action: &Action) -> Option<&'static str> {
         let overlaps = |node: NodeId, next: Mishap| {
             let mut lasting = state
                 .all()

@@ -4,7 +4,8 @@
 use super::fair::{Point, Runs};
 use katakv_model_lib::mutants::Mutant;
 use katakv_model_lib::process::text::joined;
-use katakv_model_lib::{Action, NetworkKind, State, Trace, scopes};
+use katakv_model_lib::{Action, NetworkKind, State, scopes};
+use katakv_model_trace::Trace;
 use std::fmt;
 
 const MORE_TIMEOUTS: &str =

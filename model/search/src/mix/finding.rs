@@ -6,7 +6,8 @@ use crate::recoverability;
 use crate::shrink::fewer_steps;
 use katakv_model_lib::process::interrupt;
 use katakv_model_lib::properties;
-use katakv_model_lib::{Action, Scope, State, System, Trace, scopes};
+use katakv_model_lib::{Action, Scope, State, System, scopes};
+use katakv_model_trace::Trace;
 use serde_json::Value;
 
 /// Something that does not hold.

@@ -27,7 +27,8 @@ mod repair;
 pub(crate) use drains::Drains;
 
 use crate::shortest;
-use katakv_model_lib::{Action, NetworkKind, State, System, Trace};
+use katakv_model_lib::{Action, NetworkKind, State, System};
+use katakv_model_trace::Trace;
 use repair::{Repair, drained};
 use std::ops::ControlFlow;
 

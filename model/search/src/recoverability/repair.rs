@@ -211,7 +211,7 @@ fn timers(state: &State) -> Vec<Action> {
 mod tests {
     use super::*;
     use crate::recoverability::steps_until_stuck;
-    use katakv_model_lib::Trace;
+    use katakv_model_trace::Trace;
     use std::path::Path;
 
     #[test]

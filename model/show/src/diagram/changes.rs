@@ -3,7 +3,7 @@
 use super::recorded::{RecordedStep, short};
 use katakv_core::{Effect, Entry, Input, Log, MemLog, MemStore, Node, Role};
 use katakv_model_lib::system::step::Step;
-use katakv_model_lib::trace::records::record_text;
+use katakv_model_lib::words::records::record_text;
 use katakv_model_lib::{Action, Loss, Replica, StoreAfterCrash};
 
 /// Something that a step changed.

@@ -3,7 +3,7 @@
 use super::changes::{Change, Kind};
 use super::trace_steps::{BandRole, DrawnStep, TraceSteps};
 use katakv_model_lib::MEMBERS;
-use katakv_model_lib::trace::state_table::StateTable;
+use katakv_model_lib::words::state_table::StateTable;
 use katakv_model_proof::Counterexample;
 
 type Rows = [(&'static str, [String; 3])];

@@ -7,8 +7,8 @@ use super::trace_steps::{BandRole, DrawnStep, TraceSteps, sends};
 use katakv_core::{Effect, Input, NodeId, REPLICAS};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::process::text::joined;
-use katakv_model_lib::trace::records::record_text;
-use katakv_model_lib::trace::state_table::{NODE_ROWS, StateTable};
+use katakv_model_lib::words::records::record_text;
+use katakv_model_lib::words::state_table::{NODE_ROWS, StateTable};
 use katakv_model_lib::{Action, CLIENT, Msg};
 
 /// A real value may have a megabyte.

@@ -4,7 +4,7 @@ use super::recorded::{RecordedStep, short};
 use katakv_core::{Effect, Input, Message, NodeId};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::system::step::Step;
-use katakv_model_lib::trace::records::node_name;
+use katakv_model_lib::words::records::node_name;
 use katakv_model_lib::world::nodes::NODES;
 use katakv_model_lib::{Action, CLIENT, Envelope, Msg, NetworkKind, SECOND_CLIENT, System};
 

@@ -6,10 +6,11 @@ use super::sent_messages::{SentMessage, SentMessages};
 use katakv_core::{NodeId, Role, SessionRead, Sound, Store};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::system::step::Step;
-use katakv_model_lib::trace::state_table::{ROWS, StateTable};
+use katakv_model_lib::words::state_table::{ROWS, StateTable};
 use katakv_model_lib::world::nodes::NODES;
-use katakv_model_lib::{Ack, Action, CLIENT, ReplayError, State, System, Trace, mutants, properties};
+use katakv_model_lib::{Ack, Action, CLIENT, State, System, mutants, properties};
 use katakv_model_search::liveness::Cycle;
+use katakv_model_trace::{ReplayError, Trace};
 use serde::Serialize;
 
 /// A trace, prepared for drawing.

@@ -11,9 +11,10 @@ mod tables;
 pub use seeded_bugs::{SeededBug, SeededBugs};
 
 use crate::diagram::{self, Divergence, TraceSteps, escape};
-use katakv_model_lib::{Scope, Trace};
+use katakv_model_lib::Scope;
 use katakv_model_search::check::{ScopeReport, Stage};
 use katakv_model_search::mutant_search::MutantResult;
+use katakv_model_trace::Trace;
 use std::io;
 use std::path::Path;
 

@@ -2,7 +2,7 @@
 
 use super::tables::{cell, classed, table};
 use super::{escape, link};
-use katakv_model_lib::Trace;
+use katakv_model_trace::Trace;
 
 /// Which layers catch which seeded bug.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,8 @@
 
 use super::*;
 use katakv_core::{Effect, Regroup};
-use katakv_model_lib::{Action, State, StoreAfterCrash, System, Trace, first_start_id};
+use katakv_model_lib::{Action, State, StoreAfterCrash, System, first_start_id};
+use katakv_model_trace::Trace;
 
 /// For each node: its replica if it restarted after each step, and the input of that step.
 fn lives(witness: &str) -> Vec<Vec<(RecordedNode, Option<Input>)>> {

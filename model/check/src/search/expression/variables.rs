@@ -2,10 +2,10 @@
 
 use super::types::Type::{self, Bool, Number, Record, Text, Word};
 use katakv_core::{Message, NodeId, Timer};
-use katakv_model_lib::trace::facts;
 use katakv_model_lib::world::nodes::NODES;
 use katakv_model_lib::{Action, CLIENT, MEMBERS, Msg, Scope, properties};
 use katakv_model_search::own::Moment;
+use katakv_model_trace::facts;
 use serde_json::{Value, json};
 
 /// What the word for a node is called.
@@ -218,7 +218,7 @@ pub(super) fn delivered(last: Option<&Action>) -> Option<(NodeId, NodeId, &Msg)>
 }
 
 fn id(node: Option<NodeId>) -> String {
-    node.map(katakv_model_lib::trace::records::node_name)
+    node.map(katakv_model_lib::words::records::node_name)
         .unwrap_or_default()
 }
 

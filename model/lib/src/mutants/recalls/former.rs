@@ -96,7 +96,8 @@ impl Former {
     };
 }
 
-pub(crate) const RULES_OF_0_2_0: Mutant = Mutant {
+/// The rules under which a trace of release 0.2.0 is possible.
+pub const RULES_OF_0_2_0: Mutant = Mutant {
     name: "rules-of-0-2-0",
     description: "replicas decide as in KataKV 0.2.0 whether they may count",
     rules: &Former::OF_0_2_0,

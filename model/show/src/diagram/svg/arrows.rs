@@ -5,7 +5,7 @@ use super::shapes::Svg;
 use crate::diagram::sent_messages::SentMessage;
 use crate::diagram::text::{escape, shortened};
 use katakv_model_lib::CLIENT;
-use katakv_model_lib::trace::records::node_name;
+use katakv_model_lib::words::records::node_name;
 
 /// The letters on an arrow: there is less room between the clients and the first replica.
 fn label(sent: &SentMessage, suffix: &str) -> String {

@@ -1,10 +1,8 @@
 //! A state as plain values: what a user's question can ask for, and what other tools get. `specs/questions.md` explains them.
 
-use crate::properties::holds_write;
-use crate::system::System;
-use crate::world::ledger::Ack;
-use crate::world::state::State;
 use katakv_core::{Entry, Log, MemLog, NodeId, Role, SessionRead, Store};
+use katakv_model_lib::properties::holds_write;
+use katakv_model_lib::{Ack, State, System};
 use serde_json::{Value, json};
 
 /// The variables.

@@ -1,10 +1,9 @@
 //! Traces as JSON. Messages have gained fields over the releases, which an older file lacks.
 
-use super::Trace;
-use crate::mutants::RULES_OF_0_2_0;
-use crate::scopes;
-use crate::system::System;
+use crate::Trace;
 use katakv_core::Sound;
+use katakv_model_lib::mutants::RULES_OF_0_2_0;
+use katakv_model_lib::{System, scopes};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -17,7 +16,7 @@ impl Trace {
 }
 
 /// Gives a trace that is possible only under the rules of 0.2.0 the mutant that has them.
-pub(super) fn under_their_rules(mut traces: Vec<Trace>) -> Vec<Trace> {
+pub(crate) fn under_their_rules(mut traces: Vec<Trace>) -> Vec<Trace> {
     let mut systems = BTreeMap::new();
     for trace in traces.iter_mut().filter(|trace| trace.mutant.is_none()) {
         let both = systems.entry(trace.scope.clone()).or_insert_with(|| {

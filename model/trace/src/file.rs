@@ -1,7 +1,7 @@
 //! Files of traces, in both forms. Every command reads them here.
 
-use super::{ReplayError, Trace, text};
-use crate::process::text_file::{self, Beginning};
+use crate::{ReplayError, Trace, text};
+use katakv_model_lib::process::text_file::{self, Beginning};
 use serde_json::Value;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -36,21 +36,21 @@ pub enum ReadError {
 pub struct Unreadable {
     line: usize,
     why: String,
-    pub(super) error: ReplayError,
+    pub(crate) error: ReplayError,
 }
 
 impl Unreadable {
-    pub(super) fn at(line: usize, error: ReplayError, hint: &str) -> Unreadable {
+    pub(crate) fn at(line: usize, error: ReplayError, hint: &str) -> Unreadable {
         Unreadable::instead(line, error.clone(), format_args!("{error}{hint}"))
     }
 
     /// `why` says it better than `error`.
-    pub(super) fn instead(line: usize, error: ReplayError, why: impl Display) -> Unreadable {
+    pub(crate) fn instead(line: usize, error: ReplayError, why: impl Display) -> Unreadable {
         let why = why.to_string();
         Unreadable { line, why, error }
     }
 
-    pub(super) fn too_long(line: usize) -> Unreadable {
+    pub(crate) fn too_long(line: usize) -> Unreadable {
         let hint = format!(": a trace has at most {STEPS_MAX} steps");
         Unreadable::at(line, ReplayError::Impossible(STEPS_MAX + 1), &hint)
     }
@@ -67,7 +67,7 @@ impl Trace {
         }
         let text = text_file::read(path, bytes_max).map_err(cannot_read)?;
         let traces = match text_file::is_json(&text) {
-            true => parse_json(&text).map(super::json::under_their_rules),
+            true => parse_json(&text).map(crate::json::under_their_rules),
             false if text.trim().is_empty() => Ok(Vec::new()),
             false => text::parse(&text),
         };

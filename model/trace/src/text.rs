@@ -11,12 +11,10 @@
 //! Each sentence stands for the one action, of those possible at that step, that it describes. So the text
 //! and the trace cannot differ, and a trace that is no longer possible fails at a numbered sentence.
 
-use super::file::{STEPS_MAX, Unreadable};
-use super::{ReplayError, Trace};
-use crate::process::{suggest, text_file};
-use crate::system::action::Action;
-use crate::world::state::State;
-use crate::{mutants, scopes};
+use crate::file::{STEPS_MAX, Unreadable};
+use crate::{ReplayError, Trace};
+use katakv_model_lib::process::{suggest, text_file};
+use katakv_model_lib::{Action, State, mutants, scopes};
 
 impl Trace {
     /// The trace as text, below some lines about it.
@@ -91,7 +89,7 @@ impl Line<'_> {
 }
 
 /// Every trace of a text. Each begins with words about it, and names its scope.
-pub(super) fn parse(text: &str) -> Result<Vec<Trace>, Unreadable> {
+pub(crate) fn parse(text: &str) -> Result<Vec<Trace>, Unreadable> {
     let lines = (1..).zip(text.lines());
     let lines = lines.filter_map(|(number, line)| Some((number, Line::of(line)?)));
     let mut lines: Vec<Numbered<'_>> = lines.collect();

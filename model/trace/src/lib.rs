@@ -7,8 +7,6 @@
 //! | `itf.rs` | a trace for the tools of Quint and Apalache |
 //! | `text.rs` | a trace as text that can be replayed |
 //! | `json.rs` | a trace as JSON, also of an older release |
-//! | `records.rs` | entries, logs, records and messages as text |
-//! | `state_table.rs`, `leadership.rs` | the whole state as text |
 //!
 //! As JSON, traces are what the conformance suite replays, and what a counterexample is saved as.
 
@@ -16,18 +14,10 @@ pub mod facts;
 pub mod file;
 mod itf;
 mod json;
-mod leadership;
-pub mod records;
-pub mod state_table;
 mod text;
 
-use crate::system::System;
-use crate::system::action::Action;
-use crate::world::losses::Loss;
-use crate::world::state::State;
-use crate::{mutants, properties, scopes};
-use katakv_core::{Sound, Timer};
-use records::record_text;
+use katakv_core::Sound;
+use katakv_model_lib::{Action, Loss, State, System, mutants, properties, scopes};
 use serde::{Deserialize, Serialize};
 
 /// A path through a scope, by its actions.
@@ -134,31 +124,5 @@ impl Trace {
         Ok(steps
             .map(|(number, (action, before))| format!("{number:>4}. {}\n", action.describe(before)))
             .collect())
-    }
-}
-
-impl Action {
-    /// The action as a sentence, with details that only the state before it has.
-    pub fn describe(&self, before: &State) -> String {
-        match self {
-            Action::Sync { node } => match before.replica(*node).disk().unsynced().front() {
-                Some(record) => format!("{self}: {}", record_text(record)),
-                None => self.to_string(),
-            },
-            Action::Timeout {
-                node,
-                timer: Timer::Election,
-            } if before.replica(*node).node().is_recalling() => {
-                format!("{self} and asks again what it had promised")
-            }
-            Action::Timeout {
-                node,
-                timer: Timer::Election,
-            } => match before.replica(*node).node().config().limits.pre_vote {
-                true => format!("{self} and asks for pre-votes"),
-                false => format!("{self} and campaigns"),
-            },
-            _ => self.to_string(),
-        }
     }
 }

@@ -1,8 +1,8 @@
 //! A trace in the [Informal Trace Format](https://apalache-mc.org/docs/adr/015adr-trace.html), which the tools of Quint
-//! and Apalache read. Its variables are those of a [question](katakv_model_search::question).
+//! and Apalache read. Its variables are those of a question.
 
-use super::{ReplayError, Trace};
-use crate::trace::facts;
+use crate::facts;
+use crate::{ReplayError, Trace};
 use serde_json::{Map, Value, json};
 
 const ACTION: &str = "mbt::actionTaken";
