@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `replay` | model to nodes: real nodes follow every edge of a scope's state graph |
 //! | `processes` | real processes: their leader is killed, their disks are lost, and they are restarted in turn |
-//! | `simulate` | whole clusters with faults, in one process, each decided by one seed |
+//! | `simulation` | whole clusters with faults, in one process, each decided by one seed. It is a crate of its own |
 //! | `validate` | processes to model: what nodes have recorded is replayed through the protocol. It is a crate of its own |
 //! | `seeded_bugs` | a test of the tests: patches put bugs into the code, and a layer must catch each. The crate in `mutate` builds them |
 //! | `cli` | the commands, and the main job that runs every check in turn |
@@ -17,14 +17,11 @@
 )]
 
 pub mod cli;
-#[doc(hidden)]
-pub mod data_dir;
 mod machine;
 mod processes;
 pub mod replay;
 #[doc(hidden)]
 pub mod seeded_bugs;
-mod simulate;
 
 /// Processes to model: what real nodes have recorded is replayed through the protocol, and checked.
 pub mod validate {
@@ -34,4 +31,7 @@ pub mod validate {
     };
 }
 
-pub use data_dir::temporary_in_memory;
+#[doc(hidden)]
+pub use katakv_simulation::data_dir;
+#[doc(inline)]
+pub use katakv_simulation::data_dir::temporary_in_memory;

@@ -2,11 +2,11 @@
 
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::layers::Layer;
-use crate::simulate::plan::{Part, Seed};
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use katakv_model_lib::Scope;
 use katakv_model_lib::scopes::{self, ScopeError};
+use katakv_simulation::plan::{Part, Seed};
 use katakv_validate::excerpt::Place;
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -3,11 +3,11 @@
 use super::divergence::ShrunkDivergence;
 use crate::replay::harness;
 use crate::replay::traces::load;
-use crate::simulate::plan::LeftOut;
-use crate::simulate::search::first_failure;
-use crate::simulate::story::story;
 use anyhow::bail;
 use clap::ValueEnum;
+use katakv_simulation::plan::LeftOut;
+use katakv_simulation::search::first_failure;
+use katakv_simulation::story::story;
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::Path;

@@ -172,7 +172,7 @@ PARTS = (
         "alone",
         ('"$programs/katakv-conformance" report target/report --long',),
         needs=("install", "release"),
-        paths=rf"{STORE}|model/(proof|lib|search)/src/|conformance/(validate/)?src/",
+        paths=rf"{STORE}|model/(proof|lib|search)/src/|conformance/(validate/|simulation/)?src/",
         includes="main",
     ),
 )

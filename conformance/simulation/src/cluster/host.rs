@@ -1,0 +1,330 @@
+//! A machine of the cluster: its process, and what has happened to it.
+
+use super::process::{DATA, Main};
+use crate::machines::{Disk, DiskConditions, Machine, Power, Process};
+use crate::plan::{Fault, FaultKind};
+use katakv_node::driver::{Driver, Inspection, OpenError, inspect};
+use katakv_server::server::{DISK_RESERVE_BYTES, ServeError, ServerConfig};
+use std::path::Path;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// Every clock began here: 2026-01-01.
+const EPOCH: Duration = Duration::from_secs(1_767_225_600);
+/// How long a slow disk takes at most for one sync.
+const SLOW_DISK_MAX: Duration = Duration::from_millis(500);
+/// And one whose power is about to fail: so the log and the tables overtake each other.
+const AIMED_DISK_MAX: Duration = Duration::from_millis(150);
+/// How wrong a wrong clock is.
+const DAY: Duration = Duration::from_secs(86_400);
+/// For how long a node may run on after it has met damage.
+const DAMAGE_ENDS_IT: Duration = Duration::from_secs(1);
+/// How often a failing disk refuses.
+const DISK_FAILURES_MAX: f64 = 0.1;
+/// How long systemd waits until it starts a process again that has ended.
+const RESTART: Duration = Duration::from_millis(100);
+
+const HAS_ROOM: &str = "the system has room for a process";
+
+/// What runs on a machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    Node,
+    Router,
+    /// Half of the clients. The first ones ask the nodes, the others the router.
+    Application {
+        first: bool,
+    },
+    Operator,
+}
+
+impl Role {
+    pub fn of(machine: usize, nodes: usize) -> Role {
+        match machine.checked_sub(nodes) {
+            None => Role::Node,
+            Some(0) => Role::Router,
+            Some(1) => Role::Application { first: true },
+            Some(2) => Role::Application { first: false },
+            Some(_) => Role::Operator,
+        }
+    }
+}
+
+pub struct Host {
+    pub machine: Machine,
+    pub role: Role,
+    /// How often its process was started.
+    pub starts: u32,
+    /// How long each sync of its log takes, if that is slow and steady.
+    pub sync_takes: Duration,
+    process: Option<Process<Result<(), ServeError>>>,
+    /// Dropped to end the process in good order.
+    stop: Option<Stop>,
+    paused: Duration,
+    starts_at: Duration,
+    /// A copy of its disk.
+    copy: Option<Disk>,
+    disk: DiskConditions,
+    /// For how long its process has run on after it has met damage.
+    since_damage: Duration,
+    /// Its disk has refused writes since the process started, which may notice it later.
+    may_have_failed: bool,
+    /// A bit of its log has changed, and its node has not noticed it yet.
+    is_damaged: bool,
+    /// The same, where it need not notice.
+    may_be_damaged: bool,
+}
+
+/// Ends a process in good order when it is dropped.
+pub struct Stop(#[allow(dead_code, reason = "dropping it is what counts")] oneshot::Sender<()>);
+
+/// What ends a process, and what it waits for.
+pub fn stop() -> (Stop, impl Future<Output = ()> + Send + 'static) {
+    let (stop, stopped) = oneshot::channel();
+    let stopped = async {
+        let _ = stopped.await;
+    };
+    (Stop(stop), stopped)
+}
+
+impl Host {
+    pub fn new(machine: Machine, role: Role) -> Host {
+        machine.set_clock(EPOCH);
+        Host {
+            machine,
+            role,
+            starts: 0,
+            sync_takes: Duration::ZERO,
+            process: None,
+            stop: None,
+            paused: Duration::ZERO,
+            starts_at: Duration::ZERO,
+            copy: None,
+            disk: DiskConditions::SOUND,
+            since_damage: Duration::ZERO,
+            may_have_failed: false,
+            is_damaged: false,
+            may_be_damaged: false,
+        }
+    }
+
+    /// `katakv init`.
+    pub fn initialize(&mut self, config: ServerConfig) {
+        self.command(move || Driver::init(&config.data, config.driver()));
+        (self.is_damaged, self.may_be_damaged) = (false, false);
+    }
+
+    /// `katakv rebuild`.
+    pub fn rebuild(&mut self, config: ServerConfig) {
+        // Another one for each rebuild.
+        let id = u64::from(self.starts);
+        self.command(move || Driver::rebuild(&config.data, config.driver(), id));
+        (self.is_damaged, self.may_be_damaged) = (false, false);
+    }
+
+    /// What an operator does on this machine while its node does not run. It may be repeated until the disk accepts it.
+    pub fn command<T: Send + 'static>(
+        &mut self,
+        work: impl FnOnce() -> Result<T, OpenError> + Send + 'static,
+    ) {
+        self.machine.set_disk(DiskConditions::SOUND);
+        self.machine.set_power(Power::Stays);
+        let process = Process::start(&self.machine, async { work() }).expect(HAS_ROOM);
+        let result = process.result().expect("the command does not panic");
+        if let Err(error) = result {
+            panic!("the disk is as the command expects it: {error}");
+        }
+    }
+
+    /// `katakv check-data`, when nothing has happened for a while. Returns what is wrong.
+    pub fn check_data(&mut self) -> Option<String> {
+        if self.is_damaged {
+            return Some("it has not noticed that a bit of its log changed".into());
+        }
+        self.kill();
+        let inspection = match self.inspect() {
+            Ok(inspection) => inspection,
+            Err(error) => return Some(error.to_string()),
+        };
+        inspection
+            .partitions
+            .iter()
+            .find_map(|of| match of.unused_snapshots {
+                0 => of.fault(),
+                unused => Some(format!("{unused} unused snapshots of {} are left", of.partition)),
+            })
+    }
+
+    /// Looks at the log of a killed node. Returns what is wrong: a log that was repaired ends with its last
+    /// record, until the power fails again.
+    pub fn check_log(&mut self) -> Option<String> {
+        if self.role != Role::Node || self.is_damaged || self.machine.may_have_torn_files() {
+            return None;
+        }
+        let torn = self.inspect().ok()?.wal.torn_tail?;
+        Some(format!("its log was repaired, but not to its end: {torn:?}"))
+    }
+
+    pub fn inspect(&self) -> Result<Inspection, OpenError> {
+        let process = Process::start(&self.machine, async { inspect(DATA.as_ref()) }).expect(HAS_ROOM);
+        process.result().expect("it does not panic")
+    }
+
+    pub fn start(&mut self, main: Main, stop: Option<Stop>) {
+        self.process = Some(Process::start(&self.machine, main).expect(HAS_ROOM));
+        self.stop = stop;
+        self.starts += 1;
+        self.may_have_failed = self.disk.failures > 0.0;
+        self.since_damage = Duration::ZERO;
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.process.is_some()
+    }
+
+    pub fn is_application(&self) -> bool {
+        self.is_running() && matches!(self.role, Role::Application { .. })
+    }
+
+    pub fn may_start(&self, now: Duration) -> bool {
+        now >= self.starts_at
+    }
+
+    pub fn kill(&mut self) {
+        self.process = None;
+        self.paused = Duration::ZERO;
+    }
+
+    pub fn lose_power(&mut self) {
+        self.kill();
+        self.machine.lose_power();
+    }
+
+    pub fn stop(&mut self) {
+        self.stop = None;
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.stop.is_none()
+    }
+
+    pub fn pause(&mut self, time: Duration) {
+        self.paused += time;
+    }
+
+    pub fn copy_disk(&mut self) {
+        self.copy = Some(self.machine.disk().expect("the disk can be read"));
+    }
+
+    /// The disk goes back to the copy. Returns what is wrong.
+    pub fn restore_disk(&mut self) -> Option<String> {
+        self.kill();
+        let copy = self.copy.take()?;
+        self.machine.restore(&copy).expect("the disk is empty");
+        let accepted = self.machine.run(|| Driver::check_directory(DATA.as_ref()));
+        // As if it had happened below the file system, where the node cannot see it.
+        self.command(|| Driver::accept_moved(DATA.as_ref()));
+        accepted
+            .ok()
+            .map(|()| "it would start from a copy of its files".into())
+    }
+
+    /// Changes a bit of the log: the place is a share of its length. In the last write that looks as if the power had
+    /// failed.
+    pub fn flip_bit(&mut self, in_last_write: bool, place: f64) {
+        let log = Path::new(DATA).join("wal");
+        let is_flipped = self.machine.flip_bit(&log, in_last_write, place);
+        self.is_damaged |= is_flipped && !in_last_write;
+        self.may_be_damaged |= is_flipped;
+    }
+
+    /// Makes disk and clock as the active faults of this machine say. `stops`: the disk finishes no write any more.
+    pub fn set_conditions<'a>(
+        &mut self,
+        active: impl Iterator<Item = &'a Fault>,
+        stops: bool,
+        now: Duration,
+    ) {
+        let (mut disk, mut time) = (DiskConditions::SOUND, EPOCH + now);
+        for fault in active {
+            let mut slow_down = |to: Option<Duration>| {
+                for work in fault.disk_work() {
+                    let latency = &mut disk.latency_max[*work as usize];
+                    *latency = latency.zip(to).map(|(latency, to)| latency.max(to));
+                }
+            };
+            match fault.kind {
+                FaultKind::SlowDisk if self.sync_takes.is_zero() => {
+                    slow_down(Some(SLOW_DISK_MAX.mul_f64(fault.severity)))
+                }
+                FaultKind::AimedPowerFailure => slow_down(Some(AIMED_DISK_MAX)),
+                FaultKind::HungDisk => slow_down(None),
+                FaultKind::FailingDisk => disk.failures = DISK_FAILURES_MAX * fault.severity,
+                FaultKind::DamagedTable => disk.damage = DISK_FAILURES_MAX * fault.severity,
+                FaultKind::ColdBlock => disk.has_cold_damage = true,
+                FaultKind::FullDisk => {
+                    disk.free_bytes = (DISK_RESERVE_BYTES as f64 * (1.0 - fault.severity)) as u64
+                }
+                FaultKind::BlockedOutput => disk.output_blocks = true,
+                FaultKind::WrongClock if fault.severity < 0.5 => time -= DAY,
+                FaultKind::WrongClock => time += DAY,
+                _ => time += fault.clock_ahead(now),
+            }
+        }
+        disk.sync_takes = self.sync_takes;
+        if stops {
+            disk.latency_max = [None; 3];
+        }
+        self.machine.set_clock(time);
+        self.machine.set_disk(disk);
+        self.may_have_failed |= disk.failures > 0.0;
+        self.disk = disk;
+    }
+
+    /// After its process has run for `time`: whether that has just gone on for too long with damage that it has met. A
+    /// slow disk holds up its end.
+    pub fn ignores_damage(&mut self, time: Duration) -> bool {
+        let is_fast = self.disk.latency_max == DiskConditions::SOUND.latency_max;
+        if !(is_fast && self.is_running() && self.machine.has_met_damage()) {
+            return false;
+        }
+        self.since_damage += time;
+        self.since_damage == DAMAGE_ENDS_IT
+    }
+
+    /// Runs its process for so long. Returns its result if it ends: `None` in it means that it has panicked.
+    pub fn run(&mut self, time: Duration) -> Option<Option<Result<(), ServeError>>> {
+        let process = self.process.as_ref()?;
+        let paused = std::mem::take(&mut self.paused);
+        if !paused.is_zero() {
+            process.skip(paused);
+        }
+        let has_ended = process.run(time);
+        has_ended.then(|| self.process.take().and_then(Process::result))
+    }
+
+    /// What an operator does about a process that has ended. Fails if it had no reason to end.
+    pub fn ended(
+        &mut self,
+        result: Option<Result<(), ServeError>>,
+        config: ServerConfig,
+        now: Duration,
+    ) -> Result<(), String> {
+        self.starts_at = now + RESTART;
+        match result {
+            Some(Ok(())) if self.stop.is_none() || !matches!(self.role, Role::Node | Role::Router) => Ok(()),
+            Some(Ok(())) => Err("nobody has stopped it".into()),
+            None => Err("it has panicked".into()),
+            Some(Err(ServeError::Open(error)))
+                if self.may_be_damaged && error.needs_rebuild() && !self.machine.has_met_damage() =>
+            {
+                self.machine.replace_disk();
+                self.rebuild(config);
+                Ok(())
+            }
+            Some(Err(error)) if error.needs_rebuild() && self.machine.has_met_damage() => Ok(()),
+            Some(Err(_)) if self.may_have_failed || self.machine.power() == Power::HasFailed => Ok(()),
+            Some(Err(error)) => Err(error.to_string()),
+        }
+    }
+}

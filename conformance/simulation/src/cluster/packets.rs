@@ -1,0 +1,41 @@
+//! What the faults of the network do to a packet.
+
+use crate::machines::Fate;
+use crate::plan::{Fault, FaultKind};
+use rand::Rng;
+use rand::rngs::StdRng;
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// The longest time that slow packets take.
+const SLOW_PACKET_MAX: Duration = Duration::from_millis(300);
+/// What share of the packets is lost at most.
+const LOSS_MAX: f64 = 0.2;
+
+pub(super) fn machine(address: IpAddr) -> usize {
+    match address {
+        IpAddr::V4(address) => usize::from(address.octets()[3]) - 1,
+        IpAddr::V6(_) => unreachable!("the network has no such address"),
+    }
+}
+
+/// What becomes of a packet.
+pub(super) fn fate(active: &[&Fault], nodes: usize, from: usize, to: usize, rng: &mut StdRng) -> Fate {
+    let mut takes = Duration::ZERO;
+    for fault in active {
+        let is_lost = match fault.kind {
+            FaultKind::CutLink => (fault.machine, fault.other) == (from, to),
+            FaultKind::CutFromPeers => from.max(to) < nodes && [from, to].contains(&fault.machine),
+            FaultKind::PacketLoss => rng.random_bool(fault.severity * LOSS_MAX),
+            FaultKind::SlowNetwork => {
+                takes += SLOW_PACKET_MAX.mul_f64(fault.severity * rng.random::<f64>());
+                false
+            }
+            _ => fault.isolates(from) || fault.isolates(to),
+        };
+        if is_lost && from != to {
+            return Fate::Lost;
+        }
+    }
+    Fate::Arrives(takes)
+}

@@ -1,0 +1,280 @@
+//! The processes: what runs on each machine.
+
+use super::STEP;
+use crate::history::History;
+use crate::machines::{Machine, TcpStream};
+use crate::plan::{Fault, Plan};
+use crate::workload::{REDIS_CLIENTS, read_final_state, run_client, run_redis_client};
+use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
+use katakv_common::placement::{Layout, Nodes, Placement};
+use katakv_common::security::SecuritySettings;
+use katakv_common::wire::{Hello, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, frame};
+use katakv_core::Message;
+use katakv_node::driver::Driver;
+use katakv_node::event_log::EventLogConfig;
+use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
+use katakv_server::server::{ServeError, ServerConfig, WORKERS_MAX, serve};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::num::{NonZeroU64, NonZeroUsize};
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The data directory of each node.
+pub const DATA: &str = "/data";
+pub const CLUSTER: ClusterId = ClusterId(1);
+/// Where servers listen.
+pub const PORT: u16 = 7;
+const REDIS_PORT: u16 = 8;
+/// So small that logs are compacted all the time, and a node that is away for a moment needs a snapshot.
+const CHECKPOINT_BYTES: u64 = 4 << 10;
+/// How many workers the nodes have, in turn. With `WORKERS_MAX` and more than three nodes, some workers have
+/// no partition.
+const WORKERS: [NonZeroUsize; 3] = [NonZeroUsize::MIN, WORKERS_MAX, NonZeroUsize::new(2).unwrap()];
+/// The smallest segments.
+const SEGMENT_BYTES: u64 = 16 << 10;
+/// So that every append fits into one.
+const APPEND_BYTES_MAX: u32 = 4 << 10;
+/// The limit of some moves. They take a second or so.
+const MOVE_BYTES_PER_SECOND: u64 = 2 << 10;
+
+const RECORD_BYTES_MAX: u64 = 1 << 30;
+
+/// What runs, and how it ends.
+pub type Main = Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send>>;
+
+pub fn address(machine: &Machine) -> SocketAddr {
+    (machine.address(), PORT).into()
+}
+
+pub fn redis_address(machine: &Machine) -> SocketAddr {
+    (machine.address(), REDIS_PORT).into()
+}
+
+pub fn nodes(machines: &[Machine]) -> Nodes {
+    Nodes {
+        addresses: machines.iter().map(|machine| address(machine).into()).collect(),
+        placement: Placement::spread(machines.len()).expect("there are three to five nodes"),
+    }
+}
+
+/// The configuration of a node that records to `record`.
+pub fn node_config(number: usize, nodes: &Nodes, plan: &Plan, record: &Path) -> ServerConfig {
+    let mut config = ServerConfig::new(CLUSTER, NodeId(number as u8), nodes.clone(), DATA.into());
+    config.timing.heartbeat *= plan.timer_factor;
+    config.timing.election_min *= plan.timer_factor;
+    config.timing.election_max *= plan.timer_factor;
+    config.balance_after = plan.balance_after;
+    config.workers = WORKERS[number % WORKERS.len()];
+    config.wal.segment_bytes = SEGMENT_BYTES;
+    config.limits.append_bytes_max = APPEND_BYTES_MAX;
+    config.checkpoint_bytes = CHECKPOINT_BYTES;
+    config.security.insecure = true;
+    config.record = Some(EventLogConfig {
+        dir: record.to_owned(),
+        bytes_max: RECORD_BYTES_MAX,
+    });
+    config
+}
+
+/// `katakv serve`.
+pub fn node(config: ServerConfig, stop: impl Future<Output = ()> + Send + 'static) -> Main {
+    Box::pin(async move {
+        Driver::check_directory(&config.data)?;
+        serve(config, stop).await
+    })
+}
+
+pub fn router_config(listen: SocketAddr, nodes: Nodes) -> RouterConfig {
+    RouterConfig {
+        listen: vec![listen.into()],
+        redis: Some(SocketAddr::new(listen.ip(), REDIS_PORT).into()),
+        http: None,
+        nodes,
+        options: ClientOptions::default(),
+        connections: ConnectionBounds::default(),
+        security: SecuritySettings {
+            insecure: true,
+            ..SecuritySettings::default()
+        },
+    }
+}
+
+/// `katakv router`.
+pub fn router(listen: SocketAddr, nodes: Nodes, stop: impl Future<Output = ()> + Send + 'static) -> Main {
+    Box::pin(async move {
+        let router = Router::bind(router_config(listen, nodes))
+            .await
+            .expect("its address is free");
+        router.run(stop).await.map_err(|_| ServeError::Panicked)
+    })
+}
+
+/// Whom clients ask.
+#[derive(Clone)]
+pub enum Target {
+    Nodes(Nodes),
+    Router(SocketAddr),
+}
+
+impl Target {
+    fn client(&self) -> Client {
+        let options = ClientOptions::default();
+        match self {
+            Target::Nodes(nodes) => Client::with_nodes(nodes.clone(), options),
+            Target::Router(address) => Client::with_router((*address).into(), options),
+        }
+    }
+}
+
+/// How long a linearizable read takes that makes no detour: the leader asks its followers before it answers.
+pub fn read_takes(is_routed: bool) -> Duration {
+    STEP * if is_routed { 6 } else { 4 }
+}
+
+/// An application with several clients, which write at `levels` and end after `time`. Those of Redis connect to
+/// `redis`.
+pub fn clients(
+    numbers: Vec<u32>,
+    (target, redis): (Target, Vec<SocketAddr>),
+    (seed, levels): (u64, &'static [AckLevel]),
+    history: History,
+    time: Duration,
+) -> Main {
+    Box::pin(async move {
+        let until = Instant::now() + time;
+        let mut clients = JoinSet::new();
+        for number in numbers {
+            let (target, redis, history) = (target.clone(), redis.clone(), history.clone());
+            let rng = StdRng::seed_from_u64(seed ^ u64::from(number) << 32);
+            clients.spawn(async move {
+                if REDIS_CLIENTS.contains(&(number % 100)) {
+                    return run_redis_client(number, &redis, rng, &history, until).await;
+                }
+                let connect = || target.client();
+                run_client(
+                    number,
+                    connect,
+                    read_takes(matches!(target, Target::Router(_))),
+                    levels,
+                    rng,
+                    &history,
+                    until,
+                )
+                .await;
+            });
+        }
+        clients.join_all().await;
+        Ok(())
+    })
+}
+
+/// An operator, who lets a node lead. It may be refused.
+pub fn transfer_leadership(target: Target, partition: Partition, to: NodeId) -> Main {
+    Box::pin(async move {
+        let client = target.client();
+        let _ = client.transfer_leadership(partition, to).await;
+        Ok(())
+    })
+}
+
+/// An operator, who lets the nodes use the version that moves need.
+pub fn allow_moves(target: Target) -> Main {
+    Box::pin(async move {
+        while target.client().allow_layout_changes(None).await.is_err() {
+            sleep(STEP).await;
+        }
+        Ok(())
+    })
+}
+
+/// An operator, who makes the move of `fault` as far as it gets while that lasts. It may be refused.
+pub fn move_replica(target: Target, fault: &Fault) -> Main {
+    let [partition, from, to] = [fault.third, fault.machine, fault.other].map(|number| number as u8);
+    let (partition, from, to) = (Partition(partition), NodeId(from), NodeId(to));
+    let (lasts, undone_after) = (fault.ends - fault.begins, fault.is_undone_after());
+    let bytes_per_second = NonZeroU64::new(MOVE_BYTES_PER_SECOND).filter(|_| fault.severity > 0.75);
+    let work = async move {
+        let client = target.client();
+        let make = async |change: LayoutChange, is_moving: bool| {
+            let is_made = |layout: Layout| layout.members(partition).moving.is_some() == is_moving;
+            while !client.change_layout(change.clone()).await.is_ok_and(is_made) {
+                sleep(STEP).await;
+            }
+        };
+        make(
+            LayoutChange::Move {
+                partition,
+                from,
+                to,
+                bytes_per_second,
+            },
+            true,
+        )
+        .await;
+        if let Some(time) = undone_after {
+            sleep(time).await;
+            make(LayoutChange::Undo(partition), false).await;
+        }
+    };
+    Box::pin(async move {
+        let _ = timeout(lasts, work).await;
+        Ok(())
+    })
+}
+
+/// Sends a node, in the name of a peer, a message from an epoch that no cluster reaches. The node must not believe it.
+pub fn invalid_message((address, to): (SocketAddr, NodeId), peer: NodeId, partition: Partition) -> Main {
+    Box::pin(async move {
+        let (cluster, from) = (CLUSTER, peer);
+        let (epoch, last) = (Epoch::LIMIT, EntryId::ZERO);
+        let message = PeerFrame::new(partition, Message::RequestVote { epoch, last });
+        let mut bytes = Vec::new();
+        frame::encode(&mut bytes, &Hello::Peer { cluster, from, to });
+        frame::encode(&mut bytes, &NodeFrame::Message(message));
+        if let Ok(mut node) = TcpStream::connect(address).await {
+            // It is read before the connection ends, if the node runs.
+            let _ = node.write_all(&bytes).await;
+            let _ = node.read(&mut [0]).await;
+        }
+        Ok(())
+    })
+}
+
+/// `katakv status`: writes to `problems` what the replicas say of each partition that nobody serves.
+pub fn status(target: Target, problems: Arc<Mutex<Vec<String>>>) -> Main {
+    Box::pin(async move {
+        let status = target.client().status().await.unwrap_or_default();
+        let mut replicas: BTreeMap<Partition, Vec<(NodeId, PartitionStatus)>> = BTreeMap::new();
+        for node in status.nodes.into_iter().flatten() {
+            for replica in node.partitions {
+                let of = replicas.entry(replica.partition).or_default();
+                of.push((node.node, replica));
+            }
+        }
+        let mut problems = problems.lock().unwrap_or_else(PoisonError::into_inner);
+        for (partition, replicas) in replicas {
+            if !replicas.iter().any(|(_, replica)| replica.serving) {
+                problems.push(format!("nobody serves {partition}: {replicas:#?}"));
+            }
+        }
+        problems.extend(status.failures);
+        Ok(())
+    })
+}
+
+/// Asks for everything that can be known.
+pub fn final_reader(nodes: Nodes, history: History) -> Main {
+    Box::pin(async move {
+        let client = Target::Nodes(nodes.clone()).client();
+        read_final_state(&client, &nodes.placement, &history).await;
+        Ok(())
+    })
+}

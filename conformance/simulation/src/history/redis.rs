@@ -1,0 +1,108 @@
+//! What clients of Redis asked and were answered.
+
+use super::{History, Moment};
+use std::fmt;
+use std::time::Duration;
+
+/// What a command does with a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Touch {
+    Reads,
+    /// Adds one, and returns the sum.
+    Adds,
+    Sets(i64),
+}
+
+/// A command, or a whole transaction.
+#[derive(Clone, Debug)]
+pub struct RedisCommand {
+    pub requests: Vec<Vec<String>>,
+    /// In the order of the numbers in its answer.
+    pub touches: Vec<(String, Touch)>,
+}
+
+#[derive(Clone, Debug)]
+pub struct RedisOperation {
+    pub client: u32,
+    /// The place in the history of the first command that was sent with it.
+    pub pipeline: usize,
+    pub began: Moment,
+    pub command: RedisCommand,
+    /// When it came, and its numbers or its error.
+    pub answer: Option<(Moment, Result<Vec<i64>, String>)>,
+    /// When its client has given up, and closed the connection.
+    pub abandoned: Option<Moment>,
+}
+
+impl RedisOperation {
+    /// So long after a client has left, the server has noticed it, and begins no further command of its pipeline.
+    pub const NOTICED_WITHIN: Duration = Duration::from_millis(700);
+}
+
+impl History {
+    pub fn redis_operations(&self) -> Vec<RedisOperation> {
+        self.state().redis.clone()
+    }
+
+    /// Returns the place of the first command.
+    pub(crate) fn begin_pipeline(&self, client: u32, commands: Vec<RedisCommand>) -> usize {
+        let mut state = self.state();
+        let (pipeline, began) = (state.redis.len(), state.moment());
+        let operation = |command| RedisOperation {
+            client,
+            pipeline,
+            began,
+            command,
+            answer: None,
+            abandoned: None,
+        };
+        state.redis.extend(commands.into_iter().map(operation));
+        pipeline
+    }
+
+    pub(crate) fn abandon_pipeline(&self, pipeline: usize) {
+        let mut state = self.state();
+        let now = state.moment();
+        let own = state.redis[pipeline..]
+            .iter_mut()
+            .take_while(|operation| operation.pipeline == pipeline);
+        own.for_each(|operation| operation.abandoned = Some(now));
+    }
+
+    pub(crate) fn end_command(&self, place: usize, answer: Result<Vec<i64>, String>) {
+        let mut state = self.state();
+        let ended = state.moment();
+        state.redis[place].answer = Some((ended, answer));
+    }
+}
+
+impl fmt::Display for RedisOperation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let RedisOperation {
+            client,
+            pipeline,
+            began,
+            ..
+        } = self;
+        let shown = |words: &Vec<String>| {
+            let words = words
+                .iter()
+                .map(|word| if word.contains(' ') { "SCRIPT" } else { word });
+            words.collect::<Vec<_>>().join(" ")
+        };
+        let command = self
+            .command
+            .requests
+            .iter()
+            .map(shown)
+            .collect::<Vec<_>>()
+            .join(", ");
+        write!(f, "c{client} pipeline {pipeline} {began}-")?;
+        match &self.answer {
+            Some((ended, Ok(numbers))) => write!(f, "{ended}: {command} -> {numbers:?}"),
+            Some((ended, Err(why))) => write!(f, "{ended}: {command} -> {why}"),
+            None if let Some(left) = self.abandoned => write!(f, "{left}: {command} -> given up"),
+            None => write!(f, ": {command} -> no answer"),
+        }
+    }
+}

@@ -1,0 +1,37 @@
+//! Simulation: a whole cluster in one process, with faults, all of it decided by one seed.
+//!
+//! The nodes, the router and the clients are the real ones. They run on `machines` whose
+//! network, disks and clocks are simulated. So the same seed gives the same bytes, and every failure can be
+//! seen again.
+//!
+//! | folder | what it does |
+//! |---|---|
+//! | `plan` | what happens in a run: it follows from the seed |
+//! | `cluster` | the machines, their processes, and the faults |
+//! | `years` | in its place: a cluster whose nodes and addresses change |
+//! | `workload` | random clients that get in each other's way, and a last reader when the faults are over |
+//! | `history` | what each of them asked, when, and what came back: one line of text an operation |
+//! | `promises` | finds what the answers contradict, one promise a file |
+//! | `run` | one seed: runs it, and checks everything |
+//! | `search` | many seeds: those that reach something new are continued |
+//! | `shrink` | leaves out of a failing run what it does not need |
+//! | `story`, `picture` | what happened in a failing run, as text and drawn |
+//! | `data_dir` | temporary directories for recordings, which the other checks use, too |
+#![allow(
+    missing_docs,
+    reason = "only `katakv-conformance` depends on this crate, and most names say it all"
+)]
+
+mod cluster;
+pub mod data_dir;
+mod history;
+mod machines;
+pub mod picture;
+pub mod plan;
+mod promises;
+pub mod run;
+pub mod search;
+pub mod shrink;
+pub mod story;
+mod workload;
+mod years;

@@ -1,0 +1,51 @@
+//! What is committed stays: a write that was acknowledged at level `quorum` or `all`, and whatever a read has shown.
+//! No answer calls it lost, and no other entry takes its place. It is on as many disks as its level says.
+
+use super::evidence::Evidence;
+use crate::history::{Answer, Request};
+use katakv_client::client::AckLevel;
+
+pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
+    let mut violations = Vec::new();
+    for (partition, range, lost) in &evidence.lost {
+        let is_lost = |(of, at, _): &&(_, _, _)| of == partition && range.contains(*at);
+        if let Some((_, at, committed)) = evidence.committed.iter().find(is_lost) {
+            violations.push(format!(
+                "{at} of {partition} was committed, and is lost:\n  {committed}\n  {lost}"
+            ));
+        }
+    }
+    let mut log = evidence.committed.clone();
+    log.sort_by_key(|(partition, at, _)| (*partition, at.index, at.epoch));
+    for pair in log.windows(2) {
+        let [(partition, first, one), (other_partition, second, other)] = pair else {
+            continue;
+        };
+        let fits = first.index < second.index && first.epoch <= second.epoch || first == second;
+        if partition == other_partition && !fits {
+            violations.push(format!(
+                "{first} and {second} of {partition} cannot be in one log, but both were committed:\n  {one}\n  {other}"
+            ));
+        }
+    }
+    for operation in evidence.operations {
+        if let Request::Write { level, .. } | Request::AwaitLevel { level, .. } = operation.request
+            && let Some(Ok(Answer::Written(written))) = &operation.answer
+            && written.copies < copies(level)
+        {
+            violations.push(format!(
+                "{} copies are too few for level {level}:\n  {operation}",
+                written.copies
+            ));
+        }
+    }
+    violations
+}
+
+fn copies(level: AckLevel) -> u8 {
+    match level {
+        AckLevel::Leader => 1,
+        AckLevel::Quorum => 2,
+        AckLevel::All => 3,
+    }
+}

@@ -1,0 +1,63 @@
+//! What the faults of a run excuse. Each excuses one replica, or the clocks, for its own span of time.
+
+use super::service;
+use crate::plan::{Fault, FaultKind};
+use katakv_client::client::{NodeId, Partition};
+use std::time::Duration;
+
+/// For how long after its end a fault may still be felt: packets are sent again, and clocks are compared again.
+const AFTERMATH: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug)]
+pub struct Excuses<'a> {
+    /// The largest difference between two sound clocks, of nodes or of the history.
+    pub drift: Duration,
+    /// How long a healthy leader needs at most until it has removed a key that is due.
+    pub late: Duration,
+    /// The faults that end.
+    pub faults: &'a [Fault],
+    /// From when on nothing of these is left, and the faults that stay.
+    pub lasting: Option<(Duration, &'a [Fault])>,
+}
+
+impl Excuses<'_> {
+    /// How wrong the time can be between two moments. Several clocks may be wrong together, and the time in a log stays
+    /// ahead until the clocks have caught up. One clock that stays wrong excuses nothing.
+    pub(super) fn drift(&self, from: Duration, to: Duration) -> Duration {
+        let error = |fault: &Fault| {
+            let ahead = fault.clock_ahead(fault.ends);
+            (fault.begins <= to && from <= fault.ends + ahead + AFTERMATH).then_some(ahead)
+        };
+        self.drift + self.faults.iter().filter_map(error).sum::<Duration>()
+    }
+
+    /// For how long a leader can be held up between two moments.
+    pub(super) fn late(&self, from: Duration, to: Duration) -> Duration {
+        let lasting = self.lasting.map_or(&[][..], |(_, faults)| faults);
+        let ending = self.faults.iter().map(|fault| (fault, fault.ends - fault.begins));
+        let outages = ending.chain(lasting.iter().map(|fault| (fault, service::BOUND)));
+        let felt = outages.filter(|(fault, _)| fault.begins <= to && from <= fault.ends + AFTERMATH);
+        self.late + felt.map(|(_, outage)| outage).sum::<Duration>()
+    }
+
+    /// Whether the replica of `partition` on `node` may have been dismissed, at any time.
+    pub(super) fn may_have_left(&self, node: NodeId, partition: Partition) -> bool {
+        let lasting = self.lasting.map_or(&[][..], |(_, faults)| faults);
+        let mut moves = self
+            .faults
+            .iter()
+            .chain(lasting)
+            .filter(|fault| fault.kind == FaultKind::Move);
+        let node = usize::from(node.0);
+        moves.any(|fault| {
+            let leaves = fault.machine == node || fault.other == node && fault.is_undone_after().is_some();
+            fault.third == usize::from(partition.0) && leaves
+        })
+    }
+
+    /// Whether `node` may have lost what it had on its disk at `time`.
+    pub(super) fn has_lost(&self, node: NodeId, time: Duration) -> bool {
+        let mut losses = self.faults.iter().filter(|fault| fault.kind.loses_data());
+        losses.any(|fault| fault.machine == usize::from(node.0) && time <= fault.ends)
+    }
+}

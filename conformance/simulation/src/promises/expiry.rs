@@ -1,0 +1,49 @@
+//! A key with a TTL exists for that time, and not much longer. How exact that is depends on the clocks.
+//!
+//! A linearizable read must not find a key that is long due. The others may show an old state.
+
+use super::evidence::{Evidence, View};
+use crate::history::{Read, Request};
+use katakv_client::client::Op;
+use std::time::Duration;
+
+pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
+    evidence
+        .views
+        .iter()
+        .filter_map(|view| contradiction(evidence, view))
+        .collect()
+}
+
+fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
+    let View {
+        key,
+        version,
+        index,
+        operation,
+        ..
+    } = *view;
+    let (changed, Op::PutWithTtl { ttl_ms, .. }, write) = evidence.last_change(key, index)? else {
+        return None;
+    };
+    let ttl = Duration::from_millis(*ttl_ms);
+    let (from, to) = (write.began.time, operation.ended?.time);
+    let (drift, late) = (evidence.excuses.drift(from, to), evidence.excuses.late(from, to));
+    let Some(version) = version else {
+        let is_early = operation.ended?.time + drift < write.began.time + ttl;
+        return (is_early && !evidence.may_be_removed(view))
+            .then(|| format!("{key} has expired too early:\n  {write}\n  {operation}"));
+    };
+    let is_linearizable = matches!(
+        operation.request,
+        Request::Get {
+            read: Read::Linearizable,
+            ..
+        }
+    );
+    // A new leader finds keys that are due already. It removes them as soon as it leads.
+    let removable = (write.ended?.time + ttl).max(evidence.first_answer_in_epoch(view)?);
+    let is_late = operation.began.time > removable + drift + late;
+    (is_linearizable && is_late && version.index == changed)
+        .then(|| format!("{key} should have expired long ago:\n  {write}\n  {operation}"))
+}

@@ -1,0 +1,92 @@
+//! While one node is sick for good and the others are healthy, every operation succeeds within a bound, and no session
+//! reads a state that is older than that.
+
+use super::evidence::{Evidence, partition};
+use crate::history::{Answer, Operation, Read, Request};
+use crate::plan::{Fault, FaultKind};
+use katakv_client::client::{AckLevel, Error, Partition};
+use std::time::Duration;
+
+/// How long a fault may hold up an operation.
+pub const BOUND: Duration = Duration::from_secs(3);
+
+pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
+    let judged = evidence.operations.iter();
+    let judged = judged.filter_map(|operation| Some((operation, deadline(evidence, operation)?)));
+    let violation = |(operation, deadline): (&Operation, Duration)| {
+        let has_failed = matches!(
+            operation.answer,
+            Some(Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. }))
+        );
+        if (has_failed || operation.ended?.time > deadline) && !may_lack_an_id(evidence, operation) {
+            return Some(format!("this has failed, or took too long:\n  {operation}"));
+        }
+        let missed = missed_write(evidence, operation)?;
+        Some(format!(
+            "a read misses a write of long before:\n  {missed}\n  {operation}"
+        ))
+    };
+    judged.filter_map(violation).collect()
+}
+
+/// When an operation has to be answered, if it falls into the time of the faults that stay. Each of them may hold it
+/// up anew.
+fn deadline(evidence: &Evidence<'_>, operation: &Operation) -> Option<Duration> {
+    let (began, ended) = (operation.began.time, operation.ended?.time);
+    let (calm_since, faults) = evidence.excuses.lasting?;
+    // A move is no excuse.
+    let onset = faults
+        .iter()
+        .filter(|fault| fault.kind != FaultKind::Move)
+        .map(|fault| fault.begins);
+    let deadline = onset.filter(|begins| *begins <= ended).max()?.max(began) + BOUND;
+    (calm_since <= began && deadline <= faults[0].ends).then_some(deadline)
+}
+
+/// Whether it may be the write at level `leader` of a client that had no id yet, which a leader took as it fell sick or
+/// ended. Such a write is sent only once. One that has an id is in doubt only after the client's whole timeout.
+fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
+    let faults = evidence.excuses.lasting.map_or(&[][..], |(_, faults)| faults);
+    let began = operation.began.time;
+    let is_given_up_at_once = operation.ended.is_some_and(|ended| ended.time < began + BOUND);
+    let may_strike = |fault: &&Fault| {
+        // These end their node at any time, again and again.
+        let recurs = matches!(fault.kind, FaultKind::FailingDisk | FaultKind::DamagedTable);
+        fault.begins.abs_diff(began) < BOUND || (recurs && fault.is_active(began) && is_given_up_at_once)
+    };
+    matches!(
+        operation.request,
+        Request::Write {
+            level: AckLevel::Leader,
+            ..
+        }
+    ) && operation.is_in_doubt()
+        && faults
+            .iter()
+            .filter(may_strike)
+            .any(|fault| fault.kind != FaultKind::Move)
+}
+
+/// A write that a session's read does not include, although it was committed long before.
+fn missed_write<'a>(evidence: &Evidence<'a>, read: &Operation) -> Option<&'a Operation> {
+    let (
+        Request::Get {
+            key,
+            read: Read::Session,
+        },
+        Some(Ok(Answer::Value(got))),
+    ) = (&read.request, &read.answer)
+    else {
+        return None;
+    };
+    evidence.operations.iter().find(|write| {
+        matches!(
+            (&write.request, &write.answer, write.ended),
+            (Request::Write { transaction, level: AckLevel::Quorum }, Some(Ok(Answer::Written(written))), Some(ended))
+                if partition(transaction) == Partition::of_key(key)
+                    && written.at.index > got.at.index
+                    && deadline(evidence, write).is_some()
+                    && ended.time + BOUND < read.began.time
+        )
+    })
+}

@@ -1,0 +1,210 @@
+//! One seed: runs it, and checks everything.
+
+use super::cluster::{Cluster, Ended};
+use super::history::{Operation, RedisOperation};
+use super::plan::{Fault, LeftOut, Plan, Seed};
+use super::promises::{self, Excuses, broken_promises};
+use crate::data_dir::DataDir;
+use anyhow::Context;
+use katakv_core::NodeId;
+use katakv_platform::Mechanism;
+use katakv_validate::coverage::TransitionCounts;
+use katakv_validate::{KnownFaults, validate_with};
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+/// A run, and what is wrong with it.
+pub struct Run {
+    pub plan: Plan,
+    /// How many operations the clients began.
+    pub operations: usize,
+    pub history: Vec<Operation>,
+    /// What broke a promise. The first line of each names the promise.
+    pub violations: Vec<String>,
+    /// How long it was on the simulated clocks.
+    pub time: Duration,
+    /// A checksum of everything that clients were answered and that nodes have recorded.
+    pub checksum: u32,
+    /// The steps that the replicas have made.
+    pub transitions: TransitionCounts,
+    /// How many recorded events could not be checked.
+    pub skipped: usize,
+    /// How many steps refine the proved protocol.
+    pub refined: u64,
+    /// How many were not checked against it.
+    pub unchecked: u64,
+    /// What the servers have done.
+    pub reached: BTreeSet<Mechanism>,
+}
+
+/// How exact the times of a history are.
+const TIME_ERROR: Duration = Duration::from_millis(100);
+
+/// Runs a seed, without what is `left_out`.
+///
+/// # Errors
+/// Only if the machine has no room for the event logs.
+pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
+    let mut plan = Plan::new(seed, left_out);
+    let record = DataDir::in_memory(None)?;
+    let ended = match seed.has_years() {
+        true => super::years::run(&mut plan, left_out, record.path()),
+        false => Cluster::run(&plan, record.path()),
+    };
+    examine(plan, ended, record.path())
+}
+
+/// Checks what is left of a run: what clients were answered, and what nodes have recorded.
+fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
+    let Ended {
+        history,
+        problems,
+        time,
+        reached,
+    } = ended;
+    let (history, redis) = (history.operations(), history.redis_operations());
+    let problems = problems.into_iter();
+    let mut violations: Vec<String> = problems
+        .map(|problem| format!("broken: the cluster runs on\n{problem}"))
+        .collect();
+    let (faults, lasting) = plan.ending_and_lasting();
+    let excuses = Excuses {
+        drift: TIME_ERROR,
+        late: TIME_ERROR,
+        faults,
+        lasting: plan.lasting_from.map(|from| (from, lasting)),
+    };
+    violations.extend(broken_promises(&history, excuses));
+    violations.extend(promises::redis::check(&redis, excuses));
+    let mut unchecked = 0;
+    let (mut refined, mut transitions, mut skipped) = (0, TransitionCounts::default(), 0);
+    let known_faults = KnownFaults {
+        restored: &restored(&plan.faults),
+        ..KnownFaults::default()
+    };
+    match validate_with(record, known_faults) {
+        Ok(report) => {
+            unchecked = report.unchecked();
+            (refined, transitions, skipped) = (report.refined(), report.transitions, report.skipped)
+        }
+        Err(error) => violations.push(format!("broken: nodes do what the model says\n{error}")),
+    }
+    Ok(Run {
+        checksum: checksum(&history, &redis, record)?,
+        operations: history.len() + redis.len(),
+        plan,
+        history,
+        violations,
+        time,
+        transitions,
+        skipped,
+        refined,
+        unchecked,
+        reached,
+    })
+}
+
+/// The nodes whose disks go back to an earlier state.
+fn restored(faults: &[Fault]) -> Vec<NodeId> {
+    let old_disks = faults.iter().filter(|fault| fault.kind.goes_back());
+    old_disks.map(|fault| NodeId(fault.machine as u8)).collect()
+}
+
+/// The same, twice: both runs must be equal, byte by byte.
+///
+/// # Errors
+/// As [`run`].
+pub fn run_twice(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
+    Ok(compared(run(seed, left_out)?, &run(seed, left_out)?))
+}
+
+/// The first run. It has failed if the second one was different.
+fn compared(mut first: Run, second: &Run) -> Run {
+    if first.checksum != second.checksum {
+        let (one, other) = (first.checksum, second.checksum);
+        let different = format!("broken: the same seed gives the same bytes\n{one:08x} is not {other:08x}");
+        first.violations.push(different);
+    }
+    first
+}
+
+fn checksum(history: &[Operation], redis: &[RedisOperation], record: &Path) -> anyhow::Result<u32> {
+    let mut sum = 0;
+    for operation in history
+        .iter()
+        .map(Operation::to_string)
+        .chain(redis.iter().map(RedisOperation::to_string))
+    {
+        sum = crc32c::crc32c_append(sum, operation.as_bytes());
+    }
+    let files = fs::read_dir(record).context("cannot read the event logs")?;
+    let mut files = files
+        .map(|file| Ok(file?.path()))
+        .collect::<std::io::Result<Vec<_>>>()?;
+    files.sort();
+    for file in files {
+        sum = crc32c::crc32c_append(sum, &fs::read(file)?);
+    }
+    Ok(sum)
+}
+
+impl Run {
+    /// A run in which nothing happened, with these violations. The tests of reports use it.
+    pub fn with_violations(violations: &[&str]) -> Run {
+        let mut plan = Plan::new(&Seed::new(1), &LeftOut::new());
+        plan.faults.clear();
+        plan.clients.clear();
+        Run {
+            plan,
+            operations: 0,
+            history: Vec::new(),
+            violations: violations.iter().map(|text| (*text).to_owned()).collect(),
+            time: Duration::ZERO,
+            checksum: 0,
+            transitions: TransitionCounts::default(),
+            skipped: 0,
+            refined: 0,
+            unchecked: 0,
+            reached: BTreeSet::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::History;
+
+    #[test]
+    fn a_problem_of_a_process_and_an_invalid_recording_are_violations() {
+        let ended = Ended {
+            history: History::default(),
+            problems: vec!["n0 has ended by itself".into()],
+            time: Duration::ZERO,
+            reached: BTreeSet::new(),
+        };
+        // Nobody has recorded anything there, so there is nothing that could be valid.
+        let record = tempfile::tempdir().unwrap();
+        let run = examine(Run::with_violations(&[]).plan, ended, record.path()).unwrap();
+        let [problem, invalid] = &run.violations[..] else {
+            panic!("{:?}", run.violations)
+        };
+        assert!(problem.ends_with("n0 has ended by itself"), "{problem}");
+        assert!(
+            invalid.starts_with("broken: nodes do what the model says"),
+            "{invalid}"
+        );
+    }
+
+    #[test]
+    fn other_bytes_from_the_same_seed_are_a_violation() {
+        let run = |checksum| Run {
+            checksum,
+            ..Run::with_violations(&[])
+        };
+        assert!(compared(run(1), &run(1)).violations.is_empty());
+        assert_eq!(compared(run(1), &run(2)).violations.len(), 1);
+    }
+}

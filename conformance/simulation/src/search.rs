@@ -1,0 +1,205 @@
+//! Many seeds. Those whose replicas make steps of a kind that was not seen before are continued.
+
+use super::plan::{FaultKind, LeftOut, Seed};
+use super::run::{Run, run, run_twice};
+use katakv_model_lib::process::terminal::ParallelProgress;
+use katakv_model_search::shard::Shard;
+use katakv_platform::Mechanism;
+use katakv_validate::coverage::TransitionCounts;
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// So many seeds are chosen at a time. What they reach decides about the next ones, whatever the number of
+/// threads. The first one is run twice, and compared.
+const BATCH: usize = 64;
+/// A run is continued up to so many times.
+const CONTINUED_MAX: usize = 3;
+/// Of so many seeds, one has faults that stay.
+const LASTING_ONE_IN: u64 = 3;
+
+/// And one lives through years, which takes several times as long.
+const YEARS_ONE_IN: u64 = 10;
+
+/// What many runs have shown.
+#[derive(Default)]
+pub struct Findings {
+    pub runs: usize,
+    /// How many of them continue another one.
+    pub continued: usize,
+    /// The failed ones.
+    pub failed: Vec<Run>,
+    /// On the simulated clocks, all together.
+    pub simulated: Duration,
+    pub took: Duration,
+    pub operations: usize,
+    /// How many faults of each kind there were, and how many runs with them reached something new.
+    pub faults: BTreeMap<FaultKind, [usize; 2]>,
+    pub transitions: TransitionCounts,
+    /// How many recorded events could not be checked.
+    pub skipped: usize,
+    /// How many steps refine the proved protocol.
+    pub refined: u64,
+    /// How many were not checked against it.
+    pub unchecked: u64,
+    /// In how many runs the servers have done this.
+    pub reached: BTreeMap<Mechanism, usize>,
+    /// How many runs had faults that stay.
+    pub lasting: usize,
+    /// How many lived through years.
+    pub years: usize,
+}
+
+/// Runs `count` seeds from `first` on, or one share of them.
+///
+/// # Errors
+/// If the share is empty, or the machine has no room for the event logs.
+pub fn search(first: u64, count: u64, shard: Option<Shard>, left_out: &LeftOut) -> anyhow::Result<Findings> {
+    search_with(first, count, shard, left_out, mixed)
+}
+
+/// Lets some seeds live through years, and the faults of some stay.
+pub fn mixed(seed: Seed) -> Seed {
+    match seed.numbers().last() {
+        Some(last) if last.is_multiple_of(YEARS_ONE_IN) => seed.years(),
+        Some(last) if last.is_multiple_of(LASTING_ONE_IN) => seed.lasting(),
+        _ => seed,
+    }
+}
+
+/// As [`search`], and `mode` says what each seed is.
+pub fn search_with(
+    first: u64,
+    count: u64,
+    shard: Option<Shard>,
+    left_out: &LeftOut,
+    mode: fn(Seed) -> Seed,
+) -> anyhow::Result<Findings> {
+    let started = Instant::now();
+    let mut numbers: Vec<u64> = (first..first + count).collect();
+    if let Some(shard) = shard {
+        numbers = shard.of(numbers)?;
+    }
+    let progress = ParallelProgress::new(numbers.len(), "seeds");
+    let mut findings = Findings::default();
+    let mut interesting: Vec<Seed> = Vec::new();
+    for batch in numbers.chunks(BATCH) {
+        let choose = |(place, number): (usize, &u64)| match interesting.len() {
+            0 => Seed::new(*number),
+            _ if place % 2 == 0 => Seed::new(*number),
+            reached => interesting[*number as usize % reached].continued(*number),
+        };
+        let seeds: Vec<Seed> = batch.iter().enumerate().map(choose).map(mode).collect();
+        for run in run_all(&seeds, left_out, findings.runs, false, &progress)? {
+            let is_new = findings.add(run.0);
+            if is_new && !run.1.has_years() && run.1.numbers().len() <= CONTINUED_MAX {
+                interesting.push(run.1);
+            }
+        }
+    }
+    progress.clear();
+    findings.took = started.elapsed();
+    Ok(findings)
+}
+
+/// Runs up to `count` seeds until one fails. Returns how many that took, and the failed run.
+///
+/// # Errors
+/// Only if the machine has no room for the event logs.
+pub fn first_failure(count: u64) -> anyhow::Result<Option<(u64, Run)>> {
+    let progress = ParallelProgress::new(count as usize, "seeds");
+    let seeds: Vec<Seed> = (1..=count).map(Seed::new).map(mixed).collect();
+    let runs = run_all(&seeds, &LeftOut::new(), 0, true, &progress)?;
+    let mut runs = runs.into_iter().zip(1..);
+    let failed = runs.find(|((run, _), _)| !run.violations.is_empty());
+    Ok(failed.map(|((run, _), seeds)| (seeds, run)))
+}
+
+/// Runs seeds on all cores. The results are in their order. The last one is the first to fail, if
+/// `until_one_fails`.
+fn run_all(
+    seeds: &[Seed],
+    left_out: &LeftOut,
+    done: usize,
+    until_one_fails: bool,
+    progress: &ParallelProgress,
+) -> anyhow::Result<Vec<(Run, Seed)>> {
+    let (next, end) = (AtomicUsize::new(0), AtomicUsize::new(seeds.len()));
+    let runs = Mutex::new(BTreeMap::new());
+    let work = || {
+        loop {
+            let place = next.fetch_add(1, Ordering::Relaxed);
+            if place >= end.load(Ordering::Relaxed) {
+                return;
+            }
+            let seed = &seeds[place];
+            let mut run = match place {
+                _ if place % BATCH == 0 => run_twice(seed, left_out),
+                _ => run(seed, left_out),
+            };
+            match &mut run {
+                // Nobody asks what happened in it.
+                Ok(run) if run.violations.is_empty() => run.history = Vec::new(),
+                _ if until_one_fails => {
+                    end.fetch_min(place, Ordering::Relaxed);
+                }
+                _ => {}
+            }
+            let mut runs = runs.lock().expect("no thread panics while it holds the results");
+            runs.insert(place, run);
+            progress.show(done + runs.len());
+        }
+    };
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(work);
+        }
+    });
+    let runs = runs.into_inner().expect("no thread has panicked");
+    let with_seed = |(run, seed): (anyhow::Result<Run>, &Seed)| Ok((run?, seed.clone()));
+    runs.into_values().zip(seeds).map(with_seed).collect()
+}
+
+impl Findings {
+    /// Adds a run. Returns whether it has reached something new.
+    fn add(&mut self, run: Run) -> bool {
+        let is_new = run.transitions.has_more_than(&self.transitions);
+        self.transitions.merge(&run.transitions);
+        for fault in &run.plan.faults {
+            let counts = self.faults.entry(fault.kind).or_default();
+            counts[0] += 1;
+            counts[1] += usize::from(is_new);
+        }
+        for mechanism in &run.reached {
+            *self.reached.entry(*mechanism).or_default() += 1;
+        }
+        self.lasting += usize::from(run.plan.seed.is_lasting());
+        self.years += usize::from(run.plan.seed.has_years());
+        self.runs += 1;
+        self.continued += usize::from(run.plan.seed.numbers().len() > 1);
+        self.simulated += run.time;
+        self.operations += run.operations;
+        self.skipped += run.skipped;
+        self.refined += run.refined;
+        self.unchecked += run.unchecked;
+        if !run.violations.is_empty() {
+            self.failed.push(run);
+        }
+        is_new
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_that_breaks_a_promise_has_failed() {
+        let mut findings = Findings::default();
+        findings.add(Run::with_violations(&[]));
+        findings.add(Run::with_violations(&["broken: linearizable"]));
+        assert_eq!((findings.runs, findings.failed.len()), (2, 1));
+    }
+}

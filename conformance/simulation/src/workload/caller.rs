@@ -1,0 +1,163 @@
+//! A caller: sends one random request after the other, in a session that it may hand over at any time.
+
+use super::call::call;
+use super::requests::partitions;
+use crate::history::{Answer, History, Request};
+use katakv_client::client::{AckLevel, Bytes, Client, Cursor, EntryId, Error, Partition, Session};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// The longest pause between two requests.
+const PAUSE_MS_MAX: u64 = 800;
+/// A caller that is in a hurry waits for an answer up to so long. The others wait for as long as the client does.
+const HURRY_MS_MAX: u64 = 50;
+pub(super) const NO_TIMEOUT: Duration = Duration::from_secs(3600);
+
+/// How long after the faults every partition has a leader.
+const RECOVERY: Duration = Duration::from_secs(2);
+/// How often a client asks the leader of each partition then. A question may still find a new one.
+const QUESTIONS: u32 = 3;
+
+/// Runs client `number` until `until`. `connect` makes a new client of the cluster: of its nodes, or of a router.
+/// A linearizable read takes it up to `read_takes`, if it knows the leader.
+///
+/// If this future is dropped, the client has crashed. The history says so.
+pub async fn run_client(
+    number: u32,
+    connect: impl Fn() -> Client,
+    read_takes: Duration,
+    levels: &[AckLevel],
+    mut rng: StdRng,
+    history: &History,
+    until: Instant,
+) {
+    let client = connect();
+    let mut caller = |place: &str| Caller {
+        number,
+        name: format!("c{number}{place}"),
+        connect: &connect,
+        client: client.clone(),
+        rng: StdRng::seed_from_u64(rng.random()),
+        levels,
+        history,
+        session: (history.new_session(), Session::default()),
+        versions: BTreeMap::new(),
+        last_write: None,
+        cursor: None,
+        values: 0,
+    };
+    let (a, b) = (caller("a"), caller("b"));
+    tokio::join!(biased; a.run(until), b.run(until));
+    ask_leaders(number, &client, read_takes, history).await;
+}
+
+/// When the faults are over, the client can find out who leads, and has to remember that.
+async fn ask_leaders(number: u32, client: &Client, within: Duration, history: &History) {
+    sleep(RECOVERY).await;
+    for partition in (0..QUESTIONS).flat_map(|_| partitions()) {
+        let session = &mut Session::default();
+        let request = Request::AskLeader { partition, within };
+        let answer = call(client, session, request.clone());
+        let of = (number, history.new_session());
+        history.record(of, request, NO_TIMEOUT, answer).await;
+    }
+}
+
+pub struct Caller<'a, C> {
+    number: u32,
+    /// No other caller has it: its values begin with it.
+    pub(super) name: String,
+    connect: &'a C,
+    client: Client,
+    pub(super) rng: StdRng,
+    pub(super) levels: &'a [AckLevel],
+    history: &'a History,
+    session: (u32, Session),
+    /// What this caller has read last.
+    pub(super) versions: BTreeMap<Bytes, Option<EntryId>>,
+    pub(super) last_write: Option<(Partition, EntryId)>,
+    pub(super) cursor: Option<Cursor>,
+    pub(super) values: u64,
+}
+
+impl<C: Fn() -> Client> Caller<'_, C> {
+    async fn run(mut self, until: Instant) {
+        while Instant::now() < until && !self.history.is_closed() {
+            sleep(Duration::from_millis(self.rng.random_range(0..PAUSE_MS_MAX))).await;
+            match self.rng.random_range(0..20) {
+                0 => self.exchange_session(),
+                1 => self.merge_session().await,
+                _ => self.send_request().await,
+            }
+        }
+        self.history.leave_session(self.session.0, &self.session.1);
+    }
+
+    /// Leaves its session, and continues one that somebody has left, perhaps its own.
+    fn exchange_session(&mut self) {
+        self.history.leave_session(self.session.0, &self.session.1);
+        let taken = self
+            .history
+            .take_session(|sessions| self.rng.random_range(0..sessions));
+        self.session = taken.expect("there is at least its own");
+    }
+
+    /// Adds what another session has seen. That is refused if too much is in doubt.
+    async fn merge_session(&mut self) {
+        let taken = self
+            .history
+            .take_session(|sessions| self.rng.random_range(0..sessions));
+        if let Some((other, seen)) = taken {
+            let token = seen.to_string();
+            self.history.leave_session(other, &seen);
+            self.send(Request::Merge { other, token }, NO_TIMEOUT).await;
+        }
+    }
+
+    async fn send_request(&mut self) {
+        let request = self.choose();
+        let timeout = match self.rng.random_ratio(1, 15) {
+            true => Duration::from_millis(self.rng.random_range(0..HURRY_MS_MAX)),
+            false => NO_TIMEOUT,
+        };
+        self.send(request, timeout).await;
+    }
+
+    async fn send(&mut self, request: Request, timeout: Duration) {
+        let of = (self.number, self.session.0);
+        let answer = call(&self.client, &mut self.session.1, request.clone());
+        match self.history.record(of, request.clone(), timeout, answer).await {
+            Some(Ok(answer)) => self.note(&request, answer),
+            Some(Err(Error::Lost { partition, range })) => self.session.1.forget(partition, &range),
+            Some(Err(Error::Conflict { .. })) => self.versions.clear(),
+            Some(Err(_)) => {}
+            // As if it had crashed, and another client continued its session.
+            None => self.client = (self.connect)(),
+        }
+    }
+
+    /// Remembers what later requests depend on.
+    fn note(&mut self, request: &Request, answer: Answer) {
+        match (request, answer) {
+            (Request::Write { transaction, .. }, Answer::Written(written)) => {
+                for op in &transaction.ops {
+                    self.versions.insert(op.key().clone(), Some(written.at));
+                    self.last_write = Some((Partition::of_key(op.key()), written.at));
+                }
+            }
+            (Request::Get { key, .. }, Answer::Value(got)) => {
+                self.versions.insert(key.clone(), got.version);
+            }
+            (_, Answer::Page(page)) => self.cursor = page.next,
+            (_, Answer::Confirmed(lost)) => {
+                for (partition, range) in lost {
+                    self.session.1.forget(partition, &range);
+                }
+            }
+            _ => {}
+        }
+    }
+}

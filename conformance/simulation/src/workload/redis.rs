@@ -1,0 +1,219 @@
+//! Clients of Redis, as applications are: each has a pool of connections, and sends pipelines of commands,
+//! transactions and scripts through any of them. Some give up early, and close the connection.
+//!
+//! Every key holds a number that only grows. So each answer says where it stands among the changes of its keys.
+
+use crate::history::{History, RedisCommand, RedisOperation, Touch};
+use crate::machines::TcpStream;
+use katakv_client::client::Partition;
+use rand::Rng;
+use rand::rngs::StdRng;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::time::{Instant, sleep, timeout};
+
+/// Clients with these numbers, and those a hundred higher after each restart, are clients of Redis.
+pub const REDIS_CLIENTS: std::ops::RangeInclusive<u32> = 13..=16;
+const PAUSE_MS_MAX: u64 = 500;
+/// The last of the clients waits for a pipeline no longer than this.
+const PATIENCE_MS_MAX: u64 = 200;
+/// Longer than the server tries to execute a command.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
+/// Those in which the other clients have no keys.
+const PARTITIONS: [Partition; 2] = [Partition(2), Partition(3)];
+
+/// Adds one to the first key, and returns both.
+const SCRIPT: &str = "local n = (redis.call('GET', KEYS[1]) or 0) + 1 redis.call('SET', KEYS[1], n) \
+                      return {n, redis.call('GET', KEYS[2])}";
+
+struct Client {
+    number: u32,
+    rng: StdRng,
+    /// The last number that it has `SET`. `None` if it sets none: one client does, until an outcome is unknown.
+    set: Option<i64>,
+    /// The keys of a pipeline that it has given up, which it has yet to look at.
+    abandoned: Vec<String>,
+}
+
+/// Runs client `number` until `until`, with a connection to each of `servers`.
+pub async fn run_redis_client(
+    number: u32,
+    servers: &[SocketAddr],
+    rng: StdRng,
+    history: &History,
+    until: Instant,
+) {
+    let set = (number % 100 == *REDIS_CLIENTS.start()).then_some(0);
+    let mut client = Client {
+        number,
+        rng,
+        set,
+        abandoned: Vec::new(),
+    };
+    let mut pool: Vec<Option<BufReader<TcpStream>>> = servers.iter().map(|_| None).collect();
+    loop {
+        sleep(Duration::from_millis(client.rng.random_range(0..PAUSE_MS_MAX))).await;
+        if Instant::now() >= until {
+            return;
+        }
+        let place = client.rng.random_range(0..pool.len());
+        let connection = match pool[place].take() {
+            None => timeout(ANSWER_TIMEOUT, TcpStream::connect(servers[place]))
+                .await
+                .ok()
+                .and_then(Result::ok)
+                .map(BufReader::new),
+            open => open,
+        };
+        if let Some(mut connection) = connection {
+            let is_answered = client.send_pipeline(&mut connection, history).await.is_some();
+            client.set = client.set.filter(|_| is_answered);
+            match is_answered {
+                true => pool[place] = Some(connection),
+                false => drop(tokio::spawn(close(connection.into_inner()))),
+            }
+            if !is_answered && !client.abandoned.is_empty() {
+                sleep(RedisOperation::NOTICED_WITHIN).await;
+            }
+        }
+    }
+}
+
+/// A closed socket answers data with a reset (RFC 1122, 4.2.2.13). The simulated one resets only if it is closed with unread data.
+async fn close(mut connection: TcpStream) {
+    if connection.shutdown().await.is_ok() {
+        drop(timeout(ANSWER_TIMEOUT, connection.peek(&mut [0])).await);
+    }
+}
+
+fn key_in(partition: Partition, name: &str) -> String {
+    let tag = (0..).find(|tag: &u32| Partition::of_key(tag.to_string().as_bytes()) == partition);
+    format!("r{{{}}}{name}", tag.unwrap_or_default())
+}
+
+fn on_key(name: &str, key: String, touch: Touch) -> RedisCommand {
+    let (requests, touches) = (vec![vec![name.to_owned(), key.clone()]], vec![(key, touch)]);
+    RedisCommand { requests, touches }
+}
+
+impl Client {
+    /// The next pipeline, and when the client gives it up, if it does.
+    fn choose_pipeline(&mut self) -> (Vec<RedisCommand>, Option<Duration>) {
+        if let Some(key) = self.abandoned.pop() {
+            return (vec![on_key("GET", key, Touch::Reads)], None);
+        }
+        let is_hasty = self.number % 100 == *REDIS_CLIENTS.end();
+        let patience = is_hasty.then(|| Duration::from_millis(self.rng.random_range(1..PATIENCE_MS_MAX)));
+        if is_hasty && self.rng.random_bool(0.7) {
+            // New keys, so that they show which commands are executed, and when.
+            let name: u32 = self.rng.random();
+            let keys = [0, 1, 2].map(|place| key_in(PARTITIONS[place % 2], &format!("{name:x}.{place}")));
+            self.abandoned = vec![keys[2].clone(), keys[1].clone()];
+            return (keys.map(|key| on_key("INCR", key, Touch::Adds)).into(), patience);
+        }
+        // Some pipelines only read, and some only set: the server executes those in ways of their own.
+        let kinds = [0..4, 0..4, 4..5, 0..9, 0..9][self.rng.random_range(0..5)].clone();
+        let commands = (0..self.rng.random_range(1..6)).map(|_| {
+            let kind = self.rng.random_range(kinds.clone());
+            self.choose(kind)
+        });
+        (commands.collect(), patience)
+    }
+
+    /// `None` if the connection is of no use any more.
+    async fn send_pipeline(
+        &mut self,
+        connection: &mut BufReader<TcpStream>,
+        history: &History,
+    ) -> Option<()> {
+        let (commands, patience) = self.choose_pipeline();
+        let mut bytes = String::new();
+        for words in commands.iter().flat_map(|command| &command.requests) {
+            bytes += &format!("*{}\r\n", words.len());
+            bytes.extend(words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())));
+        }
+        let replies: Vec<usize> = commands.iter().map(|command| command.requests.len()).collect();
+        let first = history.begin_pipeline(self.number, commands);
+        timeout(ANSWER_TIMEOUT, connection.get_mut().write_all(bytes.as_bytes()))
+            .await
+            .ok()?
+            .ok()?;
+        let answers = async {
+            for (number, replies) in (first..).zip(replies) {
+                let mut answer = Ok(Vec::new());
+                // Of a transaction only the last one says anything.
+                for _ in 0..replies {
+                    answer = timeout(ANSWER_TIMEOUT, read_reply(connection)).await.ok()??;
+                }
+                self.set = self.set.filter(|_| answer.is_ok());
+                history.end_command(number, answer);
+            }
+            Some(())
+        };
+        let Some(patience) = patience else {
+            return answers.await;
+        };
+        let answered = timeout(patience, answers).await;
+        match answered {
+            Ok(_) => self.abandoned.clear(),
+            Err(_) => history.abandon_pipeline(first),
+        }
+        answered.ok()?
+    }
+
+    fn choose(&mut self, kind: u8) -> RedisCommand {
+        let partition = PARTITIONS[self.rng.random_range(0..PARTITIONS.len())];
+        let key = |name: &str| key_in(partition, name);
+        let [a, b] = if self.rng.random() { ["a", "b"] } else { ["b", "a"] }.map(key);
+        let register = key(&format!("set{}", self.number / 100));
+        let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
+        let both = |name| {
+            vec![
+                words(&["MULTI"]),
+                words(&[name, &a]),
+                words(&[name, &b]),
+                words(&["EXEC"]),
+            ]
+        };
+        let (requests, touches) = match (kind, &mut self.set) {
+            (0..2, _) => (vec![words(&["GET", &a])], vec![(a, Touch::Reads)]),
+            (2..4, _) => (vec![words(&["GET", &register])], vec![(register, Touch::Reads)]),
+            (4, Some(set)) => {
+                *set += 1;
+                (
+                    vec![words(&["SET", &register, &set.to_string()])],
+                    vec![(register, Touch::Sets(*set))],
+                )
+            }
+            (4 | 5, _) => (vec![words(&["INCR", &a])], vec![(a, Touch::Adds)]),
+            (6, _) => (both("INCR"), vec![(a, Touch::Adds), (b, Touch::Adds)]),
+            (7, _) => (both("GET"), vec![(a, Touch::Reads), (b, Touch::Reads)]),
+            _ => (
+                vec![words(&["EVAL", SCRIPT, "2", &a, &b])],
+                vec![(a, Touch::Adds), (b, Touch::Reads)],
+            ),
+        };
+        RedisCommand { requests, touches }
+    }
+}
+
+/// The numbers in a reply, or its error. A key that does not exist is 0. `None` if the connection has ended.
+async fn read_reply(connection: &mut BufReader<TcpStream>) -> Option<Result<Vec<i64>, String>> {
+    let (mut numbers, mut error, mut left) = (Vec::new(), None, 1);
+    while left > 0 {
+        let mut line = String::new();
+        connection.read_line(&mut line).await.ok()?;
+        let line = line.strip_suffix("\r\n")?;
+        left -= 1;
+        match line.split_at_checked(1)? {
+            ("+", _) => {}
+            ("-", why) => error = Some(why.to_owned()),
+            ("$", "-1") => numbers.push(0),
+            ("$", _) => left += 1,
+            ("*", count) => left += count.parse::<i64>().ok()?,
+            _ => numbers.push(line.trim_start_matches(':').parse().ok()?),
+        }
+    }
+    Some(error.map_or(Ok(numbers), Err))
+}

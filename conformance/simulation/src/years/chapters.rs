@@ -1,0 +1,330 @@
+//! What happens to a cluster over the years. Each chapter begins with one that has converged.
+
+use super::operator::Making;
+use super::world::{Lived, SECOND, World};
+use crate::cluster::host;
+use crate::cluster::process::{self, PORT};
+use crate::plan::FaultKind;
+use katakv_client::client::ClusterId;
+use katakv_common::placement::{Nodes, PlannedMove};
+use katakv_core::{NodeId, PARTITIONS, Partition, REPLICAS};
+use katakv_server::ops::layout::Command;
+use katakv_server::ops::status::partitions;
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom, SliceRandom};
+use rand::{Rng, SeedableRng};
+use std::time::Duration;
+
+/// With the kind of fault by which `--without` leaves it out.
+type Chapter = (FaultKind, fn(&mut World<'_>) -> Lived);
+
+const CHAPTERS: [Chapter; 12] = [
+    (FaultKind::Move, upgrade),
+    (FaultKind::Move, grow),
+    (FaultKind::Move, race),
+    (FaultKind::Move, neighbour_moves_in),
+    (FaultKind::Kill, long_sleep),
+    (FaultKind::Stop, one_address_changes),
+    (FaultKind::Blackout, all_addresses_change),
+    (FaultKind::LostDisk, lost_disk),
+    (FaultKind::FullDisk, full_disk),
+    (FaultKind::WrongClock, wrong_clocks_visit),
+    (FaultKind::SlowDisk, slow_disks),
+    (FaultKind::SlowNetwork, slow_links),
+];
+
+/// Within so many syncs, or round trips, each partition has a leader again.
+const ELECTION_DELAYS_MAX: u32 = 20;
+
+/// Four chapters, between which all founders go.
+pub fn draw(seed: u64) -> Vec<Chapter> {
+    let mut rng = StdRng::seed_from_u64(!seed);
+    let mut chapters = Vec::from_iter(CHAPTERS.choose_multiple(&mut rng, 4).copied());
+    chapters.extend([(FaultKind::Move, founder_goes as _); REPLICAS]);
+    chapters.shuffle(&mut rng);
+    chapters
+}
+
+/// The oldest founder is replaced, or removed if there are enough nodes. A dead one sleeps until the end of the years.
+fn founder_goes(world: &mut World<'_>) -> Lived {
+    let node = world.members()[0];
+    if usize::from(node.0) >= REPLICAS {
+        return Ok(());
+    }
+    let command = match world.members().len() {
+        REPLICAS => world.add().map(|heir| Command::Replace {
+            node,
+            by: world.nodes[&heir].address.into(),
+            redis: None,
+        })?,
+        _ => Command::Remove(node),
+    };
+    world.give_up(node);
+    if world.rng.random_ratio(1, 3) {
+        world.tell(format!("{node} dies"));
+        world.host(node).kill();
+        return world.with_fault(FaultKind::Kill, node, |world| world.run(&command));
+    }
+    world.run(&command)?;
+    world.see_off(node)
+}
+
+fn upgrade(world: &mut World<'_>) -> Lived {
+    world.tell("a rolling restart, and `upgrade finish`".into());
+    for node in world.members() {
+        world.without(node, FaultKind::Stop, |_| Ok(()))?;
+        world.converge()?;
+    }
+    let finished = world.ask(async |client| client.finish_upgrade().await)?;
+    finished
+        .map(drop)
+        .map_err(|error| format!("the upgrade is not finished: {error}"))
+}
+
+/// Two operators balance at once.
+fn grow(world: &mut World<'_>) -> Lived {
+    world.grow_to(REPLICAS + 1)?;
+    let rival = world.type_in(1, &Command::Balance);
+    world.wait_up_to(SECOND)?;
+    world.run(&Command::Balance)?;
+    world.finish(&rival).map(drop)
+}
+
+/// A possible move of any partition to one of `heirs`, of which one must lack it.
+fn any_move(world: &mut World<'_>, heirs: &[NodeId]) -> Lived<PlannedMove> {
+    let (layout, partition) = (world.layout()?, Partition(world.rng.random_range(0..PARTITIONS)));
+    let heirs = Vec::from_iter(
+        heirs
+            .iter()
+            .copied()
+            .filter(|heir| !layout.holds(*heir, partition)),
+    );
+    let (from, to) = (world.one_of(&layout.replicas(partition)), world.one_of(&heirs));
+    Ok(PlannedMove { partition, from, to })
+}
+
+/// One operator removes a node to which another one moves a replica. News is slow between the leaders.
+fn race(world: &mut World<'_>) -> Lived {
+    let node = world.add()?;
+    world.converge()?;
+    let mut commands = [Command::Remove(node), Command::Move(any_move(world, &[node])?)];
+    commands.shuffle(&mut world.rng);
+    world.give_up(node);
+    world.link_takes = SECOND / 10;
+    world.with_fault(FaultKind::SlowNetwork, node, |world| {
+        let first = world.type_in(0, &commands[0]);
+        world.wait_up_to(SECOND / 2)?;
+        let second = world.type_in(1, &commands[1]);
+        // Either may be refused.
+        [first, second]
+            .iter()
+            .try_for_each(|slot| world.finish(slot).map(drop))
+    })?;
+    world.link_takes = Duration::ZERO;
+    if !world.layout()?.is_removed(node) {
+        world.run(&Command::Remove(node))?;
+    }
+    world.see_off(node)
+}
+
+/// The address of a founder goes to a node of another cluster, which has the same number.
+fn neighbour_moves_in(world: &mut World<'_>) -> Lived {
+    founder_goes(world)?;
+    let free = world.free_machines();
+    let machines = [0, 1, 2].map(|id| {
+        if free.contains(&id) {
+            id
+        } else {
+            free[free.len() - 1 - id]
+        }
+    });
+    let nodes = Nodes::from(machines.map(|machine| world.address(machine, PORT)));
+    world.tell(format!(
+        "another cluster begins at {:?}",
+        machines.map(|machine| world.address(machine, PORT))
+    ));
+    for (id, machine) in machines.into_iter().enumerate() {
+        let mut config = process::node_config(id, &nodes, world.plan, world.record);
+        (config.cluster, config.record) = (ClusterId(2), None);
+        let (host, (stop, stopped)) = (&mut world.hosts[machine], host::stop());
+        host.machine.replace_disk();
+        host.initialize(config.clone());
+        host.start(process::node(config, stopped), Some(stop));
+    }
+    world.neighbour = Some(nodes);
+    world.wait(SECOND)?;
+    world.start_clients();
+    world.wait(SECOND)
+}
+
+/// While a node sleeps, a partition leaves all its replicas, or all but the sleeper.
+fn long_sleep(world: &mut World<'_>) -> Lived {
+    world.grow_to(2 * REPLICAS)?;
+    let PlannedMove {
+        partition,
+        from: sleeper,
+        ..
+    } = any_move(world, &world.members())?;
+    let (layout, stays) = (world.layout()?, world.rng.random_ratio(1, 3));
+    let (mut old, new): (Vec<_>, Vec<_>) = world
+        .members()
+        .into_iter()
+        .partition(|node| layout.holds(*node, partition));
+    old.sort_by_key(|node| *node != sleeper);
+    let kind = world.one_of(&[FaultKind::Kill, FaultKind::Pause]);
+    world.without(sleeper, kind, |world| {
+        let mut moves = old.into_iter().zip(new).skip(stays.into());
+        moves.try_for_each(|(from, to)| world.run(&Command::Move(PlannedMove { partition, from, to })))?;
+        world.wait(SECOND)
+    })
+}
+
+/// Gives `node` the next port of its machine, and returns the command that says so.
+fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -> Command {
+    let changed = world.nodes.get_mut(&node).expect("it is a member");
+    changed.address.set_port(changed.address.port() - 1);
+    changed.is_told_address = is_told;
+    let address = changed.address.into();
+    world.update_join();
+    Command::Readdress {
+        node,
+        address,
+        redis: None,
+    }
+}
+
+/// The command comes while the node still runs, or when it is down already.
+fn one_address_changes(world: &mut World<'_>) -> Lived {
+    let (node, is_down) = (world.any_member(), world.rng.random());
+    let command = next_address(world, node, is_down);
+    if !is_down {
+        world.run(&command)?;
+        world.wait(3 * SECOND)?;
+    }
+    world.without(node, FaultKind::Stop, |world| world.run(&command))
+}
+
+/// If `nodes` names all of them, it is enough to correct that. Otherwise they find each other by `join`, and are then listed.
+fn all_addresses_change(world: &mut World<'_>) -> Lived {
+    world.tell("all nodes get new addresses".into());
+    let members = world.members();
+    let are_named = members.iter().all(|node| usize::from(node.0) < REPLICAS);
+    world.with_fault(FaultKind::Blackout, members[0], |world| {
+        members.iter().for_each(|node| world.host(*node).lose_power());
+        let commands = Vec::from_iter(members.iter().map(|node| next_address(world, *node, !are_named)));
+        if are_named {
+            let file = &mut *world.file.lock();
+            file.nodes.addresses = std::mem::take(&mut file.join);
+        }
+        members.iter().for_each(|node| world.start(*node));
+        world.start_clients();
+        world.wait(2 * SECOND)?;
+        commands
+            .iter()
+            .filter(|_| !are_named)
+            .try_for_each(|command| world.run(command))
+    })
+}
+
+fn lost_disk(world: &mut World<'_>) -> Lived {
+    let (node, making) = (
+        world.any_member(),
+        world.one_of(&[Making::Init, Making::InitWaitingForAll, Making::Rebuild]),
+    );
+    world.without(node, FaultKind::LostDisk, |world| {
+        world.tell(format!("its new directory: {making:?}"));
+        world.host(node).machine.replace_disk();
+        world
+            .nodes
+            .entry(node)
+            .and_modify(|node| node.is_told_address = true);
+        world.make(node, making)
+    })
+}
+
+/// A replica moves away from a full disk, which must get its space back, and take no replica.
+fn full_disk(world: &mut World<'_>) -> Lived {
+    world.grow_to(REPLICAS + 1)?;
+    world.converge()?;
+    let away @ PlannedMove { partition, from, to } = any_move(world, &world.members())?;
+    world.tell(format!("the disk of {from} is full"));
+    world.with_fault(FaultKind::FullDisk, from, |world| {
+        world.wait(SECOND)?;
+        world.run(&Command::Move(away))?;
+        world.within(10 * SECOND, "a full node gives up what has moved", |status| {
+            let own = status.nodes.get(usize::from(from.0)).and_then(Option::as_ref);
+            own.is_some_and(|own| own.partitions.iter().all(|held| held.partition != partition))
+        })?;
+        let back = world.type_in(
+            0,
+            &Command::Move(PlannedMove {
+                partition,
+                from: to,
+                to: from,
+            }),
+        );
+        drop(world.finish(&back)?);
+        match world.layout()?.holds(from, partition) {
+            true => Err(format!("{partition} moves to {from}, whose disk is full")),
+            false => Ok(()),
+        }
+    })
+}
+
+/// One node after the other comes with a wrong clock, and goes. Together they would be a majority.
+fn wrong_clocks_visit(world: &mut World<'_>) -> Lived {
+    for _ in 0..=world.members().len() {
+        let node = world.add()?;
+        world.tell(format!("the clock of {node} is a day ahead"));
+        world.with_fault(FaultKind::WrongClock, node, |world| {
+            world.wait_up_to(SECOND / 2)?;
+            world.give_up(node);
+            world.run(&Command::Remove(node))?;
+            world.see_off(node)
+        })?;
+    }
+    Ok(())
+}
+
+fn slow_disks(world: &mut World<'_>) -> Lived {
+    let sync = Duration::from_millis(world.one_of(&[100, 200, 200, 500, 1000, 2000]));
+    world.tell(format!("a sync takes {sync:?} on all disks"));
+    world.hosts.iter_mut().for_each(|host| host.sync_takes = sync);
+    fail_over(world, FaultKind::SlowDisk, sync)?;
+    world
+        .hosts
+        .iter_mut()
+        .for_each(|host| host.sync_takes = Duration::ZERO);
+    Ok(())
+}
+
+fn slow_links(world: &mut World<'_>) -> Lived {
+    world.link_takes = Duration::from_millis(world.rng.random_range(100..=300));
+    world.tell(format!("a packet between nodes takes {:?}", world.link_takes));
+    fail_over(world, FaultKind::SlowNetwork, 2 * world.link_takes)?;
+    world.link_takes = Duration::ZERO;
+    Ok(())
+}
+
+/// A node restarts, or stays away. Each partition must have a leader in a time that fits the `delay`.
+fn fail_over(world: &mut World<'_>, cause: FaultKind, delay: Duration) -> Lived {
+    let (node, kind) = (
+        world.any_member(),
+        world.one_of(&[FaultKind::Kill, FaultKind::Stop]),
+    );
+    let all_serve = |world: &mut World<'_>| {
+        world.within(
+            delay * ELECTION_DELAYS_MAX,
+            "each partition has a leader",
+            |status| partitions(status).all(|of| of.leader.is_some()),
+        )
+    };
+    world.with_fault(cause, node, |world| {
+        world.wait_up_to(3 * delay)?;
+        match world.rng.random() {
+            true => world.without(node, kind, all_serve)?,
+            false => world.without(node, kind, |_| Ok(()))?,
+        }
+        all_serve(world)
+    })
+}

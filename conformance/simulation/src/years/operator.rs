@@ -1,0 +1,207 @@
+//! What operators do. They run the code of the real commands, are interrupted, and try again when a command fails.
+
+use super::world::{Lived, OPERATORS, ROUTER, SECOND, Slot, World};
+use crate::cluster::process::{CLUSTER, PORT};
+use crate::plan::FaultKind;
+use katakv_client::client::{Client, ClientOptions};
+use katakv_common::placement::Layout;
+use katakv_core::{NodeId, REPLICAS};
+use katakv_node::driver::{Driver, layout_file};
+use katakv_server::ops::layout::{self, Command, Failure, Options};
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use std::time::Duration;
+
+/// How often an operator runs a command that fails.
+const ATTEMPTS: u32 = 8;
+
+/// How a data directory is made.
+#[derive(Clone, Copy, Debug)]
+pub enum Making {
+    Init,
+    InitWaitingForAll,
+    Rebuild,
+}
+
+impl World<'_> {
+    pub fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
+        *all.choose(&mut self.rng).expect("there is one")
+    }
+
+    pub fn any_member(&mut self) -> NodeId {
+        self.one_of(&self.members())
+    }
+
+    pub fn wait_up_to(&mut self, time: Duration) -> Lived {
+        let time = time.mul_f64(self.rng.random());
+        self.wait(time)
+    }
+
+    pub fn layout(&mut self) -> Lived<Layout> {
+        let layout = self.ask(async |client| client.layout().await)?;
+        layout.map_err(|error| format!("the file does not lead to the cluster: {error}"))
+    }
+
+    /// One of the operators begins a command, through the router or without it.
+    pub fn type_in(&mut self, operator: usize, command: &Command) -> Slot<Result<(), Failure>> {
+        self.tell(format!("operator {operator}: {}", words(command)));
+        let client = match self.rng.random_ratio(1, 3) {
+            true => Client::with_router(self.address(ROUTER, PORT).into(), ClientOptions::default())
+                .with_cluster_id(CLUSTER),
+            false => self.file.lock().client(),
+        };
+        let options = Options {
+            dry_run: false,
+            rate_mib: 0,
+            result: &drop,
+            note: &drop,
+        };
+        self.begin(OPERATORS[operator], layout::run(client, command.clone(), options))
+    }
+
+    /// Runs a command until it succeeds. Sometimes it is interrupted, or a node is away for a moment.
+    pub fn run(&mut self, command: &Command) -> Lived {
+        let mut slot = self.type_in(0, command);
+        let mishap = self.rng.random_range(0..6);
+        if mishap < 2 {
+            let time = self.one_of(&[SECOND / 2, 4 * SECOND]);
+            let moment = self.now + time.mul_f64(self.rng.random());
+            self.until("time passes", |world| {
+                world.now >= moment || slot.lock().is_some()
+            })?;
+            match mishap {
+                0 => slot = self.type_in(0, command),
+                _ => self.disturb()?,
+            }
+        }
+        for _ in 0..ATTEMPTS {
+            let Err(failure) = self.finish(&slot)? else {
+                return Ok(());
+            };
+            self.tell(format!("it fails: {failure}"));
+            self.wait(SECOND)?;
+            slot = self.type_in(0, command);
+        }
+        Err(format!("`{}` fails again and again", words(command)))
+    }
+
+    fn disturb(&mut self) -> Lived {
+        let (node, kind) = (
+            self.any_member(),
+            self.one_of(&[
+                FaultKind::Kill,
+                FaultKind::PowerFailure,
+                FaultKind::Stop,
+                FaultKind::Pause,
+            ]),
+        );
+        let mut faults = self.plan.faults.iter().filter(|fault| fault.ends > self.now);
+        let is_paused =
+            faults.any(|fault| fault.kind == FaultKind::Pause && fault.machine == usize::from(node.0));
+        match self.host(node).is_running() && !is_paused {
+            true => self.without(node, kind, |world| world.wait_up_to(SECOND)),
+            false => Ok(()),
+        }
+    }
+
+    /// `node` is away while `meanwhile` happens.
+    pub fn without(
+        &mut self,
+        node: NodeId,
+        kind: FaultKind,
+        meanwhile: impl FnOnce(&mut Self) -> Lived,
+    ) -> Lived {
+        self.tell(format!("{node} is away: {kind}"));
+        self.with_fault(kind, node, |world| {
+            match kind {
+                FaultKind::Pause => return meanwhile(world),
+                FaultKind::Stop => world.host(node).stop(),
+                FaultKind::PowerFailure => world.host(node).lose_power(),
+                _ => world.host(node).kill(),
+            }
+            world.until("a node stops", |world| !world.host(node).is_running())?;
+            meanwhile(world)?;
+            world.start(node);
+            Ok(())
+        })?;
+        self.tell(format!("{node} is back"));
+        Ok(())
+    }
+
+    /// Makes the directory of `node`. One that the file does not name asks the cluster for the others.
+    pub fn make(&mut self, node: NodeId, making: Making) -> Lived {
+        let (mut config, has_joined) = (self.config(node), usize::from(node.0) >= REPLICAS);
+        if has_joined {
+            config.nodes = self.layout()?.to_nodes();
+        }
+        let rebuild_id = self.rng.random();
+        self.host(node).command(move || {
+            match making {
+                Making::Init => Driver::init(&config.data, config.driver())?,
+                Making::InitWaitingForAll => Driver::init_waiting_for_all(&config.data, config.driver())?,
+                Making::Rebuild => drop(Driver::rebuild(&config.data, config.driver(), rebuild_id)?),
+            }
+            if has_joined {
+                layout_file::write(&config.data, config.nodes.placement, Layout::of(&config.nodes))
+                    .expect("the disk is sound");
+            }
+            Ok(())
+        });
+        Ok(())
+    }
+
+    /// Adds a node, and starts it. It often gets the address of one that has left.
+    pub fn add(&mut self) -> Lived<NodeId> {
+        let machine = self.one_of(&self.free_machines()[..2]);
+        let address = self.address(machine, PORT).into();
+        self.run(&Command::Add {
+            address,
+            redis: None,
+            balance: false,
+        })?;
+        let node = self.place(machine);
+        let making = self.one_of(&[Making::Init, Making::InitWaitingForAll]);
+        self.make(node, making)?;
+        self.start(node);
+        self.update_join();
+        Ok(node)
+    }
+
+    pub fn grow_to(&mut self, count: usize) -> Lived {
+        (self.members().len()..count).try_for_each(|_| self.add().map(drop))
+    }
+
+    /// From now on `node` is not expected to stay.
+    pub fn give_up(&mut self, node: NodeId) {
+        self.nodes.entry(node).and_modify(|node| node.is_retired = true);
+        self.update_join();
+    }
+
+    /// A removed node must find out, and stop. Then its machine is free.
+    pub fn see_off(&mut self, node: NodeId) -> Lived {
+        self.until("a removed node stops", |world| !world.host(node).is_running())?;
+        self.nodes.remove(&node);
+        Ok(())
+    }
+
+    pub fn update_join(&mut self) {
+        self.file.lock().join = self
+            .members()
+            .iter()
+            .map(|id| self.nodes[id].address.into())
+            .collect();
+    }
+}
+
+/// As it is typed after `katakv`.
+fn words(command: &Command) -> String {
+    match command {
+        Command::Add { address, .. } => format!("node add {address}"),
+        Command::Readdress { node, address, .. } => format!("node address {node} {address}"),
+        Command::Remove(node) => format!("node remove {node}"),
+        Command::Replace { node, by, .. } => format!("node replace {node} --by {by}"),
+        Command::Move(it) => format!("move {} --from {} --to {}", it.partition, it.from, it.to),
+        Command::Undo(partition) => format!("move {partition} --undo"),
+        Command::Balance => "balance".into(),
+    }
+}

@@ -1,0 +1,356 @@
+//! The machines of the years, what runs on them, and the passing of time.
+
+use crate::cluster::STEP;
+use crate::cluster::host::{self, Host, Role};
+use crate::cluster::process::{self, CLUSTER, PORT};
+use crate::history::History;
+use crate::machines::{Fate, Network};
+use crate::plan::{Fault, FaultKind, Plan};
+use crate::workload::run_client;
+use katakv_client::client::{AckLevel, Client, ClientOptions, Session, any_key_in};
+use katakv_common::Address;
+use katakv_common::placement::{Layout, Nodes};
+use katakv_core::{NodeId, Partition, REPLICAS};
+use katakv_server::router::Router;
+use katakv_server::server::{ServeError, ServerConfig, serve_joining};
+use parking_lot::Mutex;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// The machines before the router's are for nodes.
+pub const ROUTER: usize = 14;
+pub const APPLICATIONS: [usize; 2] = [15, 16];
+/// A client that knows only the addresses of its first day, and reads one partition.
+pub const OLD_CLIENT: usize = 17;
+pub const OPERATORS: [usize; 2] = [18, 19];
+pub const INSPECTOR: usize = 20;
+
+pub const HTTP_PORT: u16 = 9;
+pub const SECOND: Duration = Duration::from_secs(1);
+/// Nothing takes so long.
+const ENDLESS: Duration = Duration::from_secs(120);
+
+/// The error is a broken promise, and ends the run.
+pub type Lived<T = ()> = Result<T, String>;
+/// Where a process leaves its result.
+pub type Slot<T> = Arc<Mutex<Option<T>>>;
+
+/// The configuration file. Operators keep `join` current, and leave `nodes` as on the first day.
+#[derive(Clone)]
+pub struct File {
+    pub nodes: Nodes,
+    pub join: Vec<Address>,
+}
+
+impl File {
+    pub fn client(&self) -> Client {
+        let client = Client::with_nodes(self.nodes.clone(), ClientOptions::default());
+        client.with_cluster_id(CLUSTER).with_join(self.join.clone())
+    }
+}
+
+/// A node that has a machine.
+#[derive(Clone, Copy)]
+pub struct Node {
+    pub machine: usize,
+    pub address: SocketAddr,
+    /// It is started with `--listen`, because it cannot know its address.
+    pub is_told_address: bool,
+    /// An operator has begun to remove it, so it may stop by itself.
+    pub is_retired: bool,
+}
+
+pub struct World<'a> {
+    /// Its faults name nodes by their ids.
+    pub plan: &'a mut Plan,
+    pub record: &'a Path,
+    pub history: History,
+    pub hosts: Vec<Host>,
+    /// Dropped after the processes that use it.
+    network: Network,
+    pub rng: StdRng,
+    pub now: Duration,
+    pub chapter: usize,
+    pub nodes: BTreeMap<NodeId, Node>,
+    pub file: Arc<Mutex<File>>,
+    /// When it has last converged, and to what.
+    pub converged: (Duration, Layout),
+    /// The nodes of another cluster.
+    pub neighbour: Option<Nodes>,
+    /// How much longer than usual a packet between two nodes takes.
+    pub link_takes: Duration,
+    /// How often the old client was answered.
+    pub old_reads: Arc<Mutex<u64>>,
+}
+
+impl<'a> World<'a> {
+    /// Three founders and their clients, which have just started.
+    pub fn new(plan: &'a mut Plan, record: &'a Path) -> World<'a> {
+        let mut rng = StdRng::seed_from_u64(plan.seed.first());
+        let (network, machines) = Network::new((0..=INSPECTOR).map(|_| rng.random()));
+        let (nodes, join) = (process::nodes(&machines[..REPLICAS]), Vec::new());
+        let mut world = World {
+            plan,
+            record,
+            history: History::default(),
+            hosts: machines
+                .into_iter()
+                .map(|machine| Host::new(machine, Role::Node))
+                .collect(),
+            network,
+            rng,
+            now: Duration::ZERO,
+            chapter: 0,
+            nodes: BTreeMap::new(),
+            converged: (Duration::ZERO, Layout::of(&nodes)),
+            file: Arc::new(Mutex::new(File { nodes, join })),
+            neighbour: None,
+            link_takes: Duration::ZERO,
+            old_reads: Arc::default(),
+        };
+        for machine in 0..REPLICAS {
+            let id = world.place(machine);
+            let config = world.config(id);
+            world.hosts[machine].initialize(config);
+            world.start(id);
+        }
+        world.start_clients();
+        world
+    }
+
+    /// Gives the next id a machine with an empty disk.
+    pub fn place(&mut self, machine: usize) -> NodeId {
+        let (id, address) = (NodeId(self.plan.nodes as u8), self.address(machine, PORT));
+        self.plan.nodes += 1;
+        self.hosts[machine].machine.replace_disk();
+        self.nodes.insert(
+            id,
+            Node {
+                machine,
+                address,
+                is_told_address: false,
+                is_retired: false,
+            },
+        );
+        id
+    }
+
+    pub fn address(&self, machine: usize, port: u16) -> SocketAddr {
+        (self.hosts[machine].machine.address(), port).into()
+    }
+
+    pub fn host(&mut self, id: NodeId) -> &mut Host {
+        &mut self.hosts[self.nodes[&id].machine]
+    }
+
+    /// The nodes that are to stay, oldest first.
+    pub fn members(&self) -> Vec<NodeId> {
+        self.nodes
+            .iter()
+            .filter_map(|(id, node)| (!node.is_retired).then_some(*id))
+            .collect()
+    }
+
+    /// The machines on which a node could be placed.
+    pub fn free_machines(&self) -> Vec<usize> {
+        let is_free = |machine: &usize| {
+            !self.hosts[*machine].is_running() && self.nodes.values().all(|node| node.machine != *machine)
+        };
+        (0..ROUTER).filter(is_free).collect()
+    }
+
+    pub fn config(&self, id: NodeId) -> ServerConfig {
+        let node = self.nodes[&id];
+        ServerConfig {
+            listen: Vec::from_iter(node.is_told_address.then(|| node.address.into())),
+            http: Some(self.address(node.machine, HTTP_PORT).into()),
+            ..process::node_config(id.0.into(), &self.file.lock().nodes, self.plan, self.record)
+        }
+    }
+
+    /// `katakv serve`, with the file as it is now.
+    pub fn start(&mut self, id: NodeId) {
+        let (config, (stop, stopped)) = (self.config(id), host::stop());
+        let main = serve_joining(config, Default::default(), self.file.lock().join.clone(), stopped);
+        self.host(id).start(Box::pin(main), Some(stop));
+    }
+
+    /// Starts the router and all clients, or starts them again.
+    pub fn start_clients(&mut self) {
+        let (file, router) = (self.file.lock().clone(), self.address(ROUTER, PORT));
+        let mut config = process::router_config(router, file.nodes.clone());
+        config.http = Some(self.address(ROUTER, HTTP_PORT).into());
+        let (client, reads) = (file.client(), Arc::clone(&self.old_reads));
+        self.begin(ROUTER, async move {
+            let router = Router::bind(config).await.expect("its address is free");
+            let router = router.with_cluster_id(CLUSTER).with_join(file.join);
+            router
+                .run(std::future::pending())
+                .await
+                .expect("it does not panic");
+        });
+        self.begin::<()>(OLD_CLIENT, async move {
+            loop {
+                let read = client
+                    .get_linearizable(&mut Session::default(), any_key_in(Partition(7)))
+                    .await;
+                *reads.lock() += u64::from(read.is_ok());
+                sleep(SECOND / 2).await;
+            }
+        });
+        for number in self.plan.clients.clone() {
+            let (machine, is_routed) = (APPLICATIONS[number as usize % 2], number % 2 == 1);
+            let (file, history) = (Arc::clone(&self.file), self.history.clone());
+            let connect = move || match is_routed {
+                true => Client::with_router(router.into(), ClientOptions::default()),
+                false => file.lock().client(),
+            };
+            let number = number + 100 * self.hosts[machine].starts;
+            let rng = StdRng::seed_from_u64(self.plan.seed.first() ^ u64::from(number) << 32);
+            self.begin(machine, async move {
+                let (levels, until) = (
+                    [AckLevel::Leader, AckLevel::Quorum, AckLevel::All],
+                    Instant::now() + 100 * ENDLESS,
+                );
+                run_client(
+                    number,
+                    connect,
+                    process::read_takes(is_routed),
+                    &levels,
+                    rng,
+                    &history,
+                    until,
+                )
+                .await;
+            });
+        }
+    }
+
+    /// Starts a process on `machine`, in place of the one that runs there.
+    pub fn begin<T: Send + 'static>(
+        &mut self,
+        machine: usize,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Slot<T> {
+        let slot = Slot::default();
+        let result = Arc::clone(&slot);
+        self.hosts[machine].kill();
+        let main = async move {
+            let done = work.await;
+            *result.lock() = Some(done);
+            Ok::<_, ServeError>(())
+        };
+        self.hosts[machine].start(Box::pin(main), None);
+        slot
+    }
+
+    /// Lets time pass until a process has its result.
+    pub fn finish<T>(&mut self, slot: &Slot<T>) -> Lived<T> {
+        self.until("a command ends", |_| slot.lock().is_some())?;
+        Ok(slot.lock().take().expect("it is there"))
+    }
+
+    /// Asks the cluster something, with the file as it is now.
+    pub fn ask<F>(&mut self, question: impl FnOnce(Client) -> F) -> Lived<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let client = self.file.lock().client();
+        let slot = self.begin(INSPECTOR, question(client));
+        self.finish(&slot)
+    }
+
+    pub fn wait(&mut self, time: Duration) -> Lived {
+        let end = self.now + time;
+        self.until("time passes", |world| world.now >= end)
+    }
+
+    pub fn until(&mut self, what: &str, holds: impl Fn(&mut World<'_>) -> bool) -> Lived {
+        let end = self.now + ENDLESS;
+        while !holds(self) {
+            self.step()?;
+            if self.now > end {
+                return Err(format!("it never happens that {what}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a line to the story.
+    pub fn tell(&mut self, what: String) {
+        self.plan.told.push((self.now, self.chapter, what));
+    }
+
+    /// Lets a fault of `node` last while `meanwhile` happens. It excuses what it does in any other run.
+    pub fn with_fault<T>(
+        &mut self,
+        kind: FaultKind,
+        node: NodeId,
+        meanwhile: impl FnOnce(&mut Self) -> Lived<T>,
+    ) -> Lived<T> {
+        let place = self.plan.faults.len();
+        self.plan
+            .faults
+            .push(self.fault(kind, node, self.now..Duration::MAX));
+        let result = meanwhile(self);
+        self.plan.faults[place].ends = self.now;
+        result
+    }
+
+    pub fn fault(&self, kind: FaultKind, node: NodeId, time: std::ops::Range<Duration>) -> Fault {
+        Fault {
+            number: self.chapter,
+            kind,
+            begins: time.start,
+            ends: time.end,
+            machine: node.0.into(),
+            other: 0,
+            third: 0,
+            severity: 1.0,
+        }
+    }
+
+    fn step(&mut self) -> Lived {
+        for (machine, host) in self
+            .hosts
+            .iter_mut()
+            .enumerate()
+            .filter(|(_, host)| host.is_running())
+        {
+            let node = self.nodes.iter().find(|(_, node)| node.machine == machine);
+            let is_own = |fault: &&Fault| {
+                fault.is_active(self.now) && node.is_some_and(|(id, _)| fault.machine == usize::from(id.0))
+            };
+            let faults = self.plan.faults.iter().filter(is_own);
+            if faults.clone().any(|fault| fault.kind == FaultKind::Pause) {
+                host.pause(STEP);
+                continue;
+            }
+            host.set_conditions(faults, false, self.now);
+            match (host.run(STEP), node) {
+                (None, _) | (Some(Some(Ok(()))), None | Some((_, Node { is_retired: true, .. }))) => {}
+                (Some(Some(Ok(()))), _) if host.is_stopped() => {}
+                (Some(ended), node) => {
+                    let who = node.map_or(format!("machine {machine}"), |(id, _)| id.to_string());
+                    return Err(format!(
+                        "{who} has ended by itself: {:?}",
+                        ended.ok_or("it has panicked")
+                    ));
+                }
+            }
+        }
+        self.now += STEP;
+        self.history.set_time(self.now);
+        let (others, slow) = (self.hosts[ROUTER].machine.address(), self.link_takes);
+        self.network.step(self.now, |from, to| {
+            Fate::Arrives(slow * u32::from(from.max(to) < others))
+        });
+        Ok(())
+    }
+}
