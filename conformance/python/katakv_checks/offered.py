@@ -175,10 +175,11 @@ def main(action: str, programs: Path, pages: Path | None) -> int:
     for line in gone:
         print(f"GONE: {line}")
     for line in sorted(new):
-        is_variant = ": variant " in line and f"{line.partition(': ')[0].rpartition('::')[0]}: enum" in promised
-        print(f"NEW: {line}" + (" (unless the type is non_exhaustive, programs that match on it break)" if is_variant else ""))
+        print(f"NEW: {line}")
     if gone:
         print("Users rely on what is gone. Bring it back, and add the new form beside it.")
+    if any(": has exactly " in line for line in gone):
+        print("A released type that is not non_exhaustive must not grow. Put the new member into a new type beside it.")
     if new:
         print("What is new is a promise from now on. If it is meant to be, run this with `add` instead of `check`.")
     print(f"{len(promised) - len(gone)} of {len(promised)} things that were offered are still there")

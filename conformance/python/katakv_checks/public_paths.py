@@ -32,6 +32,24 @@ def signature(markup: str) -> str:
     return re.sub(r"^(pub )?(\w+: )?", "", text.strip(" ,;"))
 
 
+def complete_lists(path: str, kind: str, declaration: str, page: str) -> Iterator[str]:
+    """A line for each enum, struct and variant whose members a program may list without `..`. One more member would break that
+    program, also a private or hidden one, and so would `non_exhaustive`. Each of these changes makes the line disappear.
+    """
+    text = html.unescape(re.sub(r"<[^>]*>", "", declaration))
+    members: dict[str, list[str]] = {path: []}
+    for member, name, _, _ in MEMBER.findall(page):
+        variant, _, field = name.partition(".field.")
+        if field and not re.search(rf"#\[non_exhaustive]\s*{variant}\b", text):
+            members.setdefault(f"{path}::{variant}", []).append(field)
+        elif not field and member in ("variant", "structfield"):
+            members[path].append(name)
+    has_unlisted = "private field" in text if kind == "struct" else "some variants omitted" in text
+    if has_unlisted or "#[non_exhaustive]" in text.partition("pub ")[0]:
+        del members[path]
+    yield from (f"{item}: has exactly {{{', '.join(sorted(names))}}}" for item, names in members.items())
+
+
 def of_page(path: str, kind: str, page: str) -> Iterator[str]:
     declared = re.search(r'<pre class="rust item-decl"><code>(.*?)</code>', page, re.DOTALL)
     if declared and kind in ("fn", "type", "constant", "static"):
@@ -40,6 +58,8 @@ def of_page(path: str, kind: str, page: str) -> Iterator[str]:
         return
     yield f"{path}: {kind}"
     page = FOREIGN.sub("", page)
+    if declared and kind in ("enum", "struct"):
+        yield from complete_lists(path, kind, declared[1], page)
     for member, name, classes, markup in MEMBER.findall(page):
         if member == "variant" and ".field." not in name:
             yield f"{path}::{name}: variant {signature(markup)}"

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The commits that are released, the oldest first.
-const RELEASES: [&str; 3] = ["03a69246", "8eb902ca", "41acab82"];
+const RELEASES: [&str; 4] = ["03a69246", "8eb902ca", "41acab82", "d16d5332"];
 
 /// Runs `program` in `dir`, and expects its exit code. Returns what it has printed to stdout, and to stderr.
 #[track_caller]
