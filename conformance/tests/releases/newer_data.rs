@@ -34,7 +34,7 @@ fn a_node_that_has_promised_a_later_version() {
     )
     .unwrap();
     let commands = [SERVE, &format!("{SERVE} --moved"), "check-data node0"];
-    assert_refused(&samples, "katakv", &commands, ["version 200", "reads up to 14"]);
+    assert_refused(&samples, "katakv", &commands, ["version 200", "reads up to 15"]);
 }
 
 #[test]
@@ -96,6 +96,6 @@ fn an_event_log_of_a_later_format() {
         &samples,
         "katakv-conformance",
         &["validate events"],
-        ["version 200", "reads up to 10"],
+        ["version 200", "reads up to 11"],
     );
 }

@@ -21,7 +21,7 @@ pub enum CloseReason {
 /// A connection that others may close.
 #[derive(Debug)]
 pub struct ConnectionHandle {
-    /// Unique in this process.
+    /// Counts up in the order in which this process accepts connections. A node relies on that order for its peers' starts.
     pub id: u64,
     /// The other end.
     pub addr: SocketAddr,

@@ -59,16 +59,15 @@ pub async fn run(
                 Ok(socket) => {
                     tracing::info!(peer = %connection.peer, %addr, "connected");
                     let started = Instant::now();
-                    connection.set_connected(true);
-                    inbox.connected(connection.peer);
-                    let ended = serve(
-                        &connection,
-                        open(socket, connect, security.as_ref(), &upgrade),
-                        (&upgrade, &health, &layout),
-                        &hello,
-                    )
-                    .await;
-                    connection.set_connected(false);
+                    let opening = async {
+                        let (reader, writer, version) =
+                            open(socket, connect, security.as_ref(), &upgrade).await?;
+                        connection.agreed(version);
+                        inbox.connected(connection.peer);
+                        Ok((reader, writer, version))
+                    };
+                    let ended = serve(&connection, opening, (&upgrade, &health, &layout), &hello).await;
+                    connection.disconnected();
                     let reason = ended.err().map(tracing::field::display);
                     tracing::info!(peer = %connection.peer, %addr, reason, "disconnected");
                     if was_accepted(started.elapsed()) {
@@ -105,7 +104,6 @@ async fn serve(
 ) -> Result<(), ConnectionError> {
     let (reader, writer, version) = open.await?;
     tracing::debug!(peer = %connection.peer, %version, "agreed on a version");
-    connection.agreed(version);
     health.standing.introduce_to(connection);
     connection.send_layout();
     connection.ask(health.question());

@@ -6,7 +6,8 @@
 use super::gather::Gather;
 use super::reply_slot::{ReplySlot, Responder};
 use katakv_common::wire::{
-    ClientReply, ClientRequest, DiskUsage, LayoutChange, PartitionStatus, PeerFrame, Status, UpgradeReply,
+    ClientReply, ClientRequest, DiskUsage, LayoutChange, PartitionStatus, PeerFrame, Starts, Status,
+    UpgradeReply,
 };
 use katakv_core::{NodeId, Partition, Reply, RequestId};
 use katakv_net::handle::ConnectionHandle;
@@ -21,6 +22,7 @@ pub enum Event {
     Peer {
         from: NodeId,
         frame: PeerFrame,
+        starts: Starts,
         /// Closed if the message is invalid.
         connection: Arc<ConnectionHandle>,
         /// Its share of the budget.
@@ -79,6 +81,7 @@ impl Inbox {
         &self,
         from: NodeId,
         frame: PeerFrame,
+        starts: Starts,
         connection: Arc<ConnectionHandle>,
         permit: OwnedSemaphorePermit,
     ) {
@@ -86,6 +89,7 @@ impl Inbox {
         let event = Event::Peer {
             from,
             frame,
+            starts,
             connection,
             permit,
         };

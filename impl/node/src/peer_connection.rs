@@ -5,9 +5,11 @@
 
 use super::bounds;
 use katakv_common::placement::{Layout, WholeLayout};
-use katakv_common::wire::greeting::{FIRST, FOUNDINGS, UPGRADES};
+use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, UPGRADES};
 use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
-use katakv_common::wire::{Introduction, NodeFrame, PeerFrame, PeerNote, SnapshotFrame, frame};
+use katakv_common::wire::{
+    Introduction, NodeFrame, PeerFrame, PeerNews, PeerNote, SnapshotFrame, Starts, frame,
+};
 use katakv_core::{Ailment, Entry, Message, NodeId, WireVersion};
 use parking_lot::Mutex;
 use std::mem;
@@ -33,17 +35,18 @@ pub struct PeerConnection {
 
 #[derive(Debug, Default)]
 struct Queue {
-    connected: bool,
     /// How many connections there were.
     connections: u64,
     /// Encoded, so that one write takes them as they are.
     frames: Vec<u8>,
-    /// It is sent before them.
-    introduction: Option<Introduction>,
+    /// An encoded introduction, which is sent before the frames.
+    introduction: Option<Vec<u8>>,
     /// Whether the last message was dropped.
     is_full: bool,
-    /// That of this connection, once it is agreed.
+    /// The version of the connection. `None` while there is none.
     version: Option<WireVersion>,
+    /// What the last frame about starts has said.
+    starts: Starts,
     /// What the peer has last said about its health, and when.
     answer: Option<(Instant, HealthAnswer)>,
 }
@@ -98,10 +101,11 @@ impl PeerConnection {
     }
 
     /// Queues the messages of one iteration, and drops those that do not fit. It never waits.
-    pub(crate) fn send(&self, frames: impl Iterator<Item = PeerFrame>) {
+    pub(crate) fn send(&self, starts: Starts, frames: impl Iterator<Item = PeerFrame>) {
         let mut queue = self.queue.lock();
-        if !queue.connected {
-            return;
+        let Some(version) = queue.version else { return };
+        if version >= BOOTSTRAPS && mem::replace(&mut queue.starts, starts) != starts {
+            frame::encode_as(BOOTSTRAPS, &mut queue.frames, &PeerNews::Starts(starts));
         }
         for frame in frames {
             let is_full = queue.frames.len() + message_bytes(&frame.message) > bounds::PEER_QUEUE_BYTES_MAX;
@@ -120,11 +124,11 @@ impl PeerConnection {
     /// There is no limit, because only a few are in flight.
     pub(crate) fn send_snapshot_part(&self, EncodedPart(frame): &EncodedPart) -> bool {
         let mut queue = self.queue.lock();
-        if queue.connected {
+        if queue.version.is_some() {
             queue.frames.extend_from_slice(frame);
             self.wake.notify_one();
         }
-        queue.connected
+        queue.version.is_some()
     }
 
     /// Asks the peer how it is, unless it would not understand, or does not keep up.
@@ -145,10 +149,29 @@ impl PeerConnection {
     /// Tells a peer that understands it how this node's cluster was founded. That goes before everything that waits.
     pub(crate) fn introduce(&self, introduction: &Introduction) {
         let mut queue = self.queue.lock();
-        if queue.version >= Some(FOUNDINGS) {
-            queue.introduction = Some(introduction.clone());
-            self.wake.notify_one();
+        let mut bytes = Vec::new();
+        match (queue.version, introduction.origin.in_version_14()) {
+            (Some(version), _) if version >= BOOTSTRAPS => {
+                frame::encode_as(
+                    BOOTSTRAPS,
+                    &mut bytes,
+                    &PeerNews::Introduction(introduction.clone()),
+                );
+            }
+            (Some(FOUNDINGS), Some(origin)) => {
+                frame::encode_as(
+                    FOUNDINGS,
+                    &mut bytes,
+                    &Introduction {
+                        origin,
+                        ..*introduction
+                    },
+                );
+            }
+            _ => return,
         }
+        queue.introduction = Some(bytes);
+        self.wake.notify_one();
     }
 
     /// It goes before the messages that wait: the peer may need it to know what they are about.
@@ -184,9 +207,11 @@ impl PeerConnection {
         ailment.map_or(PeerHealth::Fit, PeerHealth::Sick)
     }
 
-    /// The connection has agreed on a version.
+    /// A connection has agreed on a version. Only then can messages be queued, because the version decides how.
     pub(crate) fn agreed(&self, version: WireVersion) {
-        self.queue.lock().version = Some(version);
+        let mut queue = self.queue.lock();
+        queue.version = Some(version);
+        queue.connections += 1;
     }
 
     /// The peer has said how it is.
@@ -200,7 +225,7 @@ impl PeerConnection {
             {
                 let mut queue = self.queue.lock();
                 match queue.introduction.take() {
-                    Some(introduction) => frame::encode_as(FOUNDINGS, buffer, &introduction),
+                    Some(introduction) => buffer.extend(introduction),
                     None => mem::swap(&mut queue.frames, buffer),
                 }
             }
@@ -211,13 +236,12 @@ impl PeerConnection {
         }
     }
 
-    /// A connection begins or ends. The queue is empty in either case.
-    pub(super) fn set_connected(&self, connected: bool) {
+    /// The connection has ended. What is queued is lost with it.
+    pub(super) fn disconnected(&self) {
         self.has_low_disk.store(false, Ordering::Relaxed);
         let mut queue = self.queue.lock();
         *queue = Queue {
-            connected,
-            connections: queue.connections + u64::from(connected),
+            connections: queue.connections,
             ..Queue::default()
         };
     }
@@ -233,7 +257,7 @@ impl PeerConnection {
 pub(crate) fn have_room<'a>(mut followers: impl Iterator<Item = &'a Arc<PeerConnection>> + Clone) -> bool {
     let is_low = |follower: &Arc<PeerConnection>| follower.has_low_disk.load(Ordering::Relaxed);
     !followers.clone().any(is_low)
-        || followers.any(|follower| !is_low(follower) && follower.queue.lock().connected)
+        || followers.any(|follower| !is_low(follower) && follower.queue.lock().version.is_some())
 }
 
 #[cfg(any(test, feature = "test-support"))]
@@ -241,8 +265,7 @@ impl PeerConnection {
     /// One that is open, after the peer has said this about its disk.
     pub fn connected(peer: NodeId, has_low_disk: bool) -> PeerConnection {
         let connection = PeerConnection::new(peer);
-        connection.set_connected(true);
-        connection.queue.lock().version = Some(FIRST);
+        connection.agreed(FIRST);
         connection.has_low_disk.store(has_low_disk, Ordering::Relaxed);
         connection
     }

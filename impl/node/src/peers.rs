@@ -1,7 +1,7 @@
 //! The connections from this node to the others. They come and go with the layout, and carry it.
 //!
-//! At first a node connects only to those that share a partition with it. Once the layout has changed, it connects to all, and
-//! tells each what it knows. So news reaches a node that holds nothing, or that was away and knows none of today's nodes.
+//! A node connects to all others, also to those that share no partition with it. The bootstrap needs that. Once the layout has
+//! changed, each connection begins with it. So news reaches a node that holds nothing, or that knows none of today's nodes.
 
 use super::config::ServerConfig;
 use super::driver::layout_file;
@@ -86,11 +86,7 @@ impl Peers {
 
 /// The nodes to which the node of `config` connects.
 pub fn peers_of(config: &ServerConfig, layout: &Layout) -> Vec<NodeId> {
-    match layout.version() {
-        // Without a peer it was added, and has yet to hear the layout.
-        0 if config.peers().next().is_some() => config.peers().map(|(peer, _)| peer).collect(),
-        _ => layout.nodes().filter(|node| *node != config.id).collect(),
-    }
+    layout.nodes().filter(|node| *node != config.id).collect()
 }
 
 /// What the operator has to do about a removed node. Before version 14 a move can overtake its removal.
@@ -101,32 +97,5 @@ pub fn after_removal(own: NodeId, layout: &Layout) -> String {
             own.0
         ),
         None => "Its data directory can be deleted".to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use katakv_common::placement::{KnownLayout, Nodes, Placement};
-    use katakv_common::wire::ClusterId;
-    use std::net::SocketAddr;
-
-    /// A node of 0.1.0 refuses all others.
-    #[test]
-    fn before_the_first_change_only_nodes_that_share_a_partition_are_peers() {
-        let addresses = Vec::from_iter((1..=7).map(|port| SocketAddr::from(([127, 0, 0, 1], port)).into()));
-        let peers = |placement| {
-            let nodes = Nodes {
-                addresses: addresses.clone(),
-                placement,
-            };
-            let layout = KnownLayout::new(&nodes).now().clone();
-            peers_of(
-                &ServerConfig::new(ClusterId(1), NodeId(4), nodes, "data".into()),
-                &layout,
-            )
-        };
-        assert_eq!(peers(Placement::spread(7).unwrap()), [2, 3, 5, 6].map(NodeId));
-        assert_eq!(peers(Placement::THREE_NODES), [0, 1, 2, 3, 5, 6].map(NodeId));
     }
 }

@@ -6,11 +6,14 @@ use crate::driver::{Driver, OpenError, founding_file};
 use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
 use crate::peers::Peers;
+use crate::upgrade::Upgrade;
 use katakv_common::placement::KnownLayout;
+use katakv_common::wire::greeting::BOOTSTRAPS;
 use katakv_common::wire::{Hindrances, Introduction};
-use katakv_core::{Arrival, Founding, NodeId, Origin, Partition};
+use katakv_core::{Bootstrap, Founding, NodeId, Origin, Partition};
 use katakv_platform::{Watched, blocking};
 use parking_lot::Mutex;
+use rand::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
@@ -21,13 +24,14 @@ use std::time::Duration;
 
 /// How often a node that is new counts the time that it has waited.
 const TICK: Duration = Duration::from_millis(250);
-/// After how many of these it says for whom it waits: shortly before new nodes lose patience.
+/// After how many of these it says for whom it waits: shortly before the bootstrap timeout.
 const TICKS_UNTIL_WARNING: u32 = 16;
 
 /// See the module. Before the node has opened its data, nothing is stopped or held back.
 #[derive(Debug, Default)]
 pub struct Standing {
     opened: OnceLock<Opened>,
+    upgrade: OnceLock<Arc<Upgrade>>,
     /// Whether any partition is stopped. Each message and request asks.
     is_stopped: AtomicBool,
     /// Whether the node uses version 14: votes name their log, and the list of nodes has remarks.
@@ -57,8 +61,10 @@ impl Standing {
         (inbox, peers, layout): (Inbox, Peers, KnownLayout),
     ) -> Result<(), OpenError> {
         let origin = founding_file::open(&config.data, driver)?;
-        let sharing = config.peers().map(|(peer, _)| peer);
-        let founding = Founding::new(config.id, origin, sharing, Driver::waits_for_all(&config.data));
+        let groups = Partition::all().map(|partition| config.nodes.placement.replicas(partition));
+        let waits_for_all = Driver::waits_for_all(&config.data);
+        let bootstrap = Bootstrap::new(config.id, groups, waits_for_all, katakv_platform::rng().random());
+        let founding = Founding::new(origin, bootstrap);
         self.opened.get_or_init(|| Opened {
             own: config.id,
             dir: config.data.clone(),
@@ -95,10 +101,15 @@ impl Standing {
 
     /// Whether replicas with an empty disk become learners.
     pub(crate) fn is_successor(&self) -> bool {
-        self.ask(Founding::arrival) == Some(Some(Arrival::Successor))
+        self.ask(Founding::is_successor) == Some(true)
     }
 
-    /// Whether they get election timeouts.
+    /// Whether replicas with an empty disk stay voters.
+    pub(crate) fn is_founder(&self) -> bool {
+        self.ask(Founding::is_founder) == Some(true)
+    }
+
+    /// Whether replicas with an empty disk get election timeouts, if the node knows neither.
     pub(crate) fn lets_new_replicas_go_on(&self) -> bool {
         self.ask(Founding::lets_new_replicas_go_on).unwrap_or(true)
     }
@@ -112,24 +123,29 @@ impl Standing {
                 .is_some()
     }
 
-    /// A peer has introduced itself. `None`: its program cannot.
+    /// A peer has introduced itself on `connection`. `None`: its program cannot.
     pub(crate) async fn hear(
         self: &Arc<Self>,
         peer: NodeId,
+        connection: u64,
         origin: Option<Origin>,
         has_changed: bool,
     ) -> io::Result<()> {
-        self.change(move |founding| founding.hear(peer, origin.clone(), has_changed))
+        self.change(move |founding| founding.hear(peer, connection, origin.clone(), has_changed))
             .await
     }
 
-    /// Waits until the node may use a connection that has no introductions.
+    /// A connection of `peer` has ended.
+    pub(crate) async fn disconnect(self: &Arc<Self>, peer: NodeId, connection: u64) -> io::Result<()> {
+        self.change(move |founding| founding.disconnect(peer, connection))
+            .await
+    }
+
+    /// Waits until the node may use a connection that has no introductions. After a bootstrap it never may.
     pub(crate) async fn speak_unnamed(self: &Arc<Self>) -> io::Result<()> {
         if let Some(opened) = self.opened.get() {
-            opened
-                .founding
-                .until(|founding| founding.arrival().is_some())
-                .await;
+            let is_former = |founding: &Founding| matches!(founding.origin(), Origin::Known(..));
+            opened.founding.until(is_former).await;
         }
         self.change(Founding::speak_unnamed).await
     }
@@ -157,13 +173,18 @@ impl Standing {
             let mut next = before.clone();
             change(&mut next);
             if next.origin() != before.origin() {
+                // First the version, so that no older program ever meets a committed founding.
+                if let (Origin::Committed { .. }, Some(upgrade)) = (next.origin(), standing.upgrade.get()) {
+                    let adopted = upgrade.change(|state| state.adopt(BOOTSTRAPS)).await;
+                    adopted.map_err(io::Error::other)?;
+                }
                 let (dir, origin) = (opened.dir.clone(), next.origin().clone());
                 blocking(move || founding_file::write(&dir, &origin)).await?;
             }
             standing.update(change);
-            if before.arrival() != next.arrival() {
-                tracing::info!(arrival = ?next.arrival(), "this node knows how its cluster was founded");
-                // What they have asked until now was dropped.
+            if before.origin().is_decided() != next.origin().is_decided() {
+                tracing::info!(origin = ?next.origin(), "this node knows how its cluster was founded");
+                // The questions that peers have asked until now were dropped.
                 opened
                     .peers
                     .all()
@@ -200,13 +221,18 @@ impl Standing {
         }
     }
 
-    /// Counts the time while the node may found its cluster, or a partition.
-    pub async fn run(self: Arc<Self>) {
-        // It knows its founding, and time changes nothing any more.
+    /// Returns the task that counts the bootstrap timeout. The node must call this before it connects to a peer.
+    pub fn start(self: Arc<Self>, upgrade: Arc<Upgrade>) -> impl Future<Output = ()> {
+        self.upgrade.get_or_init(|| upgrade);
+        self.count_time()
+    }
+
+    async fn count_time(self: Arc<Self>) {
+        // The node knows its founding, and time changes nothing any more.
         let is_over = |founding: &Founding| {
             let mut later = founding.clone();
             later.wait(u64::MAX);
-            founding.arrival().is_some() && later == *founding
+            founding.origin().is_decided() && later == *founding
         };
         for tick in 1.. {
             tokio::time::sleep(TICK).await;
@@ -237,32 +263,16 @@ impl Standing {
     pub fn waits(&self) -> Option<String> {
         let opened = self.opened.get()?;
         let founding = opened.founding.now();
-        let (silent, joining) = (list(founding.silent()), list(founding.joining()));
-        match (founding.origin(), joining, silent) {
-            (Origin::New { .. }, Some(joining), _) => Some(format!(
-                "is new, but {joining} says that the cluster has begun. Start a node that has its data. If there is none, \
-                 empty all directories and run `katakv init` on each"
-            )),
-            (Origin::New { .. }, None, Some(silent)) => Some(format!(
-                "is new, and founds a cluster when {silent} can be reached and is new, too. Start it"
-            )),
-            (Origin::New { .. }, None, None) => Some(
-                "is new, and its peers have another placement. Give all nodes the same configuration"
-                    .to_owned(),
-            ),
-            (Origin::Known(..), ..) => {
-                let awaited = self.awaited.lock();
-                let peers = list(BTreeSet::from_iter(awaited.values().flatten().copied()))?;
-                Some(format!(
-                    "does not count in {} until {peers} says what it had promised. Start that node; one that is being rebuilt \
-                     cannot say it. If two disks of a partition are lost for good, use `katakv recover`",
-                    list(awaited.keys())?
-                ))
-            }
-            _ => Some(
-                "has no data, and waits to be reached by a node that has. Start the other nodes".to_owned(),
-            ),
+        if !founding.origin().is_decided() {
+            return Some(waits_for_founding(&founding, opened.own));
         }
+        let awaited = self.awaited.lock();
+        let peers = list(BTreeSet::from_iter(awaited.values().flatten().copied()))?;
+        Some(format!(
+            "does not count in {} until {peers} says what it had promised. Start that node; one that is being rebuilt \
+             cannot say it. If two disks of a partition are lost for good, use `katakv recover`",
+            list(awaited.keys())?
+        ))
     }
 
     /// Which partitions it has stopped and why, if any. The subject of the sentence is the node.
@@ -286,6 +296,30 @@ impl Opened {
             origin: founding.origin().clone(),
             has_changed: self.layout.now().version() > 0,
         }
+    }
+}
+
+/// Why the node `own` knows no founding yet. The subject of the sentence is the node.
+fn waits_for_founding(founding: &Founding, own: NodeId) -> String {
+    if founding.origin().in_version_14() == Some(Origin::Joining) {
+        return "has no data, and waits to be reached by a node that has. Start the other nodes".to_owned();
+    }
+    if let Some(joining) = list(founding.joining()) {
+        return format!(
+            "is new, but {joining} says that the cluster has begun. Start a node that has its data. If there is none, \
+             empty all directories and run `katakv init` on each"
+        );
+    }
+    if let Some(misplaced) = list(founding.misplaced()) {
+        return format!(
+            "is new, and {misplaced} has another placement than {own}. Give all nodes the same configuration"
+        );
+    }
+    match list(founding.silent()) {
+        Some(silent) => {
+            format!("is new, and founds a cluster when {silent} can be reached and is new, too. Start it")
+        }
+        None => "is new, and founds a cluster as soon as all nodes can reach each other".to_owned(),
     }
 }
 

@@ -1,7 +1,8 @@
 //! Nodes come and go, and partitions move.
 
 use crate::{FOUNDERS, key_in, settled, status, until, unused_address};
-use katakv_core::NodeId;
+use katakv::wire::PartitionStatus;
+use katakv_core::{Index, NodeId};
 use katakv_test_support::cli::{Cli, katakv, words};
 use katakv_test_support::nodes::{Nodes, Process};
 use serde_json::json;
@@ -39,9 +40,34 @@ async fn assert_kept(nodes: &Nodes) {
     }
 }
 
+/// A cluster whose directories are as 0.1.0 would have left them.
+async fn settled_at_first_version() -> Nodes {
+    let mut nodes = settled().await;
+    // A node whose log is empty would take the missing files for a lost disk.
+    for node in FOUNDERS {
+        let has_entries = |of: &PartitionStatus| of.applied.index > Index::ZERO;
+        nodes
+            .wait_for(node, |partitions| partitions.iter().all(has_entries))
+            .await;
+    }
+    for node in FOUNDERS {
+        nodes.kill(node);
+    }
+    for node in FOUNDERS {
+        for file in ["founding", "version"] {
+            std::fs::remove_file(nodes.data(node).join(file)).unwrap();
+        }
+        nodes.restart(node);
+    }
+    for node in FOUNDERS {
+        nodes.wait_for_voter(node).await;
+    }
+    nodes
+}
+
 #[tokio::test]
 async fn what_is_not_possible_is_refused_and_a_dry_run_changes_nothing() {
-    let mut nodes = settled().await;
+    let mut nodes = settled_at_first_version().await;
     let (cli, new, own) = (nodes.cli(), unused_address(), nodes.address(NodeId(1)));
     let planned = cli.run(&format!("node replace 1 --by {new} --dry-run"), 0).await;
     assert_eq!(
@@ -86,7 +112,7 @@ async fn what_is_not_possible_is_refused_and_a_dry_run_changes_nothing() {
 
 #[tokio::test]
 async fn a_node_is_added_gets_its_share_and_another_one_leaves() {
-    let (nodes, new) = (settled().await, unused_address());
+    let (nodes, new) = (settled_at_first_version().await, unused_address());
     let cli = nodes.cli();
     fill(&nodes).await;
     let added = cli.run(&format!("node add {new}"), 0).await;
@@ -246,7 +272,7 @@ async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
 
 #[tokio::test]
 async fn status_says_what_an_upgrade_waits_for_until_it_is_finished() {
-    let mut nodes = settled().await;
+    let mut nodes = settled_at_first_version().await;
     let cli = nodes.cli_with("");
     let newest = json!(katakv::wire::greeting::SPOKEN.newest);
     let upgrade = async |nodes: &Nodes| status(nodes).await["upgrade"].clone();

@@ -35,6 +35,12 @@ fn the_actors_reach_the_same_states() {
         network: NetworkKind::Duplicating,
         ..find("takeover")
     };
+    // Messages of an earlier start are in flight, on either network.
+    let late = [NetworkKind::Ordered, NetworkKind::Unordered].map(|network| Scope {
+        network,
+        epochs: 1,
+        ..find("restored-late")
+    });
     let whole = [
         "tiny",
         "takeover",
@@ -50,7 +56,12 @@ fn the_actors_reach_the_same_states() {
         "expiry-crash",
     ];
     std::thread::scope(|threads| {
-        for scope in whole.into_iter().map(find).chain([router, duplicating]) {
+        for scope in whole
+            .into_iter()
+            .map(find)
+            .chain([router, duplicating])
+            .chain(late)
+        {
             threads.spawn(move || the_actors_reach_the_states_of(scope.without_symmetry()));
         }
     });

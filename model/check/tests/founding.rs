@@ -1,93 +1,328 @@
-//! Every order in which three nodes meet, lose patience, begin a partition and lose their disks. The decisions are those of
-//! [`Founding`]. A replica is reduced to the history that it has, if any.
+//! A model of the bootstrap. Nodes hear each other, time out, restart and lose their disks, in any order and at any time. The
+//! decisions are those of [`Founding`]. A replica is reduced to the history that it has, if any.
+//!
+//! Three nodes are searched completely. Four and five nodes have too many states, so random walks cover them.
 
-use katakv_core::{Arrival, Founding, NodeId, Origin, Partition};
-use stateright::{Checker, Model, Property};
+#![allow(clippy::unwrap_used)]
 
-const NEVER_MIX: &str = "no node takes a message of another history";
-const ONCE: &str = "if both peers knew the founding at each loss, there is one history, and no node stops";
-const TWICE: &str = "a second history is begun and stopped";
+use katakv_core::{Bootstrap, Founding, Mishap, NodeId, Origin, Partition, Pending, survives};
+use stateright::{Checker, HasDiscoveries, Model, Property};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+const ONCE: &str = "within the fault model there is one founding, and no node stops";
+const NO_EMPTY_VOTER: &str =
+    "within the fault model no directory is a founder after an earlier one of its node has had data";
+const PROGRESS: &str =
+    "within the fault model, once all nodes run, they commit a founding with a quorum of founders";
+const NEVER_MIX: &str = "no node admits a peer that has another history";
 const REFILLED: &str = "a node that has lost its disk has the history again";
+const TWICE: &str = "beyond the fault model, a second founding is begun and stopped";
 
-/// What a mutant may break.
-#[derive(Clone, Copy)]
-struct Cluster {
-    /// The id of a node's next directory, by the number of losses so far.
-    directory: fn(u8, u8) -> u64,
-    admits: fn(&Founding, NodeId) -> bool,
-    /// Whether an empty replica may begin without one of its peers.
-    goes_on: fn(&Founding) -> bool,
+type Group = [u8; 3];
+const THREE: &[Group] = &[[0, 1, 2]];
+/// n0 and n1 are a quorum of some partitions, and n2 and n3 of another.
+const FOUR: &[Group] = &[[0, 1, 2], [0, 2, 3], [0, 1, 3]];
+const FIVE: &[Group] = &[[0, 1, 2], [1, 2, 3], [2, 3, 4], [0, 3, 4], [0, 1, 4]];
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Mistake {
+    /// As in 0.3.0: any two new nodes of a partition found a cluster.
+    QuorumOfOnePartition,
+    /// As in 0.3.0: with `--wait-for-all`, a partition begins only if all its replicas are founders.
+    FoundersWaitForAll,
+    /// As in 0.3.0: a node believes any founding after a connection was closed during its greeting.
+    AnyFoundingIsAdmitted,
+    DirectoriesByName,
+    /// A word from a lost disk counts although the next directory has spoken.
+    ConnectionsAreNotOrdered,
 }
 
-const SOUND: Cluster = Cluster {
-    directory: |node, losses| u64::from(losses * 3 + node),
-    admits: Founding::admits,
-    goes_on: Founding::lets_new_replicas_go_on,
-};
+#[derive(Clone, Copy)]
+struct Cluster {
+    groups: &'static [Group],
+    waits_for_all: bool,
+    losses_max: u8,
+    /// How many restarts and broken connections there may be.
+    upsets_max: u8,
+    mistake: Option<Mistake>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Node {
+    founding: Founding,
+    /// The founding under which its replicas have data.
+    history: Option<Arc<Origin>>,
+    /// Numbers its directories, and so its connections.
+    directory: u8,
+    /// The last origin of its previous directory, which may still be on its way to anybody.
+    last_word: Option<Origin>,
+    /// The number of the loss that has ended that directory, among those of all nodes.
+    lost_at: u8,
+    /// How many losses there had been when the node last started.
+    started_after: u8,
+    /// Whether it has lost a disk, and is no voter again.
+    is_lacking: bool,
+    has_had_data: bool,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State {
-    nodes: [Founding; 3],
-    history: [Option<u8>; 3],
-    histories: u8,
+    nodes: Vec<Arc<Node>>,
     losses: u8,
-    has_lost_too_early: bool,
+    upsets: u8,
+    /// Whether some partition has had two replicas that were lost or missed the bootstrap, at the same time.
+    is_beyond: bool,
     has_mixed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Action {
-    /// The introduction of a connection, and then what the sender has.
-    Connect(usize, usize),
-    Wait(usize),
-    /// The others begin, with this node if it is empty, too.
-    Begin(usize),
-    Init(usize),
-    Rebuild(usize),
+    /// The second node hears the origin of the first, and its data if it admits that.
+    Tell(u8, u8),
+    TellLate(u8, u8),
+    Disconnect(u8, u8),
+    TimeOut(u8),
+    Restart(u8),
+    /// Two founders of a partition elect a leader.
+    Begin(u8, u8),
+    Lose {
+        node: u8,
+        is_rebuilt: bool,
+    },
 }
 
-fn id(node: usize) -> NodeId {
-    NodeId(node as u8)
+/// An origin without what differs between the nodes of one founding.
+fn founding_of(node: &Node) -> Option<Origin> {
+    match node.founding.origin().clone() {
+        Origin::Committed { founding, .. } => Some(Origin::Committed {
+            founding,
+            is_founder: true,
+        }),
+        _ => None,
+    }
 }
 
-fn peers(node: usize) -> [usize; 2] {
-    [(node + 1) % 3, (node + 2) % 3]
+impl State {
+    fn node(&mut self, node: u8) -> &mut Node {
+        Arc::make_mut(&mut self.nodes[usize::from(node)])
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.nodes
+            .iter()
+            .any(|node| node.founding.stopped_by(Partition(0)).is_some())
+    }
+
+    /// Whether the node is a voter, or would be one if it heard of `founding`.
+    fn counts(&self, node: u8, founding: &Origin) -> bool {
+        let own = &self.nodes[usize::from(node)];
+        let mut informed = own.founding.clone();
+        informed.hear(NodeId(u8::MAX), 0, Some(founding.clone()), false);
+        own.history.is_some() || informed.is_founder()
+    }
 }
 
 impl Cluster {
-    fn start(&self, node: usize, losses: u8, is_rebuilt: bool) -> Founding {
-        let new = Origin::New {
-            directory: (self.directory)(id(node).0, losses),
-            placement: 0,
-        };
-        let origin = if is_rebuilt { Origin::Joining } else { new };
-        Founding::new(id(node), origin, peers(node).map(id), false)
-    }
-
-    /// Whether `to` takes what `from` sends after its introduction.
-    fn connect(&self, state: &mut State, from: usize, to: usize) -> bool {
-        let origin = state.nodes[from].origin().clone();
-        state.nodes[to].hear(id(from), Some(origin), false);
-        (self.admits)(&state.nodes[to], id(from))
-    }
-
-    fn begin(&self, state: &mut State, third: usize) -> Option<()> {
-        let [one, other] = peers(third);
-        let may_begin = |state: &mut State, node: usize, peer: usize| {
-            let is_empty = state.history[node].is_none() && state.history[peer].is_none();
-            // The question, and the answer.
-            let is_answered = self.connect(state, node, peer) && self.connect(state, peer, node);
-            let is_learner = |node: usize| state.nodes[node].arrival() == Some(Arrival::Successor);
-            is_empty && is_answered && !is_learner(node) && !is_learner(peer)
-        };
-        for (node, peer) in [(one, other), (other, one)] {
-            let has_quorum = may_begin(state, node, peer);
-            (has_quorum && ((self.goes_on)(&state.nodes[node]) || may_begin(state, node, third)))
-                .then_some(())?;
+    const fn of(groups: &'static [Group], waits_for_all: bool) -> Cluster {
+        Cluster {
+            groups,
+            waits_for_all,
+            losses_max: 3,
+            upsets_max: 4,
+            mistake: None,
         }
-        state.histories += 1;
-        (state.history[one], state.history[other]) = (Some(state.histories), Some(state.histories));
-        Some(())
+    }
+
+    fn ids(&self) -> impl Iterator<Item = u8> + Clone + use<> {
+        0..=*self.groups.as_flattened().iter().max().unwrap()
+    }
+
+    fn pairs(&self) -> impl Iterator<Item = (u8, u8)> + use<> {
+        let ids = self.ids();
+        let all = self
+            .ids()
+            .flat_map(move |one| ids.clone().map(move |other| (one, other)));
+        all.filter(|(one, other)| one != other)
+    }
+
+    /// `faults` makes the ids of proposals differ from those of every earlier start.
+    fn start(&self, node: u8, origin: Origin, faults: u8) -> Founding {
+        let mut groups = self.groups.to_vec();
+        if self.mistake == Some(Mistake::QuorumOfOnePartition) {
+            groups = Vec::from_iter(
+                groups
+                    .into_iter()
+                    .find(|group| group.contains(&node) && (node < 2) == group.contains(&1)),
+            );
+        }
+        let groups = groups.into_iter().map(|group| group.map(NodeId));
+        let random = 1000 * (10 * u64::from(faults) + u64::from(node));
+        Founding::new(
+            origin,
+            Bootstrap::new(NodeId(node), groups, self.waits_for_all, random),
+        )
+    }
+
+    fn empty(&self, node: u8, directory: u8, is_rebuilt: bool) -> Origin {
+        let directory = if self.mistake == Some(Mistake::DirectoriesByName) {
+            0
+        } else {
+            directory
+        };
+        Origin::Pending(Pending::new(u64::from(10 * directory + node), 0, is_rebuilt))
+    }
+
+    fn connection(&self, directory: u8) -> u64 {
+        if self.mistake == Some(Mistake::ConnectionsAreNotOrdered) {
+            0
+        } else {
+            directory.into()
+        }
+    }
+
+    fn tell(&self, state: &mut State, from: u8, to: u8) {
+        let sender = Arc::clone(&state.nodes[usize::from(from)]);
+        let receiver = state.node(to);
+        let origin = sender.founding.origin().clone();
+        receiver.founding.hear(
+            NodeId(from),
+            self.connection(sender.directory),
+            Some(origin),
+            false,
+        );
+        let is_admitted = receiver.founding.admits(NodeId(from))
+            || (self.mistake == Some(Mistake::AnyFoundingIsAdmitted)
+                && receiver.founding.origin().is_decided());
+        if let Some(history) = sender.history.as_ref().filter(|_| is_admitted) {
+            let has_mixed = receiver.history.get_or_insert_with(|| Arc::clone(history)) != history;
+            receiver.has_had_data = true;
+            receiver.is_lacking = false;
+            state.has_mixed |= has_mixed;
+        }
+    }
+
+    fn may_begin(&self, state: &State, one: u8, other: u8) -> bool {
+        let node = |id: u8| &state.nodes[usize::from(id)];
+        let is_founder =
+            |id: u8| node(id).founding.is_founder() && founding_of(node(id)) == founding_of(node(one));
+        let waits = self.waits_for_all && self.mistake == Some(Mistake::FoundersWaitForAll);
+        let mut shared = self
+            .groups
+            .iter()
+            .filter(|group| group.contains(&one) && group.contains(&other));
+        is_founder(one)
+            && is_founder(other)
+            && shared.any(|group| !waits || group.iter().all(|id| is_founder(*id)))
+    }
+
+    /// Whether a replica has lost its disk while another one of its partition has, too, or has missed the bootstrap.
+    fn is_beyond(&self, state: &State) -> bool {
+        let words = state
+            .nodes
+            .iter()
+            .flat_map(|node| [Some(node.founding.origin()), node.last_word.as_ref()]);
+        let committed = Vec::from_iter(words.flatten().filter(|origin| origin.is_decided()));
+        let has_lost = |node: &u8| state.nodes[usize::from(*node)].is_lacking;
+        let has_missed = |node: &u8| committed.first().is_some_and(|first| !state.counts(*node, first));
+        // That two replicas of a partition miss the bootstrap is no fault. The protocol has to prevent it.
+        self.groups.iter().any(|group| {
+            let lacking = Vec::from_iter(group.iter().filter(|node| has_lost(node) || has_missed(node)));
+            let overlap = |lost: &u8, other: &u8| {
+                !survives(
+                    (NodeId(*lost), Mishap::LostDisk),
+                    (NodeId(*other), Mishap::LostDisk),
+                )
+            };
+            group
+                .iter()
+                .filter(|node| has_lost(node))
+                .any(|lost| lacking.iter().any(|other| overlap(lost, other)))
+        })
+    }
+
+    /// All nodes run and are connected, and time passes.
+    fn makes_progress(&self, state: &State) -> bool {
+        let mut state = state.clone();
+        for _ in 0..6 {
+            self.pairs()
+                .for_each(|(from, to)| self.tell(&mut state, from, to));
+            if state.nodes.iter().all(|node| node.founding.origin().is_decided()) {
+                break;
+            }
+        }
+        let has_data = |id: &u8| state.nodes[usize::from(*id)].history.is_some();
+        self.groups.iter().all(|group| {
+            let mut pairs = self
+                .pairs()
+                .filter(|(one, other)| group.contains(one) && group.contains(other));
+            group.iter().filter(|id| has_data(id)).count() > 1
+                || pairs.any(|(one, other)| self.may_begin(&state, one, other))
+        })
+    }
+
+    /// Takes random walks, and checks the properties with these `names`. Returns the witnesses that occur, or the first property
+    /// that is violated, with its path.
+    fn walk(
+        &self,
+        walks: u64,
+        names: &[&str],
+    ) -> Result<BTreeSet<&'static str>, (&'static str, Vec<Action>)> {
+        let mut properties = self.properties();
+        properties.retain(|property| names.contains(&property.name));
+        let mut shown = BTreeSet::new();
+        for walk in 0..walks {
+            let mut path = Vec::new();
+            let mut random = walk;
+            let mut below = |count: usize| {
+                random = random
+                    .wrapping_mul(6_364_136_223_846_793_005)
+                    .wrapping_add(1_442_695_040_888_963_407);
+                (random >> 33) as usize % count
+            };
+            let mut state = self.init_states().remove(0);
+            let mut sides = Vec::new();
+            let pairs = self.pairs().count();
+            for step in 0..24 * pairs {
+                // From time to time the network splits in another way, or heals.
+                if step % (4 * pairs) == 0 {
+                    let count = 1 + below(2);
+                    sides = self.ids().map(|_| below(count)).collect();
+                }
+                let mut actions = Vec::new();
+                self.actions(&state, &mut actions);
+                // Faults are rare, or few walks would get as far as a commit.
+                let is_calm = below(pairs) >= 6;
+                let drawn = below(if is_calm { 95 } else { 100 });
+                actions.retain(|action| match *action {
+                    Action::Tell(one, other) => {
+                        drawn < 75 && sides[usize::from(one)] == sides[usize::from(other)]
+                    }
+                    Action::Begin(..) | Action::TimeOut(_) | Action::TellLate(..) => {
+                        (75..95).contains(&drawn)
+                    }
+                    Action::Disconnect(..) | Action::Restart(_) => (95..97).contains(&drawn),
+                    Action::Lose { .. } => drawn >= 97,
+                });
+                let Some(&action) = actions.get(below(actions.len().max(1))) else {
+                    continue;
+                };
+                let next = self.next_state(&state, action);
+                let Some(next) = next.filter(|next| *next != state) else {
+                    continue;
+                };
+                state = next;
+                path.push(action);
+                for property in &properties {
+                    match (&property.expectation, (property.condition)(self, &state)) {
+                        (stateright::Expectation::Always, false) => return Err((property.name, path)),
+                        (stateright::Expectation::Sometimes, true) => drop(shown.insert(property.name)),
+                        _ => {}
+                    }
+                }
+            }
+        }
+        Ok(shown)
     }
 }
 
@@ -96,98 +331,199 @@ impl Model for Cluster {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
+        let new = |node| Node {
+            founding: self.start(node, self.empty(node, 0, false), 0),
+            history: None,
+            directory: 0,
+            last_word: None,
+            lost_at: 0,
+            started_after: 0,
+            is_lacking: false,
+            has_had_data: false,
+        };
         vec![State {
-            nodes: [0, 1, 2].map(|node| self.start(node, 0, false)),
-            history: [None; 3],
-            histories: 0,
+            nodes: self.ids().map(new).map(Arc::new).collect(),
             losses: 0,
-            has_lost_too_early: false,
+            upsets: 0,
+            is_beyond: false,
             has_mixed: false,
         }]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        for node in 0..3 {
-            actions.extend(peers(node).map(|to| Action::Connect(node, to)));
-            actions.extend([Action::Wait(node), Action::Begin(node)]);
-            // The nodes are alike, and a loss before the first entry loses nothing.
-            if state.histories > 0 && state.losses < 2 && node <= usize::from(state.losses) {
-                actions.extend([Action::Init(node), Action::Rebuild(node)]);
+        let may_upset = state.upsets < self.upsets_max;
+        for (one, other) in self.pairs() {
+            let first = &state.nodes[usize::from(one)];
+            actions.push(Action::Tell(one, other));
+            // A connection ends with the start that has accepted it, and a lost directory cannot open another one.
+            let is_in_flight = first.lost_at > state.nodes[usize::from(other)].started_after;
+            actions.extend(is_in_flight.then_some(Action::TellLate(one, other)));
+            actions.extend(may_upset.then_some(Action::Disconnect(one, other)));
+            let begins = one < other && first.history.is_none() && self.may_begin(state, one, other);
+            actions.extend(begins.then_some(Action::Begin(one, other)));
+        }
+        for node in self.ids() {
+            let is_pending = !state.nodes[usize::from(node)].founding.origin().is_decided();
+            actions.extend((is_pending && !self.waits_for_all).then_some(Action::TimeOut(node)));
+            actions.extend(may_upset.then_some(Action::Restart(node)));
+            if state.losses < self.losses_max {
+                actions.extend([false, true].map(|is_rebuilt| Action::Lose { node, is_rebuilt }));
             }
         }
     }
 
     fn next_state(&self, before: &State, action: Action) -> Option<State> {
         let mut state = before.clone();
+        let faults = state.losses + state.upsets + 1;
         match action {
-            Action::Connect(from, to) => {
-                if self.connect(&mut state, from, to)
-                    && let Some(sent) = state.history[from]
-                {
-                    state.has_mixed |= *state.history[to].get_or_insert(sent) != sent;
+            Action::Tell(from, to) => self.tell(&mut state, from, to),
+            Action::TellLate(from, to) => {
+                let sender = &before.nodes[usize::from(from)];
+                let connection = self.connection(sender.directory - 1);
+                state
+                    .node(to)
+                    .founding
+                    .hear(NodeId(from), connection, sender.last_word.clone(), false);
+            }
+            Action::Disconnect(from, to) => {
+                let connection = self.connection(before.nodes[usize::from(from)].directory);
+                state.node(to).founding.disconnect(NodeId(from), connection);
+                (state != *before).then_some(())?;
+                state.upsets += 1;
+            }
+            Action::TimeOut(node) => state.node(node).founding.wait(u64::MAX),
+            Action::Restart(node) => {
+                let origin = state.node(node).founding.origin().clone();
+                state.node(node).founding = self.start(node, origin, faults);
+                state.node(node).started_after = state.losses;
+                state.upsets += 1;
+            }
+            Action::Begin(one, other) => {
+                let history = founding_of(state.node(one)).map(Arc::new);
+                for id in [one, other] {
+                    let node = state.node(id);
+                    node.history = history.clone();
+                    node.has_had_data = true;
+                    node.is_lacking = false;
                 }
             }
-            Action::Wait(node) => state.nodes[node].wait(u64::MAX),
-            Action::Begin(third) => self.begin(&mut state, third)?,
-            Action::Init(node) | Action::Rebuild(node) => {
-                let knows = |peer: usize| state.nodes[peer].arrival().is_some();
-                state.has_lost_too_early |= !peers(node).into_iter().all(knows);
+            Action::Lose { node, is_rebuilt } => {
+                let lost = state.node(node);
+                let last_word = lost.founding.origin().clone();
+                let is_bound = !matches!(&last_word, Origin::Pending(pending) if !pending.is_bound());
+                lost.is_lacking |= is_bound || is_rebuilt;
+                lost.directory += 1;
+                lost.founding = self.start(node, self.empty(node, lost.directory, is_rebuilt), faults);
+                lost.last_word = Some(last_word);
+                lost.history = None;
+                lost.lost_at = before.losses + 1;
+                lost.started_after = lost.lost_at;
                 state.losses += 1;
-                state.nodes[node] = self.start(node, state.losses, action == Action::Rebuild(node));
-                state.history[node] = None;
             }
         }
+        state.is_beyond = state.is_beyond || self.is_beyond(&state);
         Some(state)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        fn is_stopped(state: &State) -> bool {
-            (state.nodes.iter()).any(|node| node.stopped_by(Partition(0)).is_some())
+        fn foundings(state: &State) -> usize {
+            let mut all = Vec::from_iter(state.nodes.iter().filter_map(|node| founding_of(node)));
+            all.dedup();
+            all.len()
         }
         vec![
-            Property::always(NEVER_MIX, |_, state: &State| !state.has_mixed),
             Property::always(ONCE, |_, state: &State| {
-                let has_copy = state.history.iter().any(Option::is_some);
-                state.has_lost_too_early || !has_copy || (state.histories <= 1 && !is_stopped(state))
+                state.is_beyond || (foundings(state) <= 1 && !state.is_stopped())
+            }),
+            Property::always(NO_EMPTY_VOTER, |_, state: &State| {
+                let is_empty_voter = |node: &Arc<Node>| {
+                    node.has_had_data && node.history.is_none() && node.founding.is_founder()
+                };
+                state.is_beyond || !state.nodes.iter().any(is_empty_voter)
+            }),
+            Property::always(PROGRESS, |cluster: &Cluster, state: &State| {
+                state.is_beyond || cluster.makes_progress(state)
+            }),
+            Property::always(NEVER_MIX, |_, state: &State| !state.has_mixed),
+            Property::sometimes(REFILLED, |_, state: &State| {
+                !state.is_beyond && state.losses > 0 && state.nodes.iter().all(|node| node.history.is_some())
             }),
             Property::sometimes(TWICE, |_, state: &State| {
-                state.histories == 2 && is_stopped(state)
-            }),
-            Property::sometimes(REFILLED, |_, state: &State| {
-                state.losses == 2 && state.history == [Some(1); 3]
+                foundings(state) > 1 && state.is_stopped()
             }),
         ]
     }
 }
 
-#[test]
-fn a_cluster_is_founded_once_and_two_foundings_never_mix() {
-    let checker = SOUND.checker().threads(2).spawn_dfs().join();
-    checker.assert_properties();
+const GUARANTEES: [&str; 4] = [ONCE, NO_EMPTY_VOTER, PROGRESS, NEVER_MIX];
+
+/// `LONG=1` searches more, for some minutes.
+fn is_long() -> bool {
+    std::env::var_os("LONG").is_some()
 }
 
 #[test]
-fn each_shortcut_is_caught() {
-    let directories_by_name = Cluster {
-        directory: |node, _| node.into(),
-        ..SOUND
+fn three_nodes_found_one_cluster_in_every_order() {
+    // With the timeout, one loss at any time makes three million states.
+    for (waits_for_all, losses_max) in [(true, 1), (false, is_long().into())] {
+        let cluster = Cluster {
+            losses_max,
+            upsets_max: 0,
+            ..Cluster::of(THREE, waits_for_all)
+        };
+        let checker = cluster.checker().threads(2).spawn_dfs().join();
+        for property in GUARANTEES {
+            checker.assert_no_discovery(property);
+        }
+        assert_eq!(checker.discovery(REFILLED).is_some(), losses_max > 0);
+    }
+}
+
+#[test]
+fn up_to_five_nodes_found_one_cluster_in_random_orders_with_restarts_and_three_losses() {
+    let names = [&GUARANTEES[..], &[REFILLED]].concat();
+    for groups in [THREE, FOUR, FIVE] {
+        for waits_for_all in [true, false] {
+            let shown = Cluster::of(groups, waits_for_all).walk(if is_long() { 10_000 } else { 100 }, &names);
+            assert_eq!(shown, Ok([REFILLED].into()), "{groups:?}, {waits_for_all}");
+        }
+    }
+}
+
+#[test]
+fn beyond_the_fault_model_two_foundings_stop_and_do_not_mix() {
+    assert_eq!(
+        Cluster::of(THREE, false).walk(2000, &[NEVER_MIX, TWICE]),
+        Ok([TWICE].into())
+    );
+}
+
+#[test]
+fn each_mistake_is_caught_by_a_search_that_knows_nothing_of_it() {
+    let with = |mistake, groups, waits_for_all| Cluster {
+        mistake: Some(mistake),
+        ..Cluster::of(groups, waits_for_all)
     };
-    let one_cluster_id_is_enough = Cluster {
-        admits: |node, _| node.arrival().is_some(),
-        ..SOUND
-    };
-    let latecomers_lose_patience = Cluster {
-        goes_on: |_| true,
-        ..SOUND
-    };
-    for (mutant, broken) in [
-        (directories_by_name, ONCE),
-        (one_cluster_id_is_enough, NEVER_MIX),
-        (latecomers_lose_patience, ONCE),
+    for (mistake, groups, broken) in [
+        (Mistake::QuorumOfOnePartition, FOUR, ONCE),
+        (Mistake::AnyFoundingIsAdmitted, THREE, NEVER_MIX),
     ] {
-        let checker = mutant
+        let walked = with(mistake, groups, false).walk(20_000, &[broken]);
+        assert!(walked.is_err(), "{mistake:?}");
+    }
+    for (mistake, broken) in [
+        (Mistake::FoundersWaitForAll, PROGRESS),
+        (Mistake::DirectoriesByName, NO_EMPTY_VOTER),
+        (Mistake::ConnectionsAreNotOrdered, ONCE),
+    ] {
+        let cluster = Cluster {
+            losses_max: 1,
+            upsets_max: 0,
+            ..with(mistake, THREE, true)
+        };
+        let checker = cluster
             .checker()
-            .finish_when(stateright::HasDiscoveries::AnyOf([broken].into()));
+            .finish_when(HasDiscoveries::AnyOf([broken].into()));
         checker.spawn_bfs().join().assert_any_discovery(broken);
     }
 }

@@ -57,11 +57,13 @@ fn the_seed_decides_the_walks_and_they_prove_nothing() {
     let shard = "2/100".parse().expect("it is a share");
     assert_ne!(one.samples, run(Plan { shard, ..few }).samples);
     assert_eq!(one.verdict(), Verdict::NotExhausted);
-    assert!(
-        one.samples
-            .iter()
-            .all(|walk| walk.steps.len() > 10 && violations(walk).is_empty())
-    );
+    // A sample is the path with the most features, and only among those the longest. So one of them may be short.
+    let steps: usize = one.samples.iter().map(|walk| walk.steps.len()).sum();
+    assert!(steps > 10 * one.samples.len(), "{steps}");
+    for walk in &one.samples {
+        assert!(!walk.steps.is_empty(), "{}", walk.scope);
+        assert_eq!(violations(walk), "", "{}", walk.scope);
+    }
 }
 
 /// Without a leader only faults and reads of nothing can occur, whatever the scopes allow.

@@ -84,3 +84,21 @@ fn names_are_unique_and_scopes_exist() {
         assert_eq!(same.count(), 1, "{}", mutant.name);
     }
 }
+
+/// Its shortest counterexample needs six epochs, which is too deep for a search of its own.
+#[test]
+fn a_peer_that_remembers_a_replaceable_entry_causes_a_needless_learner() {
+    let today = include_str!("../../../specs/traces/saved/replaced-by-an-older-entry.trace");
+    let former = today.replace("durable up to e1:1, last e5:3", "durable up to e3:2, last e5:3");
+    for (text, mutant) in [(today, None), (&former, Some("rules-of-0-3-0"))] {
+        let trace = Trace::from_text(text).expect("the trace replays");
+        let violations = trace.violations(&trace.system().expect("its scope exists"));
+        let violations = violations.expect("each step is possible").concat();
+        assert_eq!(trace.mutant.as_deref(), mutant);
+        assert_eq!(
+            violations.contains("a whole disk needs no rebuild"),
+            mutant.is_some(),
+            "{violations}"
+        );
+    }
+}

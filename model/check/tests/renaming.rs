@@ -21,8 +21,8 @@ fn perform(system: &System, state: &State, action: &Action) -> Option<State> {
 
 #[test]
 fn a_state_and_its_renamings_share_a_digest() {
-    // Entries of a move name replicas, so its scopes rename nothing.
-    for scope in scopes::all().into_iter().filter(|scope| scope.moves == 0) {
+    // A scope that names replicas, in a move or as those that fail, renames nothing.
+    for scope in scopes::all().into_iter().filter(|scope| scope.symmetry) {
         let system = System::new(scope, &Sound);
         for renaming in Renaming::ALL.into_iter().skip(1) {
             let start = after(

@@ -126,7 +126,9 @@ pub use crate::health::{Diagnosis, Vitals, WriteTimes};
 #[doc(hidden)]
 pub use crate::life::faults::{Mishap, survives};
 #[doc(hidden)]
-pub use crate::life::founding::{Arrival, Founders, Founding, Origin};
+pub use crate::life::founding::{Arrival, Bootstrap, Founders, Founding, Origin, Pending, Proposal};
+#[doc(hidden)]
+pub use crate::life::incarnation::{Envelope, Incarnation, Incarnations};
 pub use crate::life::promotion::rebuild;
 pub use crate::moves::stages::Regroup;
 pub use crate::node::Node;

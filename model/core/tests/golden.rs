@@ -84,6 +84,7 @@ scripts! {
     levels
     life_doubt_survives_a_restart
     life_ids
+    life_of_a_founder
     life_of_a_successor
     life_votes
     life_witnesses
@@ -143,6 +144,7 @@ scripts! {
     recall_of_a_former_learner
     recall_of_a_leader
     recall_of_a_rebuilt_voter
+    recall_of_a_replaceable_entry
     recall_of_a_vote
     recall_of_an_acknowledgement
     recall_without_an_answer

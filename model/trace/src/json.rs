@@ -2,7 +2,7 @@
 
 use crate::Trace;
 use katakv_core::Sound;
-use katakv_model_lib::mutants::RULES_OF_0_2_0;
+use katakv_model_lib::mutants::RELEASED;
 use katakv_model_lib::{System, scopes};
 use serde::Deserialize;
 use serde_json::Value;
@@ -15,7 +15,7 @@ impl Trace {
     }
 }
 
-/// Gives a trace that is possible only under the rules of 0.2.0 the mutant that has them.
+/// Gives a trace that is possible only under the rules of an earlier release the mutant that has them.
 pub(crate) fn under_their_rules(mut traces: Vec<Trace>) -> Vec<Trace> {
     let mut systems = BTreeMap::new();
     for trace in traces.iter_mut().filter(|trace| trace.mutant.is_none()) {
@@ -23,16 +23,14 @@ pub(crate) fn under_their_rules(mut traces: Vec<Trace>) -> Vec<Trace> {
             // Elsewhere no replica asks about its promises, or chooses an id.
             let scope =
                 scopes::find(&trace.scope).filter(|it| it.limits.recall_attempts > 0 || it.moves > 0)?;
-            Some([
-                System::new(scope, &Sound),
-                System::new(scope, RULES_OF_0_2_0.rules),
-            ])
+            let former = RELEASED.map(|mutant| (mutant.name, System::new(scope, mutant.rules)));
+            Some((System::new(scope, &Sound), former))
         });
-        if let Some([today, former]) = both
+        if let Some((today, former)) = both
             && trace.replay(today).is_err()
-            && trace.replay(former).is_ok()
+            && let Some((name, _)) = former.iter().find(|(_, system)| trace.replay(system).is_ok())
         {
-            trace.mutant = Some(RULES_OF_0_2_0.name.to_owned());
+            trace.mutant = Some((*name).to_owned());
         }
     }
     traces

@@ -133,15 +133,16 @@ fn unnumbered(sentence: &str) -> &str {
     sentence.trim_start_matches(|letter: char| letter.is_ascii_digit() || "-*".contains(letter))
 }
 
-/// A trace may be from 0.2.0. Without a mutant it then gets the one with the rules of that release. With one, its sentences may
+/// A trace may be from an earlier release. Without a mutant it then gets the one with the rules of that release. With one, its sentences may
 /// have other numbers where these rules differ.
 fn parse_one(lines: &[Numbered<'_>]) -> Result<Trace, Unreadable> {
     parse_under(lines, None, essence).or_else(|error| {
         let former = match mutant(lines) {
-            Ok(None) => parse_under(lines, Some(mutants::RULES_OF_0_2_0.name), essence),
-            _ => parse_under(lines, None, essence_in_0_2_0),
+            Ok(None) => (mutants::RELEASED.iter())
+                .find_map(|released| parse_under(lines, Some(released.name), essence).ok()),
+            _ => parse_under(lines, None, essence_in_0_2_0).ok(),
         };
-        former.or(Err(error))
+        former.ok_or(error)
     })
 }
 

@@ -9,7 +9,7 @@ use super::snapshots;
 use katakv_codec as codec;
 use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, Record, Regroup, Request,
-    RequestBody, RequestId, Snapshot, SnapshotData, Timer,
+    RequestBody, RequestId, Snapshot, SnapshotData, Sound, Timer,
 };
 use katakv_model_lib::{Action, Disks, DynRules, Loss, MEMBERS, Msg, Scope, State, System, Transition};
 use katakv_node::lockstep::Done;
@@ -122,13 +122,6 @@ impl RealCluster {
                         self.has_lost_disk = true;
                     }
                 }
-                self.network.drop_stale(|envelope| {
-                    let is_answer = matches!(
-                        envelope.message,
-                        Message::Promised { .. } | Message::PromisedAmong { .. }
-                    );
-                    envelope.to == id && is_answer
-                });
                 self.restarted(id, &expected.state)?
             }
             Action::Deliver {
@@ -155,6 +148,9 @@ impl RealCluster {
         {
             effects.extend(self.input(id, Input::Synced(records as u32))?);
         }
+        let mistake = self.nodes[place(id)].mistake;
+        self.network
+            .drop_refused(mistake.map_or(&Sound, |mistake| mistake.rules()));
         self.enabled_steps
             .step_taken(action, self.nodes[place(id)].replica(), &effects);
         self.assume(system, &expected.state);
@@ -178,7 +174,7 @@ impl RealCluster {
             effects.extend(self.input(id, input)?);
         }
         if config.limits.recall_attempts > 0 {
-            self.network.break_connections_from(id);
+            self.network.restart(id);
             for peer in self.nodes[place(id)].read(self.partition)?.peers() {
                 effects.extend(self.input(id, Input::Connected { peer })?);
             }
@@ -303,7 +299,6 @@ fn compare(real: &mut RealNode, partition: Partition, state: &State, node: NodeI
 mod tests {
     use super::*;
     use katakv_common::wire::{NodeFrame, PeerFrame, frame};
-    use katakv_core::Sound;
     use katakv_model_lib::scopes;
 
     const VOTER: NodeId = NodeId(1);

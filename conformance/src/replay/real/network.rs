@@ -2,13 +2,16 @@
 
 use katakv_common::wire::NodeFrame;
 use katakv_common::wire::frame::{self, FrameError};
-use katakv_core::{Message, NodeId, Partition};
+use katakv_core::{Incarnation, Incarnations, Message, NodeId, Partition, Rules};
 use katakv_model_lib::NetworkKind;
+use std::collections::BTreeMap;
 
 /// Everything that was sent and may still arrive.
 pub struct SimulatedNetwork {
     kind: NetworkKind,
     envelopes: Vec<Envelope>,
+    /// What each node knows of starts, as in the server. The number of a start is also that of its connections.
+    starts: BTreeMap<NodeId, Incarnations>,
     /// Frames are read asynchronously, as in production.
     runtime: tokio::runtime::Runtime,
 }
@@ -23,6 +26,13 @@ pub struct Envelope {
     pub message: Message,
     /// The frames of a snapshot, which takes several.
     pub frames: Vec<NodeFrame>,
+    starts: katakv_core::Envelope,
+}
+
+impl Envelope {
+    fn carries(&self, from: NodeId, to: NodeId, message: &Message) -> bool {
+        (self.from, self.to) == (from, to) && self.message == *message
+    }
 }
 
 impl SimulatedNetwork {
@@ -30,12 +40,19 @@ impl SimulatedNetwork {
         Ok(SimulatedNetwork {
             kind,
             envelopes: Vec::new(),
+            starts: BTreeMap::new(),
             runtime: tokio::runtime::Builder::new_current_thread().build()?,
         })
     }
 
     pub fn clear(&mut self) {
         self.envelopes.clear();
+        self.starts.clear();
+    }
+
+    fn starts_of(&mut self, node: NodeId) -> &mut Incarnations {
+        let first = || Incarnations::new(Incarnation(0));
+        self.starts.entry(node).or_insert_with(first)
     }
 
     /// Puts in flight what is decoded from `bytes`, which stand for `message`.
@@ -54,7 +71,13 @@ impl SimulatedNetwork {
             [NodeFrame::Message(frame)] => (frame.partition, frame.message.clone()),
             _ => (partition, message),
         };
-        let is_same = |other: &Envelope| (other.from, other.to) == (from, to) && other.message == message;
+        let sender = self.starts_of(from);
+        let starts = katakv_core::Envelope {
+            connection: sender.own().0,
+            from: Some(sender.own()),
+            to: sender.addressee(to).filter(|_| message.is_answer()),
+        };
+        let is_same = |other: &Envelope| other.carries(from, to, &message) && other.starts == starts;
         if self.kind != NetworkKind::Duplicating || !self.envelopes.iter().any(is_same) {
             self.envelopes.push(Envelope {
                 from,
@@ -62,34 +85,43 @@ impl SimulatedNetwork {
                 partition,
                 message,
                 frames,
+                starts,
             });
         }
         Ok(())
     }
 
-    /// Delivers a message. It stays in flight if the network duplicates. `None` if it was never sent.
+    /// Delivers a message. It stays in flight if the network duplicates. `None` if it was never sent, or is refused.
+    ///
+    /// Several starts may have sent the same message. As in the model, the newest question is meant, or else the oldest message.
     pub fn deliver(&mut self, from: NodeId, to: NodeId, message: &Message) -> Option<Envelope> {
-        let is_it =
-            |envelope: &Envelope| (envelope.from, envelope.to) == (from, to) && envelope.message == *message;
-        let position = self.envelopes.iter().position(is_it)?;
-        Some(match self.kind {
+        let positions = (0..self.envelopes.len()).filter(|position| self.is_first(*position));
+        let mut equal = positions.filter(|position| self.envelopes[*position].carries(from, to, message));
+        let position = if message.is_question() {
+            equal.next_back()
+        } else {
+            equal.next()
+        }?;
+        let envelope = match self.kind {
             NetworkKind::Duplicating => self.envelopes[position].clone(),
             NetworkKind::Ordered | NetworkKind::Unordered => self.envelopes.remove(position),
-        })
+        };
+        self.starts_of(to).deliver(from, envelope.starts, message);
+        Some(envelope)
     }
 
-    /// What may arrive next. In an ordered network that is the oldest message of each connection.
+    /// What may arrive next.
     pub fn deliverable(&self) -> impl Iterator<Item = &Envelope> {
-        let is_first = |position: usize, envelope: &Envelope| {
-            let mut before = self.envelopes[..position].iter();
-            before.all(|other| (other.from, other.to) != (envelope.from, envelope.to))
-        };
-        let envelopes = self.envelopes.iter().enumerate();
-        envelopes
-            .filter(move |(position, envelope)| {
-                self.kind != NetworkKind::Ordered || is_first(*position, envelope)
-            })
-            .map(|(_, envelope)| envelope)
+        let positions = (0..self.envelopes.len()).filter(|position| self.is_first(*position));
+        positions.map(|position| &self.envelopes[position])
+    }
+
+    /// Whether nothing has to arrive before the message at `position`. An ordered network keeps the order of each connection.
+    fn is_first(&self, position: usize) -> bool {
+        let connection = |envelope: &Envelope| (envelope.from, envelope.to, envelope.starts.connection);
+        let mut before = self.envelopes[..position].iter();
+        self.kind != NetworkKind::Ordered
+            || before.all(|other| connection(other) != connection(&self.envelopes[position]))
     }
 
     /// `node` crashes. In an ordered network, what was on the connections to it never arrives.
@@ -99,10 +131,18 @@ impl SimulatedNetwork {
         }
     }
 
-    /// `node` has restarted. Its peers close its old connections. As in the model, an earlier question may still arrive.
-    pub fn break_connections_from(&mut self, node: NodeId) {
+    /// `node` begins its next start, and opens new connections. What it has sent before stays in flight.
+    pub fn restart(&mut self, node: NodeId) {
+        let starts = self.starts_of(node);
+        *starts = Incarnations::new(Incarnation(starts.own().0 + 1));
+    }
+
+    /// Drops the messages that their receivers no longer admit.
+    pub fn drop_refused(&mut self, rules: &dyn Rules) {
         self.envelopes.retain(|envelope| {
-            envelope.from != node || matches!(envelope.message, Message::Restarted { .. })
+            let receiver = self.starts.get(&envelope.to);
+            receiver
+                .is_none_or(|starts| starts.admits(rules, envelope.from, envelope.starts, &envelope.message))
         });
     }
 

@@ -4,7 +4,7 @@
 use super::StepTaken;
 use crate::by_node::ByNode;
 use crate::property_list::{BrokenProperty, CheckCounts, Property};
-use crate::replica::ModelNode;
+use crate::replica::{ModelNode, ReplayedReplica};
 use katakv_core::{Effect, Epoch, Index, Log, Membership, Message, NodeId, Payload, Role};
 use std::collections::BTreeSet;
 
@@ -16,7 +16,8 @@ pub struct Rebuilding {
     chosen: BTreeSet<u64>,
     /// The latest epoch of an entry that a leader has replaced.
     replaced: ByNode<Option<Epoch>>,
-    /// Whether its last start was as a voter, before it had an entry of a later epoch. It cannot tell that from a disk that has gone back.
+    /// Whether a replica last started as a voter before it had an entry of a later epoch. Up to 0.3.0 its peers could hold it
+    /// to the replaced entry, so a recording of such a release may show a needless learner.
     seems_to_have_lost: ByNode<bool>,
 }
 
@@ -72,8 +73,9 @@ impl Rebuilding {
         if before.dismissal.is_none() && log.last().epoch < before.last.epoch {
             self.replaced[id] = self.replaced[id].max(Some(before.last.epoch));
         }
-        let has_reason =
-            before.is_new || before.joins || before.dismissal.is_some() || self.seems_to_have_lost[id];
+        let is_former = |replica: &ReplayedReplica| replica.rules.remembers_void_promises();
+        let is_known_fault = self.seems_to_have_lost[id] && step.replicas.get(id).is_some_and(is_former);
+        let has_reason = before.is_new || before.joins || before.dismissal.is_some() || is_known_fault;
         if step.before.membership.is_voter() && !has_reason && !step.replicas.restored[step.node.id()] {
             let stays = step.node.membership().is_voter();
             checks.require(Property::NoNeedlessRebuild, stays, || {

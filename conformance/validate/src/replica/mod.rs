@@ -55,6 +55,7 @@ pub fn rules_of(version: u32) -> &'static dyn Rules {
     match version {
         ..=8 => &Former::OF_0_1_0,
         9 => &Former::OF_0_2_0,
+        10 => &Former::OF_0_3_0,
         _ => &Sound,
     }
 }

@@ -19,10 +19,14 @@ pub const UPGRADES: WireVersion = WireVersion(13);
 #[doc(hidden)]
 pub const FOUNDINGS: WireVersion = WireVersion(14);
 
+/// The version that has introduced the committed bootstrap, and the names of a node's starts.
+#[doc(hidden)]
+pub const BOOTSTRAPS: WireVersion = WireVersion(15);
+
 /// What this program speaks. A new message, entry or file format gets a new version: see `specs/upgrades.md`.
 pub const SPOKEN: WireVersions = WireVersions {
     oldest: FIRST,
-    newest: FOUNDINGS,
+    newest: BOOTSTRAPS,
 };
 
 /// How long a greeting may be, or a hello.

@@ -38,7 +38,7 @@ pub use layout::LayoutChange;
 #[doc(hidden)]
 pub use layout::{LAYOUT_FOLLOWS, LAYOUT_WAIT, PeerNote};
 #[doc(hidden)]
-pub use peer::Introduction;
+pub use peer::{Introduction, PeerNews, Starts};
 pub use peer::{NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 pub use reply::{ClientReply, Elections, QuarantinePage, Response, ServerFrame};
 pub use request::{ClientFrame, ClientRequest};

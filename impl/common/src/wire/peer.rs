@@ -2,7 +2,7 @@
 
 use super::Items;
 use crate::span::{PARENTS_MAX, ParentSpan};
-use katakv_core::{Epoch, EpochHistory, Message, Origin, Partition, bounded_list};
+use katakv_core::{Epoch, EpochHistory, Incarnation, Message, Origin, Partition, bounded_list};
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// A protocol message of one partition.
@@ -32,13 +32,31 @@ impl PeerFrame {
     }
 }
 
-/// The first frame after the hello, between nodes that speak version 14. It comes again when it changes.
+/// The first frame after the hello, between nodes that speak version 14 or later. It comes again when it changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct Introduction {
     pub origin: Origin,
     /// Whether nodes or placement have ever changed.
     pub has_changed: bool,
+}
+
+/// The starts between which the following messages of a connection travel. A connection begins with the default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Starts {
+    /// The start of the sender.
+    pub from: Option<Incarnation>,
+    /// The start of the receiver that answers are meant for.
+    pub to: Option<Incarnation>,
+}
+
+/// A frame of version 15, from one node to another.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub enum PeerNews {
+    Introduction(Introduction),
+    Starts(Starts),
 }
 
 /// Any frame from one node to another, after the hello.

@@ -15,7 +15,7 @@ async fn a_peer_behind_a_slow_link_stays_connected() {
     const READ_BYTES: usize = 64 << 10;
     const PARTS: usize = 32;
     let connection = PeerConnection::new(NodeId(1));
-    connection.set_connected(true);
+    connection.agreed(FIRST);
     for number in 0..PARTS as u64 {
         let row = vec![0; READ_BYTES].into();
         connection.send_snapshot_part(&EncodedPart::new(SnapshotFrame {
@@ -59,12 +59,13 @@ async fn a_follower_with_a_nearly_full_disk_takes_no_write_that_needs_room() {
     };
     assert!(hears(0, &[]).await, "both are away");
     assert!(!hears(0, &[1]).await, "the other one is away");
-    followers[1].set_connected(true);
+    followers[1].agreed(FIRST);
     assert!(hears(0, &[]).await);
     assert!(!hears(1, &[1]).await);
     assert!(hears(1, &[1, 0]).await);
     assert!(!hears(1, &[1]).await);
-    followers[1].set_connected(true);
+    followers[1].disconnected();
+    followers[1].agreed(FIRST);
     assert!(hears(1, &[]).await, "it has restarted, and may have space");
 }
 

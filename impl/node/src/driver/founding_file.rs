@@ -2,7 +2,7 @@
 
 use super::{Driver, OpenError};
 use katakv_codec as codec;
-use katakv_core::{EntryId, HardState, Log, Origin};
+use katakv_core::{EntryId, HardState, Log, Origin, Pending};
 use katakv_storage::disk::{self, directory};
 use katakv_storage::wal::WalError;
 use rand::Rng;
@@ -17,23 +17,39 @@ const COMMENT: &str =
 pub(crate) fn open(dir: &Path, driver: &Driver) -> Result<Origin, OpenError> {
     let stored = read(dir)?;
     let replicas = || driver.partitions().map(|partition| driver.node(partition));
-    let origin = match &stored {
-        Some(known @ Origin::Known(..)) => known.clone(),
+    let pending = |directory, is_rebuilt| {
+        Origin::Pending(Pending::new(
+            directory,
+            driver.config.placement.checksum(),
+            is_rebuilt,
+        ))
+    };
+    let random = || katakv_platform::rng().random();
+    let origin = match stored.clone() {
+        Some(decided) if decided.is_decided() => decided,
         // An older program has run here, or has made the directory from a backup.
         _ if replicas().any(|replica| replica.log().last() != EntryId::ZERO) => Origin::unnamed(),
-        Some(undecided) => undecided.clone(),
-        // It was rebuilt, or added without any partition.
-        None if replicas().all(|replica| !replica.membership().is_voter()) => Origin::Joining,
+        Some(Origin::New { directory, placement }) => {
+            Origin::Pending(Pending::new(directory, placement, false))
+        }
+        Some(Origin::Joining) => pending(random(), true),
+        Some(bound) => bound,
+        // The directory was rebuilt, or its node was added without any partition.
+        None if replicas().all(|replica| !replica.membership().is_voter()) => pending(random(), true),
         None if replicas().any(|replica| replica.hard() != HardState::default()) => Origin::unnamed(),
-        None => Origin::New {
-            directory: katakv_platform::rng().random(),
-            placement: driver.config.placement.checksum(),
-        },
+        None => pending(random(), false),
     };
-    if stored.as_ref() != Some(&origin) {
+    if stored != Some(as_stored(&origin)) {
         write(dir, &origin).map_err(WalError::io("write", &dir.join(FILE)))?;
     }
     Ok(origin)
+}
+
+/// Until a directory takes part in a bootstrap, its file is one that 0.3.0 can read.
+fn as_stored(origin: &Origin) -> Origin {
+    let is_bound = matches!(origin, Origin::Pending(pending) if pending.is_bound());
+    let former = origin.in_version_14().filter(|_| !is_bound);
+    former.unwrap_or_else(|| origin.clone())
 }
 
 fn read(dir: &Path) -> Result<Option<Origin>, OpenError> {
@@ -56,8 +72,8 @@ fn parse(text: &str) -> Option<Origin> {
 }
 
 /// Replaces the file, durably and atomically.
-pub(crate) fn write(dir: &Path, origin: &Origin) -> io::Result<()> {
-    let mut bytes = codec::encode(origin);
+pub fn write(dir: &Path, origin: &Origin) -> io::Result<()> {
+    let mut bytes = codec::encode(&as_stored(origin));
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
     directory::replace_file(
         &dir.join(FILE),
@@ -68,28 +84,48 @@ pub(crate) fn write(dir: &Path, origin: &Origin) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{Founding, NodeId};
+    use katakv_core::{Bootstrap, Founding, NodeId};
+
+    /// The origins of n0 after it has proposed a founding, and after it has committed that.
+    fn proposed_and_committed() -> [Origin; 2] {
+        let mut nodes = [0, 1, 2].map(|id| {
+            let bootstrap = Bootstrap::new(NodeId(id), [[0, 1, 2].map(NodeId)], false, 99);
+            Founding::new(
+                Origin::Pending(Pending::new(10 + u64::from(id), 7, false)),
+                bootstrap,
+            )
+        });
+        let mut tell = |pairs: &[(u8, usize)]| {
+            for (from, to) in pairs {
+                let origin = nodes[usize::from(*from)].origin().clone();
+                nodes[*to].hear(NodeId(*from), 0, Some(origin), false);
+            }
+            nodes[0].origin().clone()
+        };
+        [
+            tell(&[(1, 0), (2, 0)]),
+            tell(&[(1, 2), (2, 1), (0, 1), (0, 2), (1, 0), (2, 0)]),
+        ]
+    }
 
     #[test]
     fn its_bytes_stay_and_damage_is_noticed() {
         let dir = tempfile::tempdir().unwrap();
-        let new = |directory| Origin::New {
-            directory,
-            placement: 7,
-        };
-        let mut founding = Founding::new(NodeId(0), new(10), [NodeId(1)], false);
-        founding.hear(NodeId(1), Some(new(11)), false);
         assert_eq!(read(dir.path()).unwrap(), None);
+        let [proposed, committed] = proposed_and_committed();
+        let listed = parse("0202000a010b0700004a1101a7").unwrap();
         for (origin, line) in [
-            (new(10), "000a07c734ff0e"),
-            (Origin::Joining, "0152d016a0"),
+            (Origin::Pending(Pending::new(10, 7, false)), "000a07c734ff0e"),
+            (Origin::Pending(Pending::new(10, 7, true)), "0152d016a0"),
             (Origin::unnamed(), "020000010119b299d4"),
-            (founding.origin().clone(), "0202000a010b0700004a1101a7"),
+            (listed, "0202000a010b0700004a1101a7"),
+            (proposed, "030a070001630003000a010b020c005dbfe8d6"),
+            (committed, "04630003000a010b020c01f7d87325"),
         ] {
             write(dir.path(), &origin).unwrap();
             let text = std::fs::read_to_string(dir.path().join(FILE)).unwrap();
             assert_eq!(text, format!("{COMMENT}{line}\n"));
-            assert_eq!(read(dir.path()).unwrap(), Some(origin));
+            assert_eq!(read(dir.path()).unwrap(), Some(as_stored(&origin)));
         }
         let text = std::fs::read_to_string(dir.path().join(FILE)).unwrap();
         std::fs::write(dir.path().join(FILE), text.replace("0a", "0b")).unwrap();

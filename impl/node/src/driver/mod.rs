@@ -58,7 +58,8 @@
 pub(crate) mod checkpoint;
 pub(crate) mod error;
 pub(crate) mod follower_lag;
-pub(crate) mod founding_file;
+#[doc(hidden)]
+pub mod founding_file;
 pub(crate) mod initialize;
 pub(crate) mod inspect;
 #[doc(hidden)]

@@ -3,6 +3,7 @@
 //! A copy lacks what the node has promised since it was made. So each data directory has a file named `origin`,
 //! which says which file it is itself: its inode, and when it was created. In a copied or restored directory that
 //! is another file. A directory that is renamed, or whose disk is mounted elsewhere, keeps its files.
+//! A running node replaces the file from time to time: `directory_watch.rs` says why.
 
 use katakv_storage::disk::{self, File, Mode, disk};
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 /// The file's name.
-pub(super) const FILE: &str = "origin";
+pub(crate) const FILE: &str = "origin";
 
 const COMMENT: &str = "# This file tells the node's own directory from a copy. Do not edit or replace it.\n";
 
@@ -69,7 +70,7 @@ pub fn mark(dir: &Path) -> io::Result<()> {
 }
 
 /// Whether `dir` is the directory that was marked, and no copy.
-pub(super) fn is_marked(dir: &Path) -> io::Result<bool> {
+pub(crate) fn is_marked(dir: &Path) -> io::Result<bool> {
     let path = dir.join(FILE);
     let marked = toml::from_str::<Origin>(&disk::read_text(&path)?);
     let now = Origin::of(&*disk().open(&path, Mode::Read)?)?;

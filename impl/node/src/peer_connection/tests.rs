@@ -1,5 +1,5 @@
 use super::*;
-use katakv_core::{Entries, Entry, EntryId, Epoch, Index, Message, Op, Partition, Payload};
+use katakv_core::{Entries, Entry, EntryId, Epoch, Incarnation, Index, Message, Op, Partition, Payload};
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
@@ -40,11 +40,16 @@ fn messages_to_a_peer_that_does_not_keep_up_are_dropped() {
     };
     let connection = PeerConnection::new(NodeId(1));
     let send = |count| {
-        (0..count).for_each(|_| connection.send([PeerFrame::new(Partition(0), message.clone())].into_iter()))
+        (0..count).for_each(|_| {
+            connection.send(
+                Starts::default(),
+                [PeerFrame::new(Partition(0), message.clone())].into_iter(),
+            )
+        })
     };
     send(1);
     assert_eq!(connection.take_messages().len(), 0, "it is not connected");
-    connection.set_connected(true);
+    connection.agreed(FIRST);
     let fits = bounds::PEER_QUEUE_BYTES_MAX / VALUE_BYTES;
     send(2 * fits);
     assert_eq!(
@@ -65,6 +70,7 @@ fn a_peer_gets_only_the_frames_that_its_version_knows() {
         (FIRST, [false; 3]),
         (UPGRADES, [true, true, false]),
         (FOUNDINGS, [true; 3]),
+        (BOOTSTRAPS, [true; 3]),
     ] {
         let connection = PeerConnection::connected(NodeId(1), false);
         connection.agreed(version);
@@ -75,5 +81,23 @@ fn a_peer_gets_only_the_frames_that_its_version_knows() {
         connection.introduce(&introduction);
         let is_introduced = connection.queue.lock().introduction.is_some();
         assert_eq!([is_asked, has_sent(), is_introduced], expected, "{version}");
+    }
+}
+
+#[test]
+fn the_starts_are_named_when_they_change_and_only_in_version_15() {
+    let starts = |to| Starts {
+        from: Some(Incarnation(1)),
+        to: Some(Incarnation(to)),
+    };
+    let named = |to| vec![6, 0, 0, 0, 15, 1, 1, 1, 1, to];
+    for (version, expected) in [(FOUNDINGS, vec![]), (BOOTSTRAPS, [named(7), named(8)].concat())] {
+        let connection = PeerConnection::new(NodeId(1));
+        connection.send(starts(6), std::iter::empty());
+        connection.agreed(version);
+        for to in [7, 7, 8] {
+            connection.send(starts(to), std::iter::empty());
+        }
+        assert_eq!(connection.queue.lock().frames, expected, "{version}");
     }
 }

@@ -109,7 +109,7 @@ pub async fn serve(
         Hello::Peer { cluster, .. } if cluster != own => {
             Err(ConnectionError::WrongCluster { own, found: cluster })
         }
-        // It would take what this node has stored for what the other one has.
+        // The peer has dialled the wrong node, and would count our acknowledgements as that node's.
         Hello::Peer { from, to, .. } if to != shared.config.id => {
             let own = shared.config.id;
             Err(ConnectionError::WrongNode { own, from, to })
@@ -134,14 +134,16 @@ pub async fn serve(
                 try_acquire(&shared.admission.peers, 1).ok_or(ConnectionError::TooManyConnections)?;
             // Clients cannot take the places of peers.
             drop(place);
-            tokio::select! {
+            let ended = tokio::select! {
                 biased;
                 closed = seldom(connection.closing()) => Err(closed),
                 read = peer::read((reader, writer), from, &connection, &shared) => read,
                 () = seldom(shared.closing.begun()) => Ok(()),
                 () = seldom(shared.layout.until(|layout| layout.is_removed(from))) => Ok(()),
                 () = seldom(shared.upgrade.outgrows(version)) => Ok(()),
-            }
+            };
+            shared.health.standing.disconnect(from, connection.id).await?;
+            ended
         }
         Hello::Client => {
             let service = NodeService {

@@ -5,10 +5,10 @@ use crate::peer_connection::message_bytes;
 use crate::peers::peers_of;
 use crate::snapshots::IncomingPart;
 use katakv_common::stream::WriteHalf;
-use katakv_common::wire::greeting::{FIRST, FOUNDINGS, UPGRADES};
+use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, UPGRADES};
 use katakv_common::wire::health::ANSWER_FOLLOWS;
 use katakv_common::wire::limits::{self, LimitError, kib};
-use katakv_common::wire::{Introduction, NodeFrame, PeerNote, SnapshotPart, frame};
+use katakv_common::wire::{Introduction, NodeFrame, PeerNews, PeerNote, SnapshotPart, Starts, frame};
 use katakv_core::{EntryId, Message, NodeId, PARTITIONS};
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;
@@ -18,8 +18,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 
-/// The newest connection of each peer. A peer has one at a time. An older one is dead, and this node has not
-/// heard of it: it is closed, or dead connections would add up.
+/// The connection of each peer that this node has accepted last. A peer has one at a time. An earlier one is dead, and this
+/// node has not heard of that: it is closed, or dead connections would add up.
 #[derive(Debug, Default)]
 pub struct InboundPeers {
     connections: Mutex<BTreeMap<NodeId, Arc<ConnectionHandle>>>,
@@ -27,9 +27,13 @@ pub struct InboundPeers {
 
 impl InboundPeers {
     fn set(&self, peer: NodeId, connection: &Arc<ConnectionHandle>) {
-        if let Some(older) = self.connections.lock().insert(peer, Arc::clone(connection)) {
-            older.close(CloseReason::Replaced);
-        }
+        let mut connections = self.connections.lock();
+        // The hello of the earlier connection may be the later one to arrive.
+        let earlier = match connections.get(&peer) {
+            Some(known) if known.id > connection.id => Some(Arc::clone(connection)),
+            _ => connections.insert(peer, Arc::clone(connection)),
+        };
+        earlier.inspect(|earlier| earlier.close(CloseReason::Replaced));
     }
 }
 
@@ -42,28 +46,35 @@ pub(crate) async fn read(
     shared: &Shared,
 ) -> Result<(), ConnectionError> {
     shared.peers.set(from, connection);
-    // After the older connection is closed: what the peer had sent there must not follow its questions here.
     shared.inbox.connected(from);
     let mut was_low = false;
     let (mut is_peer, mut is_introduced) = (false, false);
+    let mut starts = Starts::default();
     let standing = &shared.health.standing;
+    let hear = |origin, has_changed| standing.hear(from, connection.id, origin, has_changed);
     while !reader.fill_buf().await?.is_empty() {
         let frame: NodeFrame = match frame::decode_buffered(&mut reader, frame::FRAME_BYTES_MAX) {
             Some(frame) => frame.map_err(frame::FrameError::from)?,
             None => match frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
-                Some(frame) if frame.version == FOUNDINGS => {
-                    let Introduction { origin, has_changed } = frame.decode_as(FOUNDINGS)?;
-                    standing.hear(from, Some(origin), has_changed).await?;
-                    is_introduced = true;
+                Some(frame) if frame.version >= FOUNDINGS => {
+                    let news = match frame.version {
+                        FOUNDINGS => PeerNews::Introduction(frame.decode_as(FOUNDINGS)?),
+                        _ => frame.decode_as(BOOTSTRAPS)?,
+                    };
+                    match news {
+                        PeerNews::Introduction(Introduction { origin, has_changed }) => {
+                            hear(Some(origin), has_changed).await?;
+                            is_introduced = true;
+                        }
+                        PeerNews::Starts(named) => starts = named,
+                    }
                     continue;
                 }
                 Some(frame) if frame.version == UPGRADES => {
                     let note = frame.decode_as(UPGRADES)?;
                     // A program that cannot introduce itself begins with its layout, if that has changed.
                     if !std::mem::replace(&mut is_introduced, true) {
-                        standing
-                            .hear(from, None, !matches!(note, PeerNote::Health(_)))
-                            .await?;
+                        hear(None, !matches!(note, PeerNote::Health(_))).await?;
                     }
                     match note {
                         PeerNote::Health(question) => {
@@ -90,7 +101,7 @@ pub(crate) async fn read(
             return Err(ConnectionError::NotAPeer(from));
         }
         if !std::mem::replace(&mut is_introduced, true) {
-            standing.hear(from, None, false).await?;
+            hear(None, false).await?;
         }
         let is_low = shared.disk_space.is_low();
         if is_low != was_low {
@@ -124,7 +135,7 @@ pub(crate) async fn read(
         let permit = permit.await.map_err(|_| ConnectionError::Stopping)?;
         let connection = Arc::clone(connection);
         match frame {
-            NodeFrame::Message(frame) => shared.inbox.push_message(from, frame, connection, permit),
+            NodeFrame::Message(frame) => shared.inbox.push_message(from, frame, starts, connection, permit),
             NodeFrame::Snapshot(frame) => {
                 shared.disk_space.check();
                 if shared.disk_space.is_low() && is_incoming(&frame.part) {
@@ -196,15 +207,16 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_connection_of_a_peer_stays() {
+    fn the_connection_of_a_peer_that_was_accepted_last_stays() {
         let peers = InboundPeers::default();
         let connection = || Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into()));
-        let [older, newer, other] = [connection(), connection(), connection()];
+        let [late, older, newer, other] = [connection(), connection(), connection(), connection()];
         peers.set(NodeId(1), &older);
         peers.set(NodeId(2), &other);
         peers.set(NodeId(1), &newer);
-        let closed = [older, newer, other].map(|connection| connection.is_closed());
-        assert_eq!(closed, [true, false, false]);
+        peers.set(NodeId(1), &late);
+        let closed = [late, older, newer, other].map(|connection| connection.is_closed());
+        assert_eq!(closed, [true, true, false, false]);
     }
 
     /// While its disk is nearly full, a node takes in no snapshot. It still sends its own.

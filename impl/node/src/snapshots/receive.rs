@@ -193,7 +193,9 @@ impl SnapshotReceiver {
             },
         };
         let frame = PeerFrame::new(partition, message);
-        self.inbox.push_message(from, frame, connection, permit);
+        // A snapshot is neither a question nor an answer, so its connection says enough.
+        self.inbox
+            .push_message(from, frame, Default::default(), connection, permit);
     }
 
     /// Ends a transfer, if there is one, and removes what was staged.

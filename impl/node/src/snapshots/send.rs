@@ -269,12 +269,16 @@ mod tests {
         let data_dir = tempfile::tempdir().unwrap();
         let (stores, _partitions) = store::test_support::open(data_dir.path());
         let peers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
-        peers.iter().for_each(|peer| peer.set_connected(true));
+        peers
+            .iter()
+            .for_each(|peer| peer.agreed(katakv_common::wire::greeting::FIRST));
         let mut sender = SnapshotSender::new(peers.iter().cloned().collect(), Arc::default(), Arc::default());
         for (place, (to, partition, epoch)) in requests.iter().chain(later).enumerate() {
             if place == requests.len() {
-                peers.iter().for_each(|peer| peer.set_connected(false));
-                peers.iter().for_each(|peer| peer.set_connected(true));
+                peers.iter().for_each(|peer| peer.disconnected());
+                peers
+                    .iter()
+                    .for_each(|peer| peer.agreed(katakv_common::wire::greeting::FIRST));
             }
             let partition = Partition(*partition);
             let outgoing = OutgoingSnapshot {
@@ -327,7 +331,7 @@ mod tests {
         let (stores, _partitions) = store::test_support::open(data_dir.path());
         let (to, partition) = (NodeId(1), Partition(3));
         let peer = Arc::new(PeerConnection::new(to));
-        peer.set_connected(true);
+        peer.agreed(katakv_common::wire::greeting::FIRST);
         let mut sender = SnapshotSender::new(Peers::from_iter([peer]), Arc::default(), Arc::default());
         let outgoing = OutgoingSnapshot {
             to,

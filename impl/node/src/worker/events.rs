@@ -14,7 +14,8 @@ use crate::worker::deferred::DeferredRequest;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_common::wire::{ClientReply, ClientRequest, PeerFrame};
 use katakv_core::{
-    Bytes, EntryId, Input, Log, Message, NodeId, Partition, Refusal, RequestBody, SnapshotData, Violation,
+    Bytes, EntryId, Envelope, Input, Log, Message, NodeId, Partition, Refusal, RequestBody, SnapshotData,
+    Violation,
 };
 use katakv_net::handle::{CloseReason, ConnectionHandle};
 use katakv_platform::Mechanism;
@@ -35,9 +36,21 @@ impl Worker {
             Event::Peer {
                 from,
                 frame,
+                starts,
                 connection,
                 permit: _permit,
-            } => self.handle_message(from, frame, &connection),
+            } => {
+                let envelope = Envelope {
+                    connection: connection.id,
+                    from: starts.from,
+                    to: starts.to,
+                };
+                if self.admit(from, envelope, &frame.message)? {
+                    return self.handle_message(from, frame, &connection);
+                }
+                self.discard_snapshot(&frame);
+                Ok(())
+            }
             Event::Connected(peer) => {
                 self.timers.note_activity(&self.driver);
                 let asks = |partition: &Partition| self.driver.node(*partition).asks(peer);

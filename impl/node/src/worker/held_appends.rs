@@ -67,7 +67,9 @@ impl HeldAppends {
                 if is_limited(driver, to, &frame) {
                     self.rates.sent(partition, to, message_bytes(&frame.message));
                 }
-                peers.get(to).inspect(|peer| peer.send([frame].into_iter()));
+                peers
+                    .get(to)
+                    .inspect(|peer| peer.send(Default::default(), [frame].into_iter()));
             }
             if !held.is_empty() {
                 self.frames.insert((partition, to), held);

@@ -4,7 +4,10 @@
 use super::Worker;
 use crate::driver::Driver;
 use crate::error::ServeError;
-use katakv_core::{Input, NodeId, PARTITIONS, Partition, Regroup, Timer};
+use katakv_common::wire::Starts;
+use katakv_core::{
+    Envelope, Incarnation, Incarnations, Input, Message, NodeId, PARTITIONS, Partition, Regroup, Sound, Timer,
+};
 use std::sync::atomic::Ordering;
 
 #[derive(Debug)]
@@ -14,28 +17,61 @@ pub(super) struct Lives {
     /// By partition: whether its replica was told to name the log in its votes.
     names_votes: [bool; PARTITIONS as usize],
     has_said_that_it_is_late: bool,
+    incarnations: Incarnations,
 }
 
 impl Lives {
-    pub(super) fn new(driver: &Driver) -> Lives {
+    pub(super) fn new(driver: &Driver, incarnation: Incarnation) -> Lives {
         let with_disk = |partition| (partition, driver.node(partition).is_new());
         Lives {
             in_doubt: driver.partitions().map(with_disk).collect(),
             names_votes: Default::default(),
             has_said_that_it_is_late: false,
+            incarnations: Incarnations::new(incarnation),
+        }
+    }
+
+    /// The starts between which the messages to `peer` travel now.
+    pub(super) fn starts(&self, peer: NodeId) -> Starts {
+        Starts {
+            from: Some(self.incarnations.own()),
+            to: self.incarnations.addressee(peer),
         }
     }
 }
 
 impl Worker {
+    /// Whether a replica may get `message`, which may be from or for an earlier start.
+    pub(super) fn admit(
+        &mut self,
+        from: NodeId,
+        envelope: Envelope,
+        message: &Message,
+    ) -> Result<bool, ServeError> {
+        if !self.lives.incarnations.admits(&Sound, from, envelope, message) {
+            return Ok(false);
+        }
+        if message.is_question() && self.lives.incarnations.addressee(from) != envelope.from {
+            // Answers that have not left yet are for the start that asked before.
+            self.execute_effects()?;
+        }
+        self.lives.incarnations.deliver(from, envelope, message);
+        Ok(true)
+    }
+
     /// Gives the replicas what the node has decided. It comes before the messages that the decision has let in.
     pub(super) fn follow_standing(&mut self) -> Result<(), ServeError> {
         for partition in self.driver.partitions() {
             let (standing, replica) = (&self.health.standing, self.driver.node(partition));
             let names_votes = &mut self.lives.names_votes[usize::from(partition.0)];
             let has_begun = || standing.is_successor() || !self.moves.layout.now().is_as_founded(partition);
+            let arrival = match replica.is_new() {
+                true if has_begun() => Some(Regroup::Begun),
+                true if standing.is_founder() => Some(Regroup::Founder),
+                _ => None,
+            };
             let inputs = [
-                (replica.is_new() && has_begun()).then_some(Input::Regroup(Regroup::Begun)),
+                arrival.map(Input::Regroup),
                 (standing.uses_foundings.load(Ordering::Relaxed) && !std::mem::replace(names_votes, true))
                     .then_some(Input::Regroup(Regroup::NameVotes)),
                 (standing.stops(partition) && replica.leader() == Some(replica.id()))

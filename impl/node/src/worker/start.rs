@@ -10,6 +10,7 @@ use super::scans::Scans;
 use super::timers::{Pace, Timers};
 use super::{Backpressure, Balance, LogSpans, PacedTimers, RepeatedAcks, Worker, scans};
 use crate::config::ServerConfig;
+use crate::directory_watch::DirectoryWatch;
 use crate::disk_space::DiskSpace;
 use crate::driver::{Driver, Output};
 use crate::error::ServeError;
@@ -21,10 +22,13 @@ use crate::peers::Peers;
 use crate::rates::Rates;
 use crate::snapshots::{ActiveTransfers, SnapshotChannels, SnapshotQueues};
 use katakv_common::placement::KnownLayout;
+use katakv_core::Incarnation;
 use katakv_platform::{self as platform, blocking};
 use katakv_storage::store::Staging;
 use katakv_storage::wal::{GroupResult, WalHandle};
+use rand::Rng;
 use std::future::pending;
+use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::sync::oneshot;
@@ -45,6 +49,7 @@ pub struct WorkerContext {
 pub(super) struct Opened {
     pub(super) workers: Vec<Worker>,
     wal: Arc<WalHandle>,
+    directory: Arc<DirectoryWatch>,
     staging: Staging,
     active_transfers: Arc<ActiveTransfers>,
     rates: Arc<Rates>,
@@ -83,12 +88,25 @@ pub async fn run(
     for worker in opened.workers {
         workers.spawn(worker.run());
     }
-    let ran = supervise(workers, &mut helpers, || inbox.stop()).await;
+    let ran = {
+        let mut supervised = pin!(supervise(workers, &mut helpers, || inbox.stop()));
+        tokio::select! {
+            biased;
+            ran = &mut supervised => ran,
+            gone = opened.directory.run() => {
+                inbox.stop();
+                // The missing directory is the cause of whatever else has failed.
+                let _ = supervised.await;
+                Err(gone.into())
+            }
+        }
+    };
     helpers.shutdown().await;
     // Syncs all appended records. The store has only entries that are in the log.
     let wal = Arc::into_inner(opened.wal).expect("the workers have ended");
     // If the log did not accept records any more, it had failed before, and this is the reason.
     wal.shutdown().await?;
+    opened.directory.renew_if_written().await;
     ran
 }
 
@@ -141,6 +159,8 @@ pub(super) fn open(
     let (driver, wal) = Driver::open(&config.data, config.driver(), &mut outputs)?;
     let links = (inbox.clone(), peer_connections.clone(), layout.clone());
     health.standing.open(&config, &driver, links)?;
+    let directory = Arc::new(DirectoryWatch::begin(config.data.clone()));
+    let incarnation = Incarnation(platform::rng().random());
     let usage = Arc::new(WalUsage::new(count, config.checkpoint_bytes, wal.bytes()));
     let mut recorder = match &config.record {
         Some(record) => Recorder::start(record, &config.driver(), &driver)?,
@@ -161,8 +181,10 @@ pub(super) fn open(
 
     let notify = {
         let (inbox, metrics) = (inbox.clone(), Arc::clone(&metrics));
+        let directory = Arc::clone(&directory);
         move |result| {
             if let GroupResult::Synced { took, .. } = &result {
+                directory.note_write();
                 metrics.synced(*took);
             }
             inbox.push_wal_result(result);
@@ -186,7 +208,7 @@ pub(super) fn open(
         snapshots: snapshots.clone(),
         active_transfers: Arc::clone(&active_transfers),
         scans: Scans::new(index, scans.clone()),
-        lives: Lives::new(&driver),
+        lives: Lives::new(&driver, incarnation),
         driver,
         wal: Arc::clone(&wal),
         events,
@@ -211,6 +233,7 @@ pub(super) fn open(
     Ok(Opened {
         workers: parts.enumerate().map(worker).collect(),
         wal,
+        directory,
         staging,
         active_transfers,
         rates,

@@ -205,7 +205,7 @@ async fn run(
     let state = version_file::read(&config.data)?;
     let upgrade = Upgrade::new(config.data.clone(), config.driver().identity(), state);
     tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
-    tasks.spawn(Arc::clone(&health.standing).run());
+    tasks.spawn(Arc::clone(&health.standing).start(Arc::clone(&upgrade)));
     tasks.spawn({
         let (upgrade, standing) = (Arc::clone(&upgrade), Arc::clone(&health.standing));
         async move {

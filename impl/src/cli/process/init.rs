@@ -27,7 +27,8 @@ pub(crate) struct InitArgs {
     credentials: CredentialsArgs,
     /// Found a new cluster only when all other nodes have said that they are new, too
     ///
-    /// Without this, two new nodes begin after five seconds without the third, which may have the data of two lost disks.
+    /// Without this, new nodes begin after five seconds if they have two replicas of every partition. A node that they
+    /// have not heard may have the only data left.
     /// Use it wherever a script runs `init` on each empty disk.
     #[arg(long)]
     wait_for_all: bool,

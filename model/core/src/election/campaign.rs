@@ -30,7 +30,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// A candidate of this epoch asks for a vote.
     pub(crate) fn on_request_vote(&mut self, from: NodeId, last: EntryId) {
-        self.remember(from, true, Index::ZERO);
+        if self.rules.remembers_void_promises() {
+            self.remember(from, true, Index::ZERO);
+        }
         if !self.may_promise() {
             return self.rules.reached(Branch::NonVoterAsked);
         }
@@ -38,6 +40,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if !self.rules.may_vote(vote, from) || !self.rules.fresh_enough(last, self.node.log.last()) {
             return self.rules.reached(Branch::VoteDenied);
         }
+        // The candidate's vote for itself matters only if it can win, and then whoever has voted for it remembers that.
+        self.remember(from, true, Index::ZERO);
         // The first answer may be lost, so a second request gets the same vote again.
         if vote == Some(from) {
             self.rules.reached(Branch::VoteRepeated);

@@ -12,19 +12,19 @@
 //! ```
 //!
 //! - In doubt, the replica follows its leader and promises nothing.
-//! - **The doubt survives a restart.** Each start asks again, and what the replica has stored in between excuses nothing:
-//!   see [`keeps`].
-//! - **Only members end it.** The replica asks those of its log, those that an answer names, and whoever sends it a message.
-//!   A learner may have forgotten who the members are, so it does not answer.
+//! - **The doubt survives a restart.** Each start asks again, and a later epoch that the replica has stored in between is no
+//!   excuse: see [`keeps`].
+//! - **Only members end the doubt.** The replica asks the members in its log, those that an answer names, and whoever sends it
+//!   a message. A learner may have forgotten who the members are, so it does not answer.
 //! - A member may be down. Once a quorum has answered, the replica waits for
 //!   [`Limits::recall_attempts`](crate::Limits::recall_attempts) election timeouts, and then goes on. It asks again when
 //!   the peer connects, and may begin another life then.
 //! - A learner's disk may have gone back to before its promotion. So the first answer begins another life, whatever it says.
+//! - A peer remembers only entries that no leader can replace, and a candidate's own vote only if it has voted for that
+//!   candidate, too. So a replica whose disk is whole lacks none of them.
 //!
-//! An answer must include every promise that has arrived. So the caller must not deliver a message that the
-//! replica has sent before its restart after the question that it has sent since. A node does this by closing
-//! a peer's older connection when the peer opens a new one. Nor may an answer reach a later start than the one that runs when it
-//! is given: a node drops what it has queued for a connection that ends.
+//! An answer must include every promise that the peer will get from the earlier starts. The caller ensures that with
+//! `incarnation.rs`.
 
 use crate::election::campaign::insert;
 use crate::step::Step;
@@ -39,9 +39,9 @@ use std::collections::BTreeMap;
 /// What a replica has found on its disk, until the members have said what it had promised to them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Recall {
-    /// Of a new replica: what it may have had, by the answers so far.
+    /// Epoch and vote at startup. With an empty disk, the highest epoch that a peer has reported.
     pub(super) hard: HardState,
-    /// It also has what the replica has acknowledged since in the same epoch.
+    /// The log at startup, with what the replica has acknowledged since in the same epoch.
     log: EpochHistory,
     /// Whose answer is missing, in the order of `Config::peers`.
     unanswered: [bool; REPLICAS - 1],
@@ -59,7 +59,7 @@ pub(crate) struct Recall {
 }
 
 impl Recall {
-    /// `None` if the protocol runs without it.
+    /// `None` if the limits switch the questions off.
     pub(crate) fn begin(config: &Config, hard: HardState, log: &impl Log) -> Option<Recall> {
         (config.limits.recall_attempts > 0).then(|| Recall {
             hard,
@@ -72,7 +72,7 @@ impl Recall {
         })
     }
 
-    /// Asks these in place of the founders.
+    /// Asks `peers` in place of the replicas that the configuration names.
     pub(crate) fn ask_only(&mut self, peers: impl Iterator<Item = NodeId>) {
         self.unanswered = [false; REPLICAS - 1];
         self.others = peers.map(|peer| (peer, true)).collect();
@@ -136,8 +136,26 @@ impl<L, S> Node<L, S> {
 }
 
 impl<L: Log, S> Node<L, S> {
-    /// Whether the next election timeout brings it nearer to going on without an answer. That takes a quorum of answers, among
-    /// the members of the freshest log that it knows of.
+    /// If this replica leads: the last entry that it counts as being on the disk of `peer`, if there is one.
+    fn counted_copy(&self, peer: NodeId) -> Option<EntryId> {
+        let matched = self.progress_of(peer)?.matched;
+        let epoch = self.log.epoch_at(matched)?;
+        (matched > Index::ZERO).then(|| EntryId::new(epoch, matched))
+    }
+
+    /// What this replica answers if `peer` asks now. A leader adds the copies that it counts, committed or not. Only a later
+    /// leader could have replaced those, and then the epoch of the question would have deposed this one.
+    #[doc(hidden)]
+    pub fn answer_to(&self, peer: NodeId) -> Promise {
+        let mut promise = self.promise_of(peer);
+        if let Some(durable) = self.counted_copy(peer) {
+            promise.durable = promise.durable.max(durable);
+        }
+        promise
+    }
+
+    /// Whether the next election timeout counts as time spent waiting for a silent peer. Timeouts count once a quorum has
+    /// answered, among the members of the freshest log that the replica knows of.
     #[doc(hidden)]
     pub fn waits_out<R: Rules + ?Sized>(&self, rules: &R) -> bool {
         self.recall.as_ref().is_some_and(|recall| {
@@ -166,8 +184,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Its disk may have gone back to before a move, and it may have promised something to members that its log does not name. So
-    /// while it asks, it also asks the sender of a message, and the members that an answer names.
+    /// Also asks the sender of a message, and the members that an answer names. The disk may have gone back to before a move,
+    /// and then the replica has made promises to members that its log does not name.
     pub(crate) fn ask_whom_it_hears_of(&mut self, from: NodeId, message: &Message) {
         let named = match message {
             Message::PromisedAmong { members, .. } => Some(members.all()),
@@ -199,9 +217,35 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.arm(Timer::Election);
     }
 
+    /// The highest index up to `durable` whose entry no later leader can replace, if `peer` has it, too. That is so if the
+    /// entry is committed, or if it is of this epoch and the two replicas are a quorum (Raft §5.4.2).
+    fn irreplaceable(&self, peer: NodeId, durable: Index) -> Index {
+        let node = &*self.node;
+        let is_of_this_epoch = node.log.epoch_at(durable) == Some(node.epoch());
+        let are_quorum = || {
+            node.members()
+                .quorum(|member| member == peer || member == node.id())
+        };
+        if (is_of_this_epoch && are_quorum()) || self.rules.remembers_void_promises() {
+            durable
+        } else {
+            durable.min(node.commit)
+        }
+    }
+
+    /// A leader has committed more entries, so more of what its followers have acknowledged is irreplaceable.
+    pub(crate) fn remember_committed_copies(&mut self) {
+        for peer in self.node.peers() {
+            if let Some(matched) = self.node.counted_copy(peer) {
+                self.remember(peer, false, matched.index);
+            }
+        }
+    }
+
     /// Remembers what a peer promises to this replica in the present epoch: a vote, or that its disk has what
     /// is in this log up to `durable`.
     pub(crate) fn remember(&mut self, peer: NodeId, voted: bool, durable: Index) {
+        let durable = self.irreplaceable(peer, durable);
         if let Some(of) = self.node.log.epoch_at(durable)
             && self.node.config.limits.recall_attempts > 0
         {
@@ -219,7 +263,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// It is about to promise something, although a peer has not answered. That will be in the answer, too.
+    /// Adds a new vote or acknowledgement to `Recall`, so that a late `Promised` does not look like a lost promise.
     pub(crate) fn promise_anew(&mut self, durable: Index) {
         let Node {
             recall, hard, log, ..
@@ -228,7 +272,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             && recall.hard.epoch == hard.epoch
         {
             recall.hard.vote = hard.vote;
-            // It lacks the entry, or has another one there: a leader has truncated what was found.
+            // The log at startup lacked the entry, or had another one there, which a leader has replaced since.
             if recall.log.epoch_at(durable) != log.epoch_at(durable) {
                 recall.log = log.epoch_history(durable);
             }
@@ -237,7 +281,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// A peer has restarted. A dismissed replica names its successors, although it is a learner.
     pub(crate) fn on_restarted(&mut self, from: NodeId) {
-        let (epoch, promise) = (self.node.epoch(), self.node.promise_of(from));
+        let (epoch, promise) = (self.node.epoch(), self.node.answer_to(from));
         let (last, members) = (self.node.log.last(), self.node.group().map(|group| group.members));
         let is_dismissed = self.node.is_vacant() && members.is_some();
         let answer = match members {
@@ -266,7 +310,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let Some(recall) = &node.recall else {
             return self.rules.reached(Branch::RecalledAlready);
         };
-        // It is compared with what was found on the disk, unless it may be of an epoch that has begun since.
+        // Check the promise against the state at startup. If the replica has stopped waiting and the promise is of a later
+        // epoch, the replica may have made it since, so use the current state.
         let has_kept = match promise.epoch > recall.hard.epoch && !node.is_recalling() {
             true => keeps(
                 self.rules,

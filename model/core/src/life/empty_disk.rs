@@ -1,16 +1,16 @@
-//! The doubt of a replica whose disk is empty: the disk is a new one, or a lost one.
+//! A replica whose disk is empty, and whose node has not said that the directory is a founder's. The disk may be a lost one.
 //!
-//! If the peers have restarted, they do not remember its promises (`doubt.rs`). But they have their logs.
+//! After a bootstrap of version 15 the node knows, and says [`Regroup::Founder`](crate::Regroup::Founder) or
+//! [`Regroup::Begun`](crate::Regroup::Begun) before any message arrives. In a cluster that an older program has founded, the
+//! replica has to ask. Peers that have restarted do not remember its promises (`doubt.rs`), but they have their logs.
 //!
-//! - A new replica takes nothing else from a peer that has not answered, and nothing from anybody while it waits. So its disk
-//!   stays empty, and after a crash it is new again.
+//! - A new replica takes only questions and answers while it waits, and afterwards nothing else from a peer that has not
+//!   answered. So its disk stays empty, and after a crash it is new again.
 //! - **Any sign that the partition has begun makes it a learner**: a peer's entry, a peer's group, or the word of its node.
-//! - Otherwise it has acknowledged nothing that counts. It may have voted, but in no later epoch than its peers are in: a
-//!   candidate syncs its epoch before it asks. So it enters the latest of these, with its vote spent.
-//! - To go on without an answer is wrong if two disks are lost ones. So it gets no election timeouts unless its node allows
-//!   that (`founding.rs`).
-//!
-//! A new partition cannot end up with two learners: an entry needs a leader, and that leader and its voter are not new.
+//! - Without such a sign, the replica has acknowledged nothing that counts. It may have voted, but in no later epoch than its
+//!   peers are in, because a candidate syncs its epoch before it asks. So it enters the latest of these, with its vote spent.
+//! - To go on without an answer is wrong if two disks are lost. So the replica gets no election timeouts unless its node
+//!   allows that (`founding/former.rs`).
 
 use crate::step::Step;
 use crate::{EntryId, Epoch, HardState, Log, Message, Node, NodeId, Rules, Store};
@@ -18,7 +18,7 @@ use crate::{EntryId, Epoch, HardState, Log, Message, Node, NodeId, Rules, Store}
 impl<L, S> Node<L, S> {
     /// Whether its disk is empty, and a peer has yet to say that the cluster has not begun.
     pub fn is_new(&self) -> bool {
-        self.recall.is_some() && self.hard == HardState::default()
+        self.recall.is_some() && self.hard == HardState::default() && !self.lives.is_founder
     }
 }
 
@@ -45,7 +45,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 self.enter_epoch(epoch);
                 self.has_forgotten(last);
             }
-            // It has gone on without this peer, and its timer does not ask any more.
+            // The replica has gone on without this peer, and its timer does not repeat the question any more.
             _ if !self.node.is_recalling() => self.on_connected(from),
             _ => {}
         }
@@ -60,6 +60,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.end_recall();
     }
 
+    /// The node knows that this directory is a founder's. If the disk is empty, the replica has simply not been asked yet.
+    pub(crate) fn on_founder(&mut self) {
+        self.node.lives.is_founder = self.rules.trusts_founder();
+    }
+
     /// The node knows that its cluster had begun without this disk.
     pub(crate) fn on_begun(&mut self) {
         if self.is_new() {
@@ -67,7 +72,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// If it is new and waits no longer, it enters the latest epoch of which it has heard.
+    /// A new replica that waits no longer enters the latest epoch that a peer has reported.
     pub(crate) fn begin_if_new(&mut self) {
         let is_answered = self.node.unanswered().next().is_none();
         let begins = self.is_new() && (is_answered || !self.node.is_recalling());

@@ -2,18 +2,19 @@
 
 use crate::NodeId;
 
-/// What befalls a replica. Each lasts for a time, which the caller knows.
+/// A fault of one replica. The caller knows how long each lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Mishap {
-    /// It restarts, and so forgets what its peers have promised to it.
+    /// The replica restarts, and so forgets what its peers have promised to it.
     Restart,
-    /// It does not answer a peer in doubt for as long as that one waits.
+    /// The replica does not answer a restarted peer before that peer stops waiting.
     Silence,
-    /// It has lost records, and knows that or finds it out from any log. This lasts until it is a voter again, or no member.
+    /// The replica has lost records, and knows that, or any peer's log shows it. The fault lasts until the replica is a voter
+    /// again, or no member. A replica that was not there at the bootstrap begins with this fault.
     LostDisk,
-    /// It has lost records, and only the memory of its peers shows that. This lasts from the first of these records until
-    /// the replica has found out, and has synced the record of that. From then on it is a [`Mishap::LostDisk`].
+    /// A rollback: the replica has lost records, and only the memory of its peers shows that. The fault lasts from the first
+    /// of these records until the replica has found out and synced that. From then on it is a [`Mishap::LostDisk`].
     OldDisk,
 }
 

@@ -1,8 +1,9 @@
-//! May this replica count? One rule answers that. `specs/rebuild.md` has the argument.
+//! Whether a replica may count. `specs/rebuild.md` has the argument.
 //!
-//! **A replica votes, campaigns, acknowledges and confirms only in a *life* of which it has forgotten nothing.** Whatever
-//! may have made it forget ends the life. The next one begins as a learner, with an id that never comes again, and counts
-//! once an entry with that id is committed.
+//! **A replica votes, campaigns, acknowledges and confirms only in a *life* of which it has forgotten nothing.** A life is the
+//! time from one empty or repaired disk to the next; a restart does not end it. Whatever may have made the replica forget does.
+//! The replica begins its next life as a learner, under an id that never comes again, and counts once an entry with that id is
+//! committed.
 //!
 //! ```text
 //!                        the members say that it lacks nothing
@@ -15,15 +16,18 @@
 //! ```
 //!
 //! - this file: the rule ([`Step::may_promise`]), and the one way into the next life ([`Step::begin_life`])
-//! - `doubt.rs`: a replica that starts asks the members what it had promised; `empty_disk.rs`: if it has no record
+//! - `doubt.rs`: a replica that starts asks the members what it had promised, and so notices a disk rollback
+//! - `incarnation.rs`: late messages of an earlier start cannot falsify the answers
 //! - `promotion.rs`: how a learner becomes a voter
-//! - `founding.rs`: the first life. A node decides once whether it founds its cluster, and tells foundings apart
+//! - `founding/`: the first life. New nodes agree on one founding, and every other directory begins as a learner
+//! - `empty_disk.rs`: what an empty replica does where an older program has founded the cluster
 //! - `faults.rs`: the faults that all of this survives
 
 pub(crate) mod doubt;
 mod empty_disk;
 pub(crate) mod faults;
 pub(crate) mod founding;
+pub(crate) mod incarnation;
 pub(crate) mod promotion;
 
 use crate::step::Step;
@@ -37,11 +41,14 @@ pub(crate) struct Lives {
     pub(crate) next_id: Option<u64>,
     /// Whether its peers understand a vote that names a log.
     pub(crate) names_votes: bool,
+    /// Whether its data directory is a founder's, so that an empty disk is no sign of a lost one.
+    #[serde(default)]
+    pub(crate) is_founder: bool,
 }
 
 impl<L: Log, S> Node<L, S> {
-    /// An id for a caller that gives no random number: the later of two ends of logs. Three fixed peers all have the
-    /// promotion that follows, so no later life of a voter gets the same id. Where members change, that is not enough.
+    /// The id of the next life if the caller has given no random number. It is made of the later of two log ends. With three
+    /// fixed peers, the promotion makes every log longer, so no later life gets the same id. With moves, ids could repeat.
     fn id_by_logs(&self, last_of_peer: EntryId) -> u64 {
         let last = last_of_peer.max(self.log.last());
         let of_log = (last.epoch.0 << 40).wrapping_add(last.index.0);
@@ -55,8 +62,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.rules.is_voter(self.node.membership()) && self.has_recalled()
     }
 
-    /// Ends its life, and begins the next one as a learner. The log stays: its entries are real, and a learner may begin with
-    /// any of them. `last_of_peer` is the latest entry that a peer has named.
+    /// Ends the replica's life, and begins the next one as a learner. The log stays: leaders wrote its entries, and a learner
+    /// may begin with any such log. `last_of_peer` is the latest entry that a peer has named.
     pub(crate) fn begin_life(&mut self, last_of_peer: EntryId) {
         self.follow(None);
         // Held votes and acknowledgements are promises of the life that ends.

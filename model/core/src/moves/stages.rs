@@ -54,6 +54,9 @@ pub enum Regroup {
     /// In place of a heartbeat timeout, while the followers' disks or links are slow. The leader sends heartbeats, and counts them
     /// neither for check-quorum nor for a transfer.
     UncountedHeartbeat,
+    /// The counterpart of [`Regroup::Begun`]: the replica's data directory has founded the cluster, so an empty disk is no lost
+    /// one. The replica is no longer [new](Node::is_new). This is needed at each start.
+    Founder,
 }
 
 impl<L, S> Node<L, S> {
@@ -72,6 +75,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             Regroup::Seed(random) => self.node.lives.next_id = Some(random),
             Regroup::NameVotes => self.node.lives.names_votes = true,
             Regroup::Begun => self.on_begun(),
+            Regroup::Founder => self.on_founder(),
             Regroup::AskIfDismissed(member) => self.ask_if_dismissed(member),
             Regroup::UncountedHeartbeat if self.node.leads() => self.send_heartbeats(),
             _ if !self.may_regroup() => {}
@@ -164,6 +168,7 @@ impl fmt::Display for Regroup {
             Regroup::Seed(_) => f.write_str("take a random number"),
             Regroup::NameVotes => f.write_str("name the log in each vote"),
             Regroup::Begun => f.write_str("believe that the cluster has begun"),
+            Regroup::Founder => f.write_str("trust the empty disk of a founder"),
             Regroup::AskIfDismissed(member) => write!(f, "ask {member} if it is dismissed"),
             Regroup::UncountedHeartbeat => f.write_str("send heartbeats, and not count them"),
             Regroup::Undo => f.write_str("undo the move"),

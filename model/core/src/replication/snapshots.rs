@@ -68,9 +68,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             self.node.staged = Some(snapshot.clone());
             self.persist_base(Base::Installed(snapshot));
         }
-        self.remember(from, true, last.index);
         // The leader has applied what is in the snapshot, so it is committed.
         self.commit_to(last.index);
+        self.remember(from, true, last.index);
         self.acknowledge(from, epoch, last.index);
     }
 }

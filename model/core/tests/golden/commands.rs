@@ -227,6 +227,8 @@ pub enum Command {
 
     /// A replica is told that its cluster has begun without its disk.
     Begun(Name),
+    /// A replica is told that its directory is a founder's.
+    Founder(Name),
     /// A replica asks another node whether it is still a member: `ask n2 n3`.
     Ask(Name, Name),
     /// A leader sends heartbeats that do not count as missed.

@@ -256,6 +256,7 @@ impl goldenscript::Runner for Runner {
             Command::Seed(Name(at), random) => self.regroup(*at, Regroup::Seed(*random)),
             Command::NameVotes => self.ids().for_each(|at| self.regroup(at, Regroup::NameVotes)),
             Command::Begun(Name(at)) => self.regroup(*at, Regroup::Begun),
+            Command::Founder(Name(at)) => self.regroup(*at, Regroup::Founder),
             Command::Ask(Name(at), Name(member)) => self.regroup(*at, Regroup::AskIfDismissed(*member)),
             Command::Uncounted(Name(at)) => self.regroup(*at, Regroup::UncountedHeartbeat),
             Command::Undo(Name(at)) => self.regroup(*at, Regroup::Undo),

@@ -91,11 +91,14 @@ impl Actors {
             random,
         };
         let stateright_action = match (action, &event) {
-            (Action::Deliver { from, to, msg }, _) => ActorModelAction::Deliver {
-                src: self.system.address(*from),
-                dst: self.system.address(*to),
-                msg: msg.clone(),
-            },
+            (Action::Deliver { from, to, msg }, _) => {
+                let network = &state.view.network;
+                ActorModelAction::Deliver {
+                    src: network::source(&self.system, network.at(network.find(*from, *to, msg)?)),
+                    dst: self.system.address(*to),
+                    msg: msg.clone(),
+                }
+            }
             (Action::Timeout { node, timer }, _) => ActorModelAction::Timeout(id(*node), *timer),
             (Action::ClientRequest { node: SECOND_CLIENT }, _) => {
                 choose(self.second_client(), Incident::Request(SECOND_CLIENT))
@@ -117,9 +120,10 @@ impl Actors {
         let next = self.view(&actors);
         let transition = self.system.complete(&state.view, next, action, step);
         let network = &transition.state.network;
-        // The reductions drop messages. A duplicating network remembers its last delivery, on which nothing
-        // depends.
-        if network.envelopes().len() != actors.network.len() || network.kind() == NetworkKind::Duplicating {
+        // The reductions drop messages, and a restart makes messages late. A duplicating network remembers its last
+        // delivery, on which nothing depends.
+        let has_changed = network.envelopes().len() != actors.network.len() || network.has_late();
+        if has_changed || network.kind() == NetworkKind::Duplicating {
             actors.network = network::to_stateright(&self.system, network);
         }
         actors.history = Arc::clone(&transition.state.ledger);
@@ -213,7 +217,7 @@ impl Model for Actors {
         self.inner.actions(&state.actors, &mut possible);
         actions.extend(possible.into_iter().filter_map(|action| match action {
             ActorModelAction::Deliver { src, dst, msg } => {
-                let [from, to] = [src, dst].map(|end| self.system.at_address(end));
+                let [from, to] = [network::sender(src), dst].map(|end| self.system.at_address(end));
                 Some(Action::Deliver { from, to, msg })
             }
             _ => None,

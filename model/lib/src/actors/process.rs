@@ -1,6 +1,7 @@
 //! What each actor does. What replicas, clients and routers really do is written in `world/`; here it is
 //! given to Stateright.
 
+use super::network::sender;
 use crate::system::System;
 use crate::system::step_cache::ReplicaStep;
 use crate::world::client::{CLIENT, Client, SECOND_CLIENT};
@@ -70,7 +71,7 @@ impl Actor for Process {
     fn on_msg(&self, _: Id, state: &mut Cow<'_, ProcessState>, src: Id, msg: Msg, out: &mut Out<Self>) {
         match (&**state, msg) {
             (ProcessState::Replica(last), msg) => {
-                let input = msg.input(node(src)).expect("replicas get no replies");
+                let input = msg.input(node(sender(src))).expect("replicas get no replies");
                 let step = self.0.step(&last.replica, &Event::Input(input));
                 // An untouched state and no output tell Stateright to leave this delivery out.
                 if !(step.has_no_effect && self.0.skips_no_op_deliveries()) {
@@ -92,7 +93,7 @@ impl Actor for Process {
             }
             (ProcessState::Router(router), Msg::Reply(request, reply)) => {
                 let mut router = router.clone();
-                router.learn(self.0.rules, node(src), &reply);
+                router.learn(self.0.rules, node(sender(src)), &reply);
                 *state = Cow::Owned(ProcessState::Router(router));
                 out.send(id(CLIENT), Msg::Reply(request, reply));
             }

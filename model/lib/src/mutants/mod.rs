@@ -21,7 +21,8 @@ mod writes;
 
 #[doc(hidden)]
 pub use recalls::former::Former;
-pub use recalls::former::RULES_OF_0_2_0;
+pub use recalls::former::RELEASED;
+use recalls::former::{RULES_OF_0_2_0, RULES_OF_0_3_0};
 
 use crate::world::replica::DynRules;
 
@@ -141,6 +142,10 @@ pub const ALL: &[Mutant] = &[
     recalls::former::LIFE_ID_FROM_LOGS,
     recalls::former::OLD_VOTE_COUNTS,
     RULES_OF_0_2_0,
+    recalls::restarts::OVERTAKEN_MESSAGE_COUNTS,
+    recalls::restarts::STALE_ANSWER_COUNTS,
+    recalls::restarts::FOUNDER_IS_DOUBTED,
+    RULES_OF_0_3_0,
     moves::quorums::OLD_GROUP_ELECTS,
     moves::quorums::NEW_GROUP_ELECTS,
     moves::quorums::NEW_GROUP_COMMITS,

@@ -60,7 +60,7 @@ pub(crate) fn lacks_promise(state: &State, node: NodeId, hard: HardState, log: &
             epoch,
             voted,
             durable,
-        } = peer.node().promise_of(node);
+        } = peer.node().answer_to(node);
         let lacks_vote = epoch == hard.epoch && voted && hard.vote.is_none();
         let lacks_entry = log.epoch_at(durable.index) != Some(durable.epoch)
             && log.last().epoch <= durable.epoch

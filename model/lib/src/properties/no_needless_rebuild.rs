@@ -4,9 +4,8 @@ use katakv_core::Message;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a whole disk needs no rebuild",
-    description: "A voter becomes a learner only if its disk has lost synced records, or is still empty, or if it is \
-        dismissed. A crash is no reason, unless it takes the record of a promotion, or comes just after a leader has \
-        replaced entries by older ones.",
+    description: "A voter becomes a learner only if its disk has lost synced records, or is empty in a directory that is \
+        not known as a founder's, or if it is dismissed. A crash is no reason, unless it takes the record of a promotion.",
     source: "each learner brings the group nearer to the loss of its quorum",
     violation: "a replica has become a learner, although its disk has everything that it had synced",
     holds: |_, step| {
@@ -15,7 +14,6 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
             || matches!(step.delivered(), Some((_, _, Message::Dismissed { .. })))
             || step.transition.state.ledger.has_lost_disk(node)
             || step.before.replica(node).node().is_new()
-            || step.before.replica(node).past().seems_to_have_lost
             || (matches!(step.action, Action::Crash { .. })
                 && !step.before.replica(node).disk().hard().membership.is_voter())
     },

@@ -24,7 +24,7 @@ const FILES: &[(&str, &str)] = &files! {
     "transfers-and-elections" "sick-leader" "quarantine" "quarantine-snapshot" "refusals" "rebuild"
     "rebuild-crash" "rebuild-reads" "rebuild-twice" "rebuild-snapshot" "rebuild-damage" "rebuild-quorum"
     "rebuild-maintenance" "restored" "restored-later" "restored-twice" "restored-crash" "recall" "recall-snapshot"
-    "recall-unanswered" "init" "init-early" "init-twice" "first-start"
+    "recall-unanswered" "init" "init-early" "init-twice" "first-start" "first-start-rebuild" "restored-late"
     "retries" "client-evicted" "retried-conflict" "retried-crash" "retried-duplicating"
     "retried-rebuild" "retried-restored" "retried-transfer" "increments" "increments-crash" "retried-snapshot"
     "retried-refusals" "router" "expiry" "clocks" "expiry-crash" "expiry-snapshot"

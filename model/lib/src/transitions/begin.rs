@@ -144,6 +144,13 @@ impl System {
             _ if MEMBERS.contains(&id) => new(MEMBERS).moving(Regroup::Allow { start_id }),
             _ => new([MEMBERS[0], MEMBERS[1], id]).moving(Regroup::Join { start_id }),
         };
+        // Without losses nothing depends on it, so those scopes check the replicas of a cluster that an older program has founded.
+        let is_founder = MEMBERS.contains(&id) && self.scope.losses.0 > 0 && limits.recall_attempts > 0;
+        let replica = if is_founder {
+            replica.into_founder()
+        } else {
+            replica
+        };
         match self.scope.names_votes() {
             true => replica.moving(Regroup::NameVotes),
             false => replica,

@@ -4,6 +4,7 @@ use crate::properties::{is_member, is_recovering, lacks_promise};
 use crate::system::System;
 use crate::system::action::Action;
 use crate::world::losses::Loss;
+use crate::world::network::Msg;
 use crate::world::nodes::NEWCOMER;
 use crate::world::replica::Replica;
 use crate::world::state::State;
@@ -63,18 +64,35 @@ impl System {
                 timer: Timer::Election,
             } => {
                 let replica = state.replica(node).node();
-                // Only a founder's new replica gets timeouts. `model/check/tests/founding.rs` checks who is one.
+                // In the server, too, such a replica gets no timeouts: `Founding::lets_new_replicas_go_on`.
                 if replica.is_new() && state.ledger.has_lost_disk(node) {
                     return Some(NO_FOUNDER);
                 }
                 let mut silent = replica.unanswered().filter(|_| replica.is_recalling());
                 silent
-                    .any(|peer| overlaps(peer, Mishap::Silence))
+                    .any(|peer| {
+                        overlaps(peer, Mishap::Silence) || may_get_forgotten_promise(state, node, peer)
+                    })
                     .then_some(PEERS_ANSWER)
             }
             _ => None,
         }
     }
+}
+
+/// Whether the disk of `node` has gone back, and a message from before that is still on its way to `peer`. The peer does not
+/// remember that promise yet, so [`mishap`] does not see the rollback.
+fn may_get_forgotten_promise(state: &State, node: NodeId, peer: NodeId) -> bool {
+    let mut to_peer = state
+        .network
+        .envelopes()
+        .filter(|envelope| (envelope.from, envelope.to) == (node, peer));
+    state.ledger.has_gone_back(node)
+        && state.replica(node).node().membership().is_voter()
+        && to_peer.any(|envelope| {
+            envelope.late.restarts > 0
+                && matches!(&envelope.msg, Msg::Peer(message) if !message.is_question())
+        })
 }
 
 /// Whether a disk may go back by so many records.
@@ -106,7 +124,9 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
     // What only its memory has, a crash takes again.
     let (hard, log) = (replica.disk().hard(), replica.disk().log());
     if state.ledger.has_gone_back(id) && hard.membership.is_voter() {
-        if hard != HardState::default() && lacks_promise(state, id, hard, log) {
+        // An empty disk that nobody vouches for is found out by any peer's log.
+        let looks_whole = hard != HardState::default() || replica.past().is_founder;
+        if looks_whole && lacks_promise(state, id, hard, log) {
             return Some(Mishap::OldDisk);
         } else if node.is_recalling() {
             return Some(Mishap::LostDisk);

@@ -11,6 +11,7 @@
 //! | `moves`, `faults` | the same for moves; which faults may overlap |
 //! | `event` | what an action gives to a replica |
 //! | `perform` | one transition |
+//! | `restarts` | which messages of an earlier start a replica may still get |
 //! | `record`, `history` | what a transition adds to the ledger; to its history of reads and writes |
 
 mod begin;
@@ -23,3 +24,4 @@ pub(crate) mod moves;
 pub(crate) mod no_op;
 mod perform;
 mod record;
+mod restarts;

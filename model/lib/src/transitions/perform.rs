@@ -18,7 +18,7 @@ use crate::system::action::Action;
 use crate::system::step::{Step, Transition};
 use crate::system::step_cache::ReplicaStep;
 use crate::world::client::{CLIENT, SECOND_CLIENT};
-use crate::world::network::{Envelope, Msg, NetworkKind};
+use crate::world::network::{Envelope, Msg};
 use crate::world::nodes::IDS;
 use crate::world::replica::Event;
 use crate::world::router::Router;
@@ -122,28 +122,9 @@ impl System {
             next.network
                 .drop_where(|envelope| envelope.msg == *msg && envelope.to != *to);
         }
-        if let Action::Crash { node, .. } | Action::Lose { node, .. } = action {
-            if next.network.kind() == NetworkKind::Ordered {
-                // Its connections break. The next ones cannot deliver what was on them.
-                next.network.drop_where(|envelope| envelope.to == *node);
-            }
-            if self.scope.limits.recall_attempts > 0 {
-                // Its peers close its old connections before they answer the questions on the new ones.
-                let is_question = |msg: &Msg| matches!(msg, Msg::Peer(Message::Restarted { .. }));
-                next.network
-                    .drop_where(|envelope| envelope.from == *node && !is_question(&envelope.msg));
-            }
-        }
-        if let Action::Lose { node, .. } = action {
-            // An answer to an earlier start ends with its connection. It could hide only what a disk has lost.
-            let is_answer = |msg: &Msg| {
-                matches!(
-                    msg,
-                    Msg::Peer(Message::Promised { .. } | Message::PromisedAmong { .. })
-                )
-            };
-            next.network
-                .drop_where(|envelope| envelope.to == *node && is_answer(&envelope.msg));
+        let sent = step.map_or(&[][..], |step| &step.sent);
+        if let Some(network) = self.network_across_starts(&before.network, action, sent) {
+            next.network = network;
         }
         if self.scope.drop_dead_messages && next.ledger.losses == self.scope.losses.0 {
             drop_dead_messages(&mut next);

@@ -6,7 +6,7 @@
 //! | `replica`, `disk`, `past` | the protocol's node with its disk, timer and clock; what is known of its earlier starts |
 //! | `nodes`, `losses` | the ids of the replicas; what a fault takes from one |
 //! | `protocol` | the rules that a replica runs: the sound ones, or a mutant's |
-//! | `network` | messages in flight |
+//! | `network`, `late` | messages in flight; how many restarts each has outlived |
 //! | `client`, `router` | the client actor, and the router between it and the replicas |
 //! | `ledger`, `history` | what clients were answered, and how much of the scope's budgets is spent |
 //! | `scope`, `scope_rules`, `scope_set` | what bounds a search |
@@ -17,6 +17,7 @@ pub(crate) mod client;
 pub mod digest;
 pub(crate) mod disk;
 pub(crate) mod history;
+pub(crate) mod late;
 pub(crate) mod ledger;
 pub(crate) mod losses;
 pub(crate) mod network;

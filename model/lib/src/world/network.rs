@@ -2,8 +2,11 @@
 //!
 //! No action loses a message. On an unordered network, a message that is never delivered is a lost one, and
 //! every property is about replicas and disks, not about what is in flight.
+//!
+//! Where restarted replicas ask their peers, a restart leaves the node's messages in flight, and marks them as [`Late`].
 
 use crate::world::digest::{digest, mix};
+use crate::world::late::Late;
 use katakv_core::{Input, Message, NodeId, REPLICAS, Refusal, Reply, Request, RequestId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -42,6 +45,7 @@ pub struct Envelope {
     pub to: NodeId,
     /// The message.
     pub msg: Msg,
+    pub(crate) late: Late,
     /// A replica that the message names besides its sender and receiver.
     named: Option<NodeId>,
     /// The digest of the message without that replica.
@@ -61,24 +65,35 @@ impl Envelope {
             from,
             to,
             msg,
+            late: Late::default(),
             named,
             digest,
         })
     }
 
-    fn channel(&self) -> (NodeId, NodeId) {
-        (self.from, self.to)
+    /// The same message, so late.
+    pub(crate) fn delayed(&self, late: Late) -> Arc<Envelope> {
+        Arc::new(Envelope { late, ..self.clone() })
     }
 
-    fn key(&self) -> (NodeId, NodeId, u64, Option<NodeId>) {
-        (self.from, self.to, self.digest, self.named)
+    /// Each start of the sender has a connection of its own.
+    fn channel(&self) -> (NodeId, NodeId, Late) {
+        (self.from, self.to, self.late)
+    }
+
+    fn key(&self) -> ((NodeId, NodeId, Late), u64, Option<NodeId>) {
+        (self.channel(), self.digest, self.named)
+    }
+
+    fn carries(&self, from: NodeId, to: NodeId, msg: &Msg) -> bool {
+        (self.from, self.to) == (from, to) && self.msg == *msg
     }
 }
 
 /// How messages travel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NetworkKind {
-    /// First in, first out between any two: one TCP connection for each direction. It breaks when its
+    /// First in, first out between any two: one TCP connection for each direction. A connection breaks when its
     /// receiver crashes.
     Ordered,
     /// In any order, each at most once: connections break, and what was on them is lost or late.
@@ -129,17 +144,43 @@ impl Network {
 
     /// The messages that can be delivered next, each once.
     pub fn deliverable(&self) -> impl Iterator<Item = &Envelope> {
-        let is_first = |place: usize, envelope: &Arc<Envelope>| match place.checked_sub(1) {
+        let has_late = self.has_late();
+        let is_offered = move |place: usize, envelope: &Envelope| {
+            // Of equal messages from several starts, a delivery takes one.
+            self.is_first(place)
+                && (!has_late || self.find(envelope.from, envelope.to, &envelope.msg) == Some(place))
+        };
+        let envelopes = self.envelopes().enumerate();
+        envelopes
+            .filter(move |(place, envelope)| is_offered(*place, envelope))
+            .map(|(_, envelope)| envelope)
+    }
+
+    /// Whether the message at `place` is the first of its connection, or on other networks the first of its copies.
+    fn is_first(&self, place: usize) -> bool {
+        let envelope = &self.envelopes[place];
+        match place.checked_sub(1) {
             None => true,
             Some(before) if self.kind == NetworkKind::Ordered => {
                 self.envelopes[before].channel() != envelope.channel()
             }
             Some(before) => self.envelopes[before] != *envelope,
-        };
-        let envelopes = self.envelopes.iter().enumerate();
-        envelopes
-            .filter(move |(place, envelope)| is_first(*place, envelope))
-            .map(|(_, envelope)| &**envelope)
+        }
+    }
+
+    /// Whether a message from or to an earlier start is in flight.
+    pub(crate) fn has_late(&self) -> bool {
+        self.envelopes().any(|envelope| envelope.late != Late::default())
+    }
+
+    /// Changes how late the messages are.
+    pub(crate) fn delay(&mut self, late: impl Fn(&Envelope) -> Late) {
+        for envelope in std::mem::take(&mut self.envelopes) {
+            match late(&envelope) {
+                same if same == envelope.late => self.send(envelope),
+                later => self.send(envelope.delayed(later)),
+            }
+        }
     }
 
     pub(crate) fn send(&mut self, envelope: Arc<Envelope>) {
@@ -153,10 +194,31 @@ impl Network {
         }
     }
 
-    /// The place of a message; `None` if it is not in flight.
+    /// The place of the message that a delivery takes; `None` if it is not in flight.
+    ///
+    /// An action cannot say which start has sent a message. Of equal ones it takes the oldest, since the others stay admitted for
+    /// at least as long. Of equal questions it takes the newest, since the answers to the others reach nobody.
     pub(crate) fn find(&self, from: NodeId, to: NodeId, msg: &Msg) -> Option<usize> {
-        let mut envelopes = self.envelopes.iter();
-        envelopes.position(|envelope| envelope.channel() == (from, to) && envelope.msg == *msg)
+        let carries = |place: &usize| self.envelopes[*place].carries(from, to, msg);
+        let first = (0..self.envelopes.len()).find(carries)?;
+        let connections = self.envelopes[first..]
+            .iter()
+            .take_while(|other| (other.from, other.to) == (from, to));
+        let end = first + connections.count();
+        if self.envelopes[end - 1].late == self.envelopes[first].late {
+            return Some(first);
+        }
+        let mut offered = (first..end).filter(carries).filter(|place| self.is_first(*place));
+        let taken = match msg {
+            Msg::Peer(message) if message.is_question() => offered.next(),
+            _ => offered.next_back(),
+        };
+        taken.or(Some(first))
+    }
+
+    /// The message at this place.
+    pub(crate) fn at(&self, place: usize) -> &Envelope {
+        &self.envelopes[place]
     }
 
     /// The digest of what a replica gets from the message at this place.
@@ -200,7 +262,8 @@ impl Network {
             }
             let named = envelope.named.map_or(0, |node| 1 + u64::from(name(node).0));
             let (from, to) = (u64::from(name(envelope.from).0), u64::from(name(envelope.to).0));
-            let ends = named << 48 | from << 32 | to << 16 | age;
+            let late = u64::from(envelope.late.code());
+            let ends = late << 56 | named << 48 | from << 32 | to << 16 | age;
             // A sum, because the messages are sorted by the old names.
             sum = sum.wrapping_add(mix([ends, envelope.digest]));
         }

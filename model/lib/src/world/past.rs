@@ -18,8 +18,8 @@ pub(crate) struct Past {
     pub(super) forgotten: Option<(Index, Members)>,
     /// The entries that a leader has replaced, until the disk has one of a later epoch.
     pub(crate) replaced: Vec<EntryId>,
-    /// Whether its last start was without one of them. It cannot tell that from a disk that has gone back.
-    pub(crate) seems_to_have_lost: bool,
+    /// Whether its node knows that the replica is still in the directory that has founded the cluster.
+    pub(crate) is_founder: bool,
 }
 
 fn lacks(log: &MemLog, id: &EntryId) -> bool {
@@ -37,12 +37,9 @@ impl Past {
     }
 
     /// After each step: an entry that is back, or followed by a later epoch in memory and on the disk, is no longer missed.
-    pub(super) fn settle(&mut self, log: &MemLog, synced: &MemLog, has_restarted: bool) {
+    pub(super) fn settle(&mut self, log: &MemLog, synced: &MemLog) {
         let epoch = synced.last().epoch.min(log.last().epoch);
         self.replaced.retain(|id| lacks(log, id) && epoch <= id.epoch);
-        if has_restarted {
-            self.seems_to_have_lost = !self.replaced.is_empty();
-        }
     }
 }
 
@@ -61,18 +58,16 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_entry_excuses_only_a_start_before_a_later_epoch_is_synced() {
+    fn a_replaced_entry_is_missed_until_a_later_epoch_is_synced() {
         let (mut past, older, later) = (Past::default(), log(&[1, 2]), log(&[1, 2, 4]));
         past.note_replaced(&log(&[1, 3]), &older);
-        for (log, synced, has_restarted, is_excused) in [
-            (&older, &older, false, false),
-            (&later, &older, false, false),
-            (&older, &older, true, true),
-            (&later, &later, false, true),
-            (&later, &later, true, false),
+        for (log, synced, is_missed) in [
+            (&older, &older, true),
+            (&later, &older, true),
+            (&later, &later, false),
         ] {
-            past.settle(log, synced, has_restarted);
-            assert_eq!(past.seems_to_have_lost, is_excused, "{past:?}");
+            past.settle(log, synced);
+            assert_eq!(!past.replaced.is_empty(), is_missed, "{past:?}");
         }
     }
 }

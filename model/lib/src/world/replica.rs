@@ -8,8 +8,8 @@ use crate::world::nodes::MEMBERS;
 use crate::world::past::Past;
 use crate::world::protocol::Protocol;
 use katakv_core::{
-    Base, Config, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership, Message, Node,
-    NodeId, Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
+    Base, Config, Effect, EntryId, Epoch, HardState, Index, Input, MemLog, MemStore, Members, Membership,
+    Message, Node, NodeId, Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
@@ -95,6 +95,12 @@ impl Replica {
         replica.after(&Sound, &Event::Input(Input::Synced(records))).0
     }
 
+    /// The same replica in a directory that a bootstrap has named as a founder.
+    pub(crate) fn into_founder(mut self) -> Replica {
+        self.past.is_founder = true;
+        self.with_digests()
+    }
+
     /// The protocol's state.
     pub fn node(&self) -> &Node<MemLog, MemStore> {
         &self.node
@@ -156,9 +162,11 @@ impl Replica {
             None => (self.node.config().limits.recall_attempts > 0).then_some((self.past.loss + 1) * 1000),
         };
         let seed = first.map(|first| Regroup::Seed(first + self.past.lives.len() as u64));
+        let is_empty_founder = self.past.is_founder && self.node.hard() == HardState::default();
         let wishes = seed
             .into_iter()
-            .chain(self.past.names_votes.then_some(Regroup::NameVotes));
+            .chain(self.past.names_votes.then_some(Regroup::NameVotes))
+            .chain(is_empty_founder.then_some(Regroup::Founder));
         wishes.map(Input::Regroup)
     }
 
@@ -229,8 +237,7 @@ impl Replica {
             Event::Loss { .. } => self.past.replaced.clear(),
             _ => {}
         }
-        let has_restarted = matches!(event, Event::Crash { .. } | Event::Loss { .. });
-        self.past.settle(self.node.log(), self.disk.log(), has_restarted);
+        self.past.settle(self.node.log(), self.disk.log());
     }
 
     fn handle(&mut self, rules: &DynRules, input: &Input, effects: &mut Vec<Effect>) {
@@ -295,7 +302,7 @@ impl Replica {
             self.node.allow_moves(start_id);
         }
         for input in self.first_inputs() {
-            step(&Sound, &mut self.node, input, effects);
+            step(rules.rules(), &mut self.node, input, effects);
         }
         let asks = self.node.config().limits.recall_attempts > 0;
         for peer in self.node.peers().filter(|_| asks) {
@@ -315,6 +322,8 @@ impl Replica {
             Loss::Record if rules.cuts_damage() => self.disk.go_back(DAMAGE_DEPTH),
             Loss::Record | Loss::Disk => None,
         };
+        // The next directory has another id.
+        self.past.is_founder &= cut.is_some() && loss != Loss::ALL_RECORDS;
         let mut found = cut.unwrap_or_else(|| {
             self.disk = Disk::new(config.limits.quarantine, self.disk.is_corruptible());
             self.disk.append(rebuild(rebuild_id));

@@ -3,7 +3,7 @@
 use super::dice::Dice;
 use super::features::{FEATURES, Feature, Features, OTHER_LIMITS, VARIATIONS};
 use katakv_core::Limits;
-use katakv_model_lib::{Scope, Start, scopes};
+use katakv_model_lib::{Scope, scopes};
 
 const PLAIN: &str = "network=Ordered,disks=Immediate,start=Leading,writes=1";
 
@@ -56,15 +56,7 @@ pub(super) fn walked(features: Features, dice: &mut Dice) -> Scope {
         1 => lean(features, dice),
         _ => lean(Features((dice.word() | dice.word()) as u32).upheavals(), dice),
     };
-    match must_recover(&scope) {
-        true => with(scope, "recoverability=true"),
-        false => scope,
-    }
-}
-
-/// A founder that comes late looks like a lost disk. Together with a real one, it makes the partition wait for an operator.
-pub(super) fn must_recover(scope: &Scope) -> bool {
-    scope.start != Start::Fresh || scope.limits.recall_attempts == 0 || scope.losses.0 == 0
+    with(scope, "recoverability=true")
 }
 
 /// These features, several times each.
@@ -127,10 +119,10 @@ mod tests {
         drawn.push(small(Features(3)));
         let fields = Vec::from_iter(drawn.iter().map(Scope::fields));
         let is_constant = |key: &&String| fields.iter().all(|other| other[*key] == fields[0][*key]);
-        // A reduction of the search, and the way beyond the assumptions about faults.
+        // A reduction of the search, the way beyond the fault model, and a check that every scope has.
         assert_eq!(
             Vec::from_iter(fields[0].keys().filter(is_constant)),
-            ["drop_dead_messages", "losses_at_once"],
+            ["drop_dead_messages", "losses_at_once", "recoverability"],
             "a new key needs a line in features.rs"
         );
         for bounds in VARIATIONS

@@ -1,6 +1,5 @@
 //! A violation, in as few steps and within as small bounds as can be found.
 
-use super::draw;
 use super::schedule::kind;
 use crate::recoverability;
 use crate::shrink::fewer_steps;
@@ -28,7 +27,7 @@ impl Finding {
             });
         } else if self.property == recoverability::NAME {
             let until_stuck = |system: &System, steps: &[Action]| {
-                (draw::must_recover(&system.scope) && !interrupt::requested()).then_some(())?;
+                (!interrupt::requested()).then_some(())?;
                 let (taken, state) = follow(system, steps, |_| true);
                 Some((taken, recoverability::steps_until_stuck(system, &state)?))
             };

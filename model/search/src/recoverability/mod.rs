@@ -146,12 +146,12 @@ mod tests {
 
     #[test]
     fn two_learners_of_three_are_stuck_and_a_leader_that_has_left_is_not() {
-        let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/traces/saved");
+        let traces = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/traces");
         for (name, is_stuck) in [
-            ("late-founder-and-an-old-disk", true),
-            ("leader-that-has-left", false),
+            ("mutants/founder-is-doubted", true),
+            ("saved/leader-that-has-left", false),
         ] {
-            let trace = &Trace::read(&saved.join(name).with_extension("trace")).unwrap()[0];
+            let trace = &Trace::read(&traces.join(name).with_extension("trace")).unwrap()[0];
             let system = trace.system().unwrap();
             let states = trace.replay(&system).unwrap();
             let last = states.last().unwrap();

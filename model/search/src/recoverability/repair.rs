@@ -216,8 +216,8 @@ mod tests {
 
     #[test]
     fn a_network_that_repeats_messages_adds_no_delivery_to_a_counterexample() {
-        let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/traces/saved");
-        let trace = &Trace::read(&saved.join("late-founder-and-an-old-disk.trace")).unwrap()[0];
+        let mutants = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/traces/mutants");
+        let trace = &Trace::read(&mutants.join("founder-is-doubted.trace")).unwrap()[0];
         let system = trace.system().unwrap();
         let mut stuck = trace.replay(&system).unwrap().pop().unwrap();
         for (kind, has_steps) in [(NetworkKind::Unordered, true), (NetworkKind::Duplicating, false)] {

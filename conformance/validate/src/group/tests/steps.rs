@@ -175,17 +175,19 @@ fn a_voter_becomes_a_learner_although_its_disk_is_whole() {
 
 /// A leader of e4 replaces `e3:3` by `e2:3`, and its barrier comes in a later append.
 #[test]
-fn a_restart_after_entries_were_replaced_by_older_ones_is_a_reason_to_become_a_learner() {
+fn a_restart_after_entries_were_replaced_by_older_ones_is_a_reason_to_become_a_learner_only_up_to_0_3_0() {
     let [before, older, later] = [&[1, 1, 3][..], &[1, 1, 2], &[1, 1, 2, 4]].map(|log| Disk::new(4, log, 2));
     let rebuilt = older.clone().with(Membership::Learner { rebuild_id: 7 });
-    for (replaced, restarts, expected) in [
-        (&older, &[&older][..], None),
-        (&older, &[], Some(NoNeedlessRebuild)),
-        (&before, &[&older], Some(NoNeedlessRebuild)),
-        (&older, &[&older, &later], Some(NoNeedlessRebuild)),
-        (&older, &[&rebuilt], Some(NoNeedlessRebuild)),
+    for (version, replaced, restarts, expected) in [
+        (10, &older, &[&older][..], None),
+        (11, &older, &[&older], Some(NoNeedlessRebuild)),
+        (10, &older, &[], Some(NoNeedlessRebuild)),
+        (10, &before, &[&older], Some(NoNeedlessRebuild)),
+        (10, &older, &[&older, &later], Some(NoNeedlessRebuild)),
+        (10, &older, &[&rebuilt], Some(NoNeedlessRebuild)),
     ] {
         let mut group = started([&before; REPLICAS]);
+        group.replicas.replicas[NodeId(0)].as_mut().unwrap().rules = crate::replica::rules_of(version);
         assert_eq!(broken(&mut group, replaced.replayed(0), &NOTHING, &[]), None);
         for disk in restarts {
             let restarted = disk.replayed(0);

@@ -1,8 +1,10 @@
 //! What a sick node leaves to others, and what it keeps.
 
 use super::*;
+use katakv_common::wire::Starts;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_core::Ailment;
+use katakv_core::Incarnation;
 
 impl SingleWorker {
     fn fill_disk(&mut self) {
@@ -32,7 +34,7 @@ async fn a_sick_leader_hands_over_to_a_fit_follower_and_otherwise_stays() {
     ] {
         let mut single = SingleWorker::leading().await;
         for follower in away {
-            single.worker.peer_connections.all()[*follower].set_connected(false);
+            single.worker.peer_connections.all()[*follower].disconnected();
         }
         single.fill_disk();
         assert_eq!(single.is_read_refused(P, ONLY_IF_CURRENT), target.is_some());
@@ -67,7 +69,7 @@ async fn a_leader_whose_log_hangs_steps_down_unless_nobody_else_is_fit() {
             .iter()
             .filter(|_| !has_followers)
         {
-            follower.set_connected(false);
+            follower.disconnected();
         }
         single.worker.health.hang(0, Duration::from_secs(1)).await;
         single.iterate([]);
@@ -138,33 +140,96 @@ async fn a_partition_that_meets_another_history_neither_leads_nor_follows_nor_an
     assert_eq!(single.worker.driver.node(other).log().last(), EntryId::ZERO);
 }
 
+/// A message of the first follower, whose start has the number `start`.
+fn from_start(
+    start: u64,
+    to: Option<Incarnation>,
+    connection: &Arc<ConnectionHandle>,
+    message: Message,
+) -> Event {
+    Event::Peer {
+        from: FOLLOWERS[0],
+        frame: PeerFrame::new(P, message),
+        starts: Starts {
+            from: Some(Incarnation(start)),
+            to,
+        },
+        connection: Arc::clone(connection),
+        permit: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_gets_nothing_from_or_for_an_earlier_start() {
+    let mut single = SingleWorker::leading().await;
+    let [older, newer] = [0, 1].map(|_| Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into())));
+    let epoch = single.worker.driver.node(P).epoch();
+    let question = || Message::Restarted { epoch };
+    single.sent();
+    single
+        .worker
+        .handle_event(from_start(8, None, &older, question()))
+        .unwrap();
+    single
+        .worker
+        .handle_event(from_start(7, None, &newer, question()))
+        .unwrap();
+    assert_eq!(
+        single.sent().len(),
+        1,
+        "the first answer has left before the addressee changed"
+    );
+    let starts = single.worker.lives.starts(FOLLOWERS[0]);
+    assert_eq!(starts.to, Some(Incarnation(7)));
+
+    let epoch = Epoch(epoch.0 + 1);
+    let answer = || Message::Promised {
+        epoch,
+        promise: Default::default(),
+        last: EntryId::ZERO,
+    };
+    let earlier = starts.from.map(|own| Incarnation(!own.0));
+    for (event, is_admitted) in [
+        (from_start(8, None, &older, Message::Vote { epoch }), false),
+        (from_start(7, earlier, &newer, answer()), false),
+        (from_start(7, starts.from, &newer, answer()), true),
+    ] {
+        single.iterate([event]);
+        assert_eq!(single.worker.driver.node(P).epoch() == epoch, is_admitted);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_another_founding() {
-    use katakv_core::{Founding, Origin};
+    use katakv_core::{Bootstrap, Founding, Origin, Pending};
     let single = SingleWorker::leading().await;
     let (standing, [one, other]) = (&single.worker.health.standing, FOLLOWERS);
-    for peer in single.worker.peer_connections.all() {
-        peer.agreed(katakv_common::wire::greeting::FOUNDINGS);
-    }
-    let founded = |directory| {
-        let new = Origin::New {
-            directory,
-            placement: 7,
-        };
-        let mut founding = Founding::new(one, new.clone(), [other], false);
-        founding.hear(other, Some(new), false);
-        Some(founding.origin().clone())
+    // The followers found a cluster without this node. The id of the founding is `id`.
+    let founded = |id| {
+        let mut nodes = FOLLOWERS.map(|node| {
+            let bootstrap = Bootstrap::new(node, [[0, 1, 2].map(NodeId)], false, id);
+            Founding::new(Origin::Pending(Pending::new(node.0.into(), 7, false)), bootstrap)
+        });
+        for (from, to) in [(1, 0), (0, 1), (1, 0)] {
+            let origin = nodes[from].origin().clone();
+            nodes[to].hear(FOLLOWERS[from], 0, Some(origin), false);
+            nodes[to].wait(u64::MAX);
+        }
+        Some(nodes[0].origin().clone())
     };
     assert!(!standing.admits(one) && standing.waits().unwrap().contains("when n1, n2 can be reached"));
-    standing.hear(one, founded(1), true).await.unwrap();
+    standing.hear(one, 0, founded(1), true).await.unwrap();
     let stored = crate::driver::founding_file::open(single._data_dir.path(), &single.worker.driver);
     assert!(matches!(
         stored,
-        Ok(Origin::Known(_, katakv_core::Arrival::Successor))
+        Ok(Origin::Committed {
+            is_founder: false,
+            ..
+        })
     ));
-    assert!(standing.is_successor() && !standing.lets_new_replicas_go_on());
-    for (directory, is_stranger) in [(2, true), (1, false)] {
-        standing.hear(other, founded(directory), true).await.unwrap();
+    assert!(standing.is_successor() && !standing.is_founder() && !standing.lets_new_replicas_go_on());
+    for (id, is_stranger) in [(2, true), (1, false)] {
+        standing.hear(other, 0, founded(id), true).await.unwrap();
         assert_eq!(
             [
                 standing.is_stranger(other),

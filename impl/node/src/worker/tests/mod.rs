@@ -166,6 +166,7 @@ fn from_peer(partition: Partition, message: Message) -> Event {
     Event::Peer {
         from: FOLLOWERS[0],
         frame: PeerFrame::new(partition, message),
+        starts: Default::default(),
         connection: Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into())),
         permit: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
     }

@@ -48,7 +48,8 @@ pub(super) async fn assert_has_all(cluster: &Cluster, index: usize, seen: &[(Ent
 fn segments(data: &Path) -> Vec<String> {
     let entries = fs::read_dir(data.join("wal")).unwrap();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let mut names: Vec<_> = names.collect();
+    // That one is only a header, which keeps older programs out.
+    let mut names: Vec<_> = names.filter(|name| name != "wal-00000000.seg").collect();
     names.sort();
     names
 }

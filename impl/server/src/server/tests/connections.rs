@@ -62,7 +62,7 @@ fn message(partition: Partition, message: Message) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn bytes_that_are_not_a_frame_close_the_connection() {
-    let cluster = Cluster::start().await;
+    let cluster = Cluster::start_former().await;
     let status = framed(&ClientFrame {
         id: 1,
         cluster: None,
@@ -97,7 +97,7 @@ async fn bytes_that_are_not_a_frame_close_the_connection() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_connection_without_a_valid_hello_is_closed() {
-    let cluster = Cluster::start().await;
+    let cluster = Cluster::start_former().await;
     let other = ClusterId(1);
     // Node 3 does not exist, and node 0 is the node itself. The last connection sends nothing for too long.
     for hello in [
@@ -167,7 +167,7 @@ async fn a_peer_that_has_a_message_for_a_partition_of_others_is_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_invalid_peer_message_closes_the_connection_and_changes_nothing() {
-    let mut cluster = Cluster::start().await;
+    let mut cluster = Cluster::start_former().await;
     // Otherwise the real peer would connect again, and that would close these connections, too.
     cluster.stop(1).await;
     let (epoch, partition) = (Epoch(1), Partition::of_key(KEY.as_bytes()));
@@ -232,7 +232,7 @@ async fn an_invalid_peer_message_closes_the_connection_and_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_newer_connection_of_a_peer_replaces_the_older_one() {
-    let cluster = Cluster::start().await;
+    let cluster = Cluster::start_former().await;
     let [mut older, mut newer] = [connect(cluster.addrs[0]).await, connect(cluster.addrs[0]).await];
     for stream in [&mut older, &mut newer] {
         let hello = peer_hello(CLUSTER, 1);

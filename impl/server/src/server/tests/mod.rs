@@ -21,7 +21,8 @@ mod workers;
 use super::{ServeError, ServerConfig, serve_on};
 use client::{Client, closed, connect, delete, framed, protocol, put, read, value, write, written};
 use katakv_common::wire::ClusterId;
-use katakv_core::{AckLevel, EntryId, NodeId, Partition, Reply};
+use katakv_core::{AckLevel, EntryId, NodeId, Origin, Partition, Reply};
+use katakv_node::driver::{Driver, founding_file};
 use katakv_platform::loopback::unused_addresses;
 use std::io::Sink;
 use std::net::SocketAddr;
@@ -76,6 +77,11 @@ struct Cluster {
 impl Cluster {
     async fn start() -> Cluster {
         Cluster::start_with(|_| {}).await
+    }
+
+    /// A cluster as 0.1.0 has founded it. It uses the version of that release, so a peer needs no greeting.
+    async fn start_former() -> Cluster {
+        Cluster::start_with(found_as_first_release).await
     }
 
     async fn start_with(configure: fn(&mut ServerConfig)) -> Cluster {
@@ -192,6 +198,14 @@ impl Cluster {
                 other => panic!("{key} at {index}: {other:?}"),
             }
         }
+    }
+}
+
+/// Makes the directory of a node that has none yet, as a program that names no founding would have left it.
+fn found_as_first_release(config: &mut ServerConfig) {
+    if !config.data.exists() {
+        Driver::init(&config.data, config.driver()).unwrap();
+        founding_file::write(&config.data, &Origin::unnamed()).unwrap();
     }
 }
 

@@ -27,6 +27,7 @@ fn make_credentials(dir: &Path) {
 
 async fn start() -> Cluster {
     Cluster::start_with(|config| {
+        super::found_as_first_release(config);
         let dir = config.data.with_file_name("credentials");
         make_credentials(&dir);
         config.security.credentials = Some(dir.join(format!("node{}", config.id.0)));

@@ -85,7 +85,7 @@ async fn as_first_release(tasks: &mut JoinSet<()>, node: SocketAddr) -> SocketAd
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_new_version_is_used_once_the_operator_confirms_it_and_then_for_good() {
-    let mut cluster = Cluster::start().await;
+    let mut cluster = Cluster::start_former().await;
     cluster.put("k", "before", AckLevel::All).await;
     assert_eq!(states(&cluster), [UpgradeState::at(FIRST); 3]);
     let client = Client::with_nodes(cluster.addrs, options());
@@ -116,8 +116,20 @@ async fn the_new_version_is_used_once_the_operator_confirms_it_and_then_for_good
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_cluster_begins_with_the_newest_version_and_refuses_older_peers() {
+    let cluster = Cluster::start().await;
+    cluster.put("k", "v", AckLevel::All).await;
+    assert_eq!(states(&cluster), [UpgradeState::at(NEWEST); 3]);
+    let mut old_peer = connect(cluster.addrs[0]).await;
+    old_peer.write_all(&peer_hello(CLUSTER, 1)).await.unwrap();
+    closed(&mut old_peer).await;
+    cluster.put("k", "v", AckLevel::All).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_node_promises_while_one_is_old_or_away_or_named_twice() {
-    let (mut cluster, mut tasks) = (Cluster::start().await, JoinSet::new());
+    let (mut cluster, mut tasks) = (Cluster::start_former().await, JoinSet::new());
     cluster.put("k", "v", AckLevel::All).await;
     let [n0, n1, n2] = cluster.addrs;
     let old = as_first_release(&mut tasks, n1).await;
@@ -148,7 +160,7 @@ async fn no_node_promises_while_one_is_old_or_away_or_named_twice() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_interrupted_upgrade_goes_on_by_itself_only_if_every_node_has_promised() {
-    let mut cluster = Cluster::start().await;
+    let mut cluster = Cluster::start_former().await;
     let promised = UpgradeState::at(FIRST).promise(NEWEST);
     for node in 0..3 {
         cluster.put("k", "v", AckLevel::All).await;
@@ -166,7 +178,7 @@ async fn an_interrupted_upgrade_goes_on_by_itself_only_if_every_node_has_promise
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_talks_to_peers_that_do_not_greet() {
-    let (mut cluster, mut tasks) = (Cluster::start().await, JoinSet::new());
+    let (mut cluster, mut tasks) = (Cluster::start_former().await, JoinSet::new());
     cluster.stop(0).await;
     let real = cluster.addrs;
     for peer in [1, 2] {
@@ -221,7 +233,7 @@ async fn a_client_that_cannot_talk_to_a_server_names_both_versions() {
 
 #[tokio::test]
 async fn a_node_tells_its_versions_to_a_program_that_it_cannot_talk_to() {
-    let cluster = Cluster::start().await;
+    let cluster = Cluster::start_former().await;
     let mut older = connect(cluster.addrs[0]).await;
     older.write_all(&[3, 0, 0, 0, 3, 1, 0]).await.unwrap();
     let mut later = connect(cluster.addrs[0]).await;
@@ -264,7 +276,7 @@ fn what_version_14_adds_keeps_its_bytes() {
 async fn a_node_promises_only_what_it_speaks_and_uses_only_what_it_has_promised() {
     use katakv_common::connection::endpoint::Endpoint;
     use katakv_common::wire::UpgradeRequest::{Promise, Use};
-    let (cluster, first) = (Cluster::start().await, UpgradeState::at(FIRST));
+    let (cluster, first) = (Cluster::start_former().await, UpgradeState::at(FIRST));
     cluster.put("k", "v", AckLevel::All).await;
     let node = Endpoint::new(cluster.addrs[0].into(), None);
     for (request, state) in [
@@ -282,7 +294,7 @@ async fn a_node_promises_only_what_it_speaks_and_uses_only_what_it_has_promised(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_the_node_that_leaves_may_be_away_when_the_layout_first_changes() {
-    let mut cluster = Cluster::start().await;
+    let mut cluster = Cluster::start_former().await;
     cluster.put("k", "v", AckLevel::All).await;
     cluster.stop(2).await;
     let client = Client::with_nodes(cluster.addrs, options());
@@ -298,7 +310,12 @@ async fn only_the_node_that_leaves_may_be_away_when_the_layout_first_changes() {
 /// and must not be taken for a stranger, however soon that connection ends.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_notes_on_its_disk_that_it_speaks_without_an_introduction() {
-    let mut cluster = Cluster::start().await;
+    let mut cluster = Cluster::start_with(|config| {
+        super::found_as_first_release(config);
+        // A founding of 0.3.0, which lists the directories of n0 and n1.
+        std::fs::write(config.data.join("founding"), "0202000a010b0700004a1101a7\n").unwrap();
+    })
+    .await;
     cluster.put("k", "v", AckLevel::All).await;
     let file = cluster.data_dir.path().join("0/founding");
     let before = std::fs::read(&file).unwrap();
@@ -316,7 +333,7 @@ async fn a_node_notes_on_its_disk_that_it_speaks_without_an_introduction() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_can_be_added_under_the_version_of_0_2_0() {
-    let mut cluster = Cluster::start().await;
+    let mut cluster = Cluster::start_former().await;
     for node in 0..3 {
         restart_in(UpgradeState::at(UPGRADES), &mut cluster, node).await;
     }

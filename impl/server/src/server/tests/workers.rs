@@ -95,7 +95,7 @@ async fn what_a_peer_has_sent_on_a_replaced_connection_is_ignored() {
     for (connection, epoch) in [(older, 5), (newer, 3)] {
         let frame = PeerFrame::new(P, Message::Vote { epoch: Epoch(epoch) });
         let permit = Arc::clone(&budget).try_acquire_owned().unwrap();
-        inbox.push_message(NodeId(1), frame, connection, permit);
+        inbox.push_message(NodeId(1), frame, Default::default(), connection, permit);
     }
     let (sender, status) = oneshot::channel();
     inbox.gather(|partitions| sender.send(partitions).unwrap());

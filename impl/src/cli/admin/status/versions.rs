@@ -1,6 +1,6 @@
 //! The versions in a cluster, its sick nodes, and what an upgrade waits for: as text, and as JSON.
 
-use katakv_common::wire::greeting::{FOUNDINGS, Greeting};
+use katakv_common::wire::greeting::{BOOTSTRAPS, Greeting};
 use katakv_common::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use katakv_core::Ailment;
 use serde_json::{Value, json};
@@ -49,8 +49,8 @@ fn waits_for(versions: &ClusterVersions) -> Option<String> {
         false => format!("These cannot go back any more: {}", promised.join(", ")),
     };
     let open = match version {
-        FOUNDINGS => {
-            "\nuntil then: a node with an older program can join, and may lose writes after a lost disk; see specs/upgrades.md"
+        BOOTSTRAPS => {
+            "\nuntil then: a node with an older program can join, and may lose writes after a lost disk or a rollback; see specs/upgrades.md"
         }
         _ => "",
     };

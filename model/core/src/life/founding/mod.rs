@@ -1,247 +1,158 @@
-//! A cluster is founded once. Each node decides once, for all its partitions, whether it is a founder.
+//! Which history a data directory belongs to, and whether it was there when that history began.
 //!
-//! A new data directory draws a random id (as a voter of Kafka's KRaft has a directory id). A connection between two nodes
-//! begins with the sender's [`Origin`], and a node takes no message before it knows its founding.
+//! An empty directory does not say why it is empty. So the nodes of a new cluster agree on one *founding*: a random id, and the
+//! directories that take part. Those directories are voters. The replicas in any other directory begin as learners.
 //!
-//! - A new node founds the cluster when all its peers are new, too, or some are and its patience is over. The founding
-//!   lists their directories.
-//! - A node that hears of a founding takes that one. If it shows that the node has lost a directory, or if the layout has
-//!   changed, all its replicas begin as learners.
-//! - Two foundings of a partition have a node in common, with two directories. So lists that disagree about a node are two
-//!   histories: a node that meets another one stops. Lists that agree are merged.
+//! A connection between two nodes begins with the sender's [`Origin`], and repeats it when it changes. A node takes no message
+//! before it knows its founding, and none from a peer of another founding. If it meets such a peer, it stops its partitions.
 //!
-//! Programs before version 14 name no founding. Theirs is *unnamed*, and a node that has met such a program believes any
-//! unnamed founding.
+//! - `bootstrap.rs`: how new nodes commit a founding
+//! - `former.rs`: clusters that a program before version 15 has founded
+
+mod bootstrap;
+mod former;
+
+pub use bootstrap::{Bootstrap, Pending, Proposal};
+pub use former::{Arrival, Founders};
 
 use crate::{NodeId, Partition};
+use bootstrap::TIMEOUT_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// For how long new nodes wait for the others. If one of those has the only data left, it needs time to start.
-const PATIENCE_MS: u64 = 5000;
-
-/// Who has founded a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Founders {
-    /// The directory of each founder. Empty if the founding is unnamed.
-    directories: BTreeMap<NodeId, u64>,
-    /// The checksum of their placement.
-    placement: u32,
-    /// Whether a program that names no founding has taken part.
-    has_unnamed: bool,
-}
-
-impl Founders {
-    fn unnamed() -> Founders {
-        Founders {
-            has_unnamed: true,
-            ..Founders::default()
-        }
-    }
-
-    fn agree(&self, other: &Founders) -> bool {
-        if self.directories.is_empty() || other.directories.is_empty() {
-            return self.has_unnamed && other.has_unnamed;
-        }
-        let agrees = |(node, id)| other.directories.get(node).is_none_or(|other| other == id);
-        self.placement == other.placement && self.directories.iter().all(agrees)
-    }
-
-    /// An unnamed founding stays so: it cannot tell whose list is its own.
-    fn merge(&mut self, other: &Founders) {
-        self.has_unnamed |= other.has_unnamed;
-        if !self.directories.is_empty() {
-            self.directories.extend(&other.directories);
-        }
-    }
-}
-
-/// What a node's directory knows about the beginning of its cluster. It is durable before anybody hears of it.
+/// What a data directory knows about the beginning of its cluster. A node syncs this before it tells anybody.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Origin {
-    /// Nothing. It may found a cluster with this placement.
+    /// [`Origin::Pending`] after `katakv init`, as version 14 says it.
     New {
-        /// Its random id.
+        /// The random id of the directory.
         directory: u64,
         /// The checksum of its placement.
         placement: u32,
     },
-    /// Only that the cluster has begun: it was rebuilt, or added.
+    /// [`Origin::Pending`] after `katakv rebuild`, as version 14 says it.
     Joining,
-    /// The founding, and what this node is in it.
+    /// A program before version 15 has founded the cluster.
     Known(Founders, Arrival),
-}
-
-/// When a node has come to its cluster. That decides what its replicas with an empty disk do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum Arrival {
-    /// At the founding. They may begin with a quorum.
-    Founder,
-    /// Later, perhaps for the first time. They begin only if all their peers are empty, too.
-    Late,
-    /// After the cluster had begun without this directory. They are learners.
-    Successor,
+    /// The directory belongs to no founding yet.
+    Pending(Pending),
+    /// The directory belongs to this founding, for good.
+    Committed {
+        /// The proposal that its coordinator has committed.
+        founding: Proposal,
+        /// Whether the founding names this directory as a voter.
+        is_founder: bool,
+    },
 }
 
 impl Origin {
-    /// Of a directory that has data, and has not recorded its founding.
-    pub fn unnamed() -> Origin {
-        Origin::Known(Founders::unnamed(), Arrival::Late)
+    /// Whether the directory belongs to a founding.
+    pub fn is_decided(&self) -> bool {
+        matches!(self, Origin::Known(..) | Origin::Committed { .. })
+    }
+
+    /// Whether both directories belong to a founding, and not to the same one.
+    fn conflicts_with(&self, other: &Origin) -> bool {
+        match (self, other) {
+            (Origin::Committed { founding: own, .. }, Origin::Committed { founding, .. }) => {
+                own.id != founding.id
+            }
+            (Origin::Known(own, _), Origin::Known(theirs, _)) => !own.agree(theirs),
+            _ => self.is_decided() && other.is_decided(),
+        }
     }
 }
 
 /// What a node knows of its founding, and of those of its peers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Founding {
-    own: NodeId,
+    bootstrap: Bootstrap,
     origin: Origin,
-    /// The last word of each peer. `None` for one that shares a partition with this node, and has not spoken.
-    heard: BTreeMap<NodeId, Option<Origin>>,
-    /// Who has contradicted what is committed here, since its last word.
+    /// The origin that each peer has named last.
+    heard: BTreeMap<NodeId, Origin>,
+    /// The connection on which each peer has spoken last, numbered as in [`Envelope`](crate::Envelope).
+    connections: BTreeMap<NodeId, u64>,
+    /// For each partition, a peer that has contradicted the committed log since it last named its origin.
     contradicted: BTreeMap<Partition, NodeId>,
-    /// `None` if it waits for all.
-    patience_ms: Option<u64>,
 }
 
 impl Founding {
-    /// Of the node `own`, which starts with `origin` and shares partitions with `peers`.
-    pub fn new(
-        own: NodeId,
-        origin: Origin,
-        peers: impl IntoIterator<Item = NodeId>,
-        waits_for_all: bool,
-    ) -> Founding {
+    /// For a node that starts with `origin` on its disk.
+    pub fn new(origin: Origin, bootstrap: Bootstrap) -> Founding {
         Founding {
-            own,
+            bootstrap,
             origin,
-            heard: peers.into_iter().map(|peer| (peer, None)).collect(),
+            heard: BTreeMap::new(),
+            connections: BTreeMap::new(),
             contradicted: BTreeMap::new(),
-            patience_ms: (!waits_for_all).then_some(PATIENCE_MS),
         }
     }
 
-    /// What has to be on its disk, and what it tells its peers.
+    /// What has to be on the node's disk, and what the node tells its peers.
     pub fn origin(&self) -> &Origin {
         &self.origin
     }
 
-    /// What it is in its founding, once it knows that.
-    pub fn arrival(&self) -> Option<Arrival> {
-        match self.origin {
-            Origin::Known(_, arrival) => Some(arrival),
-            Origin::New { .. } | Origin::Joining => None,
-        }
+    /// Whether this directory has been a voter since the cluster began. An empty replica in it has forgotten nothing.
+    pub fn is_founder(&self) -> bool {
+        matches!(self.origin, Origin::Committed { is_founder: true, .. })
     }
 
-    /// A peer says its origin, and whether the layout has ever changed. `None`: its program names no founding.
-    pub fn hear(&mut self, peer: NodeId, origin: Option<Origin>, has_changed: bool) {
-        let is_unnamed = origin.is_none();
-        let origin = origin.unwrap_or_else(Origin::unnamed);
-        if let Origin::Known(theirs, _) = &origin {
-            match &mut self.origin {
-                Origin::Known(own, _) if is_unnamed || own.agree(theirs) => own.merge(theirs),
-                Origin::Known(..) => {}
-                Origin::Joining => self.origin = Origin::Known(theirs.clone(), Arrival::Successor),
-                Origin::New { directory, .. } => {
-                    let arrival = match theirs.directories.get(&self.own) {
-                        Some(listed) if listed == directory => Arrival::Founder,
-                        Some(_) => Arrival::Successor,
-                        None if has_changed => Arrival::Successor,
-                        // Such a peer may be new itself. Its replicas will say.
-                        None if is_unnamed => Arrival::Founder,
-                        None => Arrival::Late,
-                    };
-                    self.origin = Origin::Known(theirs.clone(), arrival);
-                }
-            }
+    /// Whether the cluster has begun without this directory, so that an empty replica in it becomes a learner.
+    pub fn is_successor(&self) -> bool {
+        matches!(
+            self.origin,
+            Origin::Committed {
+                is_founder: false,
+                ..
+            } | Origin::Known(_, Arrival::Successor)
+        )
+    }
+
+    /// A peer names its origin on `connection`, and says whether the layout has ever changed. `None`: its program names none.
+    pub fn hear(&mut self, peer: NodeId, connection: u64, origin: Option<Origin>, has_changed: bool) {
+        // The bootstrap relies on hearing the origins of one peer in the order in which the peer had them.
+        if self.connections.get(&peer) > Some(&connection) {
+            return;
+        }
+        self.connections.insert(peer, connection);
+        self.hear_of_former_founding(origin.as_ref(), has_changed);
+        if let (Origin::Pending(own), Some(Origin::Committed { founding, .. })) = (&self.origin, &origin) {
+            self.origin = own.joins(self.bootstrap.own, founding);
         }
         self.contradicted.retain(|_, by| *by != peer);
-        self.heard.insert(peer, Some(origin));
-        self.found_if_due();
+        self.heard.insert(peer, origin.unwrap_or_else(Origin::unnamed));
+        self.advance();
     }
 
-    /// It is about to speak in a version without introductions. After a failed greeting the peer may be of this program, and
-    /// will then say that its founding is unnamed. A node that knows no founding cannot note this, and has to stay silent.
-    pub fn speak_unnamed(&mut self) {
-        if let Origin::Known(own, _) = &mut self.origin {
-            own.has_unnamed = true;
+    /// The connection of `peer` has ended. The bootstrap no longer counts on that peer.
+    pub fn disconnect(&mut self, peer: NodeId, connection: u64) {
+        let is_pending = matches!(self.heard.get(&peer), Some(Origin::Pending(_)));
+        if is_pending && self.connections.get(&peer) == Some(&connection) {
+            self.heard.remove(&peer);
+            self.advance();
         }
     }
 
-    /// Time has passed. A new node loses patience only while it has company.
+    /// Counts `ms` towards the bootstrap timeout.
     pub fn wait(&mut self, ms: u64) {
-        if self.arrival().is_some() || self.new_peers().next().is_some() {
-            self.patience_ms = self.patience_ms.map(|left| left.saturating_sub(ms));
-        }
-        self.found_if_due();
-    }
-
-    /// The peers that are new, too, and have the same placement, with their directories.
-    fn new_peers(&self) -> impl Iterator<Item = (NodeId, u64)> {
-        self.heard
-            .iter()
-            .filter_map(|(peer, origin)| match (&self.origin, origin) {
-                (Origin::New { placement: own, .. }, Some(Origin::New { directory, placement }))
-                    if own == placement =>
-                {
-                    Some((*peer, *directory))
-                }
-                _ => None,
-            })
-    }
-
-    fn found_if_due(&mut self) {
-        let mut directories: BTreeMap<NodeId, u64> = self.new_peers().collect();
-        let has_company = !directories.is_empty() && self.joining().next().is_none();
-        if let Origin::New { directory, placement } = self.origin
-            && has_company
-            && (directories.len() == self.heard.len() || self.patience_ms == Some(0))
-        {
-            directories.insert(self.own, directory);
-            let founders = Founders {
-                directories,
-                placement,
-                has_unnamed: false,
-            };
-            self.origin = Origin::Known(founders, Arrival::Founder);
-        }
-    }
-
-    /// The peers that know that the cluster has begun, and nothing else.
-    pub fn joining(&self) -> impl Iterator<Item = NodeId> {
-        let joining = self
-            .heard
-            .iter()
-            .filter(|(_, origin)| **origin == Some(Origin::Joining));
-        joining.map(|(peer, _)| *peer)
-    }
-
-    /// The peers that have not spoken.
-    pub fn silent(&self) -> impl Iterator<Item = NodeId> {
-        let silent = self.heard.iter().filter(|(_, origin)| origin.is_none());
-        silent.map(|(peer, _)| *peer)
-    }
-
-    /// Whether a replica with an empty disk gets election timeouts, after which it goes on without an answer.
-    pub fn lets_new_replicas_go_on(&self) -> bool {
-        self.arrival() == Some(Arrival::Founder) && self.patience_ms == Some(0)
+        self.bootstrap.waited_ms = self.bootstrap.waited_ms.saturating_add(ms).min(TIMEOUT_MS);
+        self.advance();
     }
 
     /// The peers of another founding.
     pub fn strangers(&self) -> impl Iterator<Item = NodeId> {
-        self.heard
+        let strangers = self
+            .heard
             .iter()
-            .filter_map(|(peer, origin)| match (&self.origin, origin) {
-                (Origin::Known(own, _), Some(Origin::Known(theirs, _))) if !own.agree(theirs) => Some(*peer),
-                _ => None,
-            })
+            .filter(|(_, origin)| self.origin.conflicts_with(origin));
+        strangers.map(|(peer, _)| *peer)
     }
 
     /// Whether this node takes the messages of `peer`.
     pub fn admits(&self, peer: NodeId) -> bool {
-        self.arrival().is_some() && self.strangers().all(|stranger| stranger != peer)
+        self.origin.is_decided() && self.strangers().all(|stranger| stranger != peer)
     }
 
     /// A message of `peer` contradicts what is committed in `partition`.
@@ -249,9 +160,9 @@ impl Founding {
         self.contradicted.insert(partition, peer);
     }
 
-    /// `peer` was removed from the cluster. A new node still waits for it, or it would found another cluster with fewer peers.
+    /// `peer` was removed from the cluster, so its history stops nothing any more.
     pub fn forget(&mut self, peer: NodeId) {
-        if self.arrival().is_some() {
+        if self.origin.is_decided() {
             self.heard.remove(&peer);
             self.contradicted.retain(|_, by| *by != peer);
         }

@@ -1,163 +1,293 @@
+//! Each rule by one example. `model/check/tests/founding.rs` searches the orders in which they can meet.
+
 use super::*;
 use Arrival::*;
 
 const P: Partition = Partition(4);
+const PLACEMENT: u32 = 7;
+const THREE: &[[u8; 3]] = &[[0, 1, 2]];
 
-fn node(id: u8, origin: Origin, waits_for_all: bool) -> Founding {
-    let peers = (0..3).filter(|peer| *peer != id).map(NodeId);
-    Founding::new(NodeId(id), origin, peers, waits_for_all)
+fn start(id: u8, origin: Origin, groups: &[[u8; 3]], waits_for_all: bool) -> Founding {
+    let groups = groups.iter().map(|group| group.map(NodeId));
+    let random = match &origin {
+        Origin::Pending(pending) => pending.directory * 100,
+        _ => 0,
+    };
+    Founding::new(origin, Bootstrap::new(NodeId(id), groups, waits_for_all, random))
+}
+
+fn empty(directory: u64) -> Origin {
+    Origin::Pending(Pending::new(directory, PLACEMENT, false))
 }
 
 fn new(id: u8, directory: u64) -> Founding {
-    node(
-        id,
-        Origin::New {
-            directory,
-            placement: 7,
-        },
-        false,
-    )
+    start(id, empty(directory), THREE, false)
+}
+
+fn rebuilt(id: u8, directory: u64) -> Founding {
+    let pending = Pending::new(directory, PLACEMENT, true);
+    start(id, Origin::Pending(pending), THREE, false)
 }
 
 fn tell(from: &Founding, to: &mut Founding) {
-    to.hear(from.own, Some(from.origin().clone()), false);
+    to.hear(from.bootstrap.own, 0, Some(from.origin().clone()), false);
 }
 
-/// The first of two nodes that have founded a cluster without the third.
-fn founded((id, directory): (u8, u64), (other, of_other): (u8, u64)) -> Founding {
-    let mut founder = new(id, directory);
-    tell(&new(other, of_other), &mut founder);
-    founder.wait(PATIENCE_MS);
-    founder
-}
-
-#[test]
-fn new_nodes_found_at_once_if_all_are_there() {
-    let mut n0 = new(0, 10);
-    tell(&new(1, 11), &mut n0);
-    assert_eq!((n0.arrival(), n0.admits(NodeId(1))), (None, false));
-    assert!(n0.silent().eq([NodeId(2)]));
-    tell(&new(2, 12), &mut n0);
-    assert_eq!((n0.arrival(), n0.admits(NodeId(1))), (Some(Founder), true));
-    assert!(!n0.lets_new_replicas_go_on());
-    n0.wait(PATIENCE_MS);
-    assert!(n0.lets_new_replicas_go_on());
-}
-
-#[test]
-fn patience_runs_out_only_in_company_and_never_for_one_that_waits_for_all() {
-    for waits_for_all in [false, true] {
-        let mut n0 = node(0, new(0, 10).origin, waits_for_all);
-        n0.wait(u64::MAX);
-        tell(&new(1, 11), &mut n0);
-        n0.wait(PATIENCE_MS - 1);
-        assert_eq!(n0.arrival(), None);
-        n0.wait(1);
-        assert_eq!(n0.arrival(), (!waits_for_all).then_some(Founder));
-        assert_eq!(n0.lets_new_replicas_go_on(), !waits_for_all);
+/// The nodes tell each other their origins until nothing changes.
+fn meet(nodes: &mut [&mut Founding]) {
+    for _ in 0..4 {
+        for from in 0..nodes.len() {
+            let sender = nodes[from].clone();
+            let others = nodes.iter_mut().enumerate().filter(|(to, _)| *to != from);
+            others.for_each(|(_, node)| tell(&sender, node));
+        }
     }
 }
 
+/// The same, before and after the bootstrap timeout.
+fn meet_and_wait(nodes: &mut [&mut Founding]) {
+    meet(nodes);
+    nodes.iter_mut().for_each(|node| node.wait(TIMEOUT_MS));
+    meet(nodes);
+}
+
+/// A cluster that two nodes have founded without the third.
+fn founded(mut one: Founding, mut other: Founding) -> Founding {
+    meet_and_wait(&mut [&mut one, &mut other]);
+    assert!(one.is_founder() && other.is_founder());
+    one
+}
+
+fn is_bound(node: &Founding) -> bool {
+    matches!(node.origin(), Origin::Pending(pending) if pending.is_bound())
+}
+
+/// n0 has proposed all three, and n1 has accepted.
+fn half_accepted() -> [Founding; 3] {
+    let [mut n0, mut n1, n2] = [new(0, 10), new(1, 11), new(2, 12)];
+    tell(&n1, &mut n0);
+    tell(&n2, &mut n0);
+    tell(&n0, &mut n1);
+    assert!(!is_bound(&n1), "n1 has not heard n2 itself");
+    tell(&n2, &mut n1);
+    assert!(is_bound(&n0) && is_bound(&n1));
+    [n0, n1, n2]
+}
+
 #[test]
-fn nobody_founds_with_another_placement_or_beside_a_rebuilt_node() {
-    let mut n0 = new(0, 10);
-    tell(
-        &node(
-            1,
-            Origin::New {
-                directory: 11,
-                placement: 8,
-            },
-            false,
-        ),
-        &mut n0,
+fn a_founding_is_committed_when_all_its_members_have_accepted() {
+    let [mut n0, mut n1, mut n2] = half_accepted();
+    tell(&n1, &mut n0);
+    tell(&n1, &mut n2);
+    assert!(
+        !n0.admits(NodeId(1)) && !is_bound(&n2),
+        "only the coordinator proposes"
     );
-    n0.wait(PATIENCE_MS);
-    assert_eq!(n0.arrival(), None);
-
-    tell(&node(2, Origin::Joining, false), &mut n0);
-    tell(&new(1, 11), &mut n0);
-    n0.wait(PATIENCE_MS);
-    assert_eq!(n0.arrival(), None);
-    assert!(n0.joining().eq([NodeId(2)]));
-
-    let mut alone = Founding::new(NodeId(0), new(0, 10).origin, [], false);
-    alone.wait(PATIENCE_MS);
-    assert_eq!(alone.arrival(), None);
+    tell(&n0, &mut n2);
+    tell(&n2, &mut n0);
+    assert!(n0.is_founder() && n0.admits(NodeId(1)) && !n1.is_founder());
+    tell(&n0, &mut n1);
+    assert_eq!(n1.origin(), n0.origin());
+    assert!(!n1.is_successor() && !n1.lets_new_replicas_go_on());
 }
 
 #[test]
-fn the_first_founding_that_a_node_hears_of_decides_what_it_is() {
-    let known = Some(founded((0, 10), (1, 11)).origin);
-    for (mut node, heard, has_changed, expected) in [
-        (new(1, 11), known.clone(), true, Founder),
-        (new(1, 21), known.clone(), false, Successor),
-        (new(2, 12), known.clone(), false, Late),
-        (new(2, 12), known.clone(), true, Successor),
-        (node(2, Origin::Joining, false), known.clone(), false, Successor),
-        (new(2, 12), Some(Origin::unnamed()), false, Late),
-        (new(2, 12), None, false, Founder),
-        (new(2, 12), None, true, Successor),
-    ] {
-        node.hear(NodeId(0), heard.clone(), has_changed);
-        node.hear(NodeId(0), heard, !has_changed);
-        node.wait(PATIENCE_MS);
-        assert_eq!((node.arrival(), node.stopped_by(P)), (Some(expected), None));
-        assert_eq!(node.lets_new_replicas_go_on(), expected == Founder);
+fn the_timeout_runs_only_beside_a_quorum_and_never_for_a_node_that_waits_for_all() {
+    for waits_for_all in [[false, false], [true, false], [false, true]] {
+        let mut n0 = start(0, empty(10), THREE, waits_for_all[0]);
+        let mut n1 = start(1, empty(11), THREE, waits_for_all[1]);
+        n0.wait(u64::MAX);
+        tell(&n1, &mut n0);
+        n0.wait(TIMEOUT_MS - 1);
+        meet(&mut [&mut n0, &mut n1]);
+        assert!(!is_bound(&n0) && n0.silent().eq([NodeId(2)]));
+        n0.wait(1);
+        meet(&mut [&mut n0, &mut n1]);
+        assert_eq!(n1.is_founder(), waits_for_all == [false, false]);
     }
 }
 
 #[test]
-fn lists_that_agree_are_merged() {
-    let mut n0 = founded((0, 10), (1, 11));
-    tell(&founded((2, 12), (1, 11)), &mut n0);
-    let mut n2 = new(2, 22);
-    tell(&n0, &mut n2);
-    assert_eq!((n0.stopped_by(P), n2.arrival()), (None, Some(Successor)));
+fn a_founding_needs_a_quorum_of_every_partition() {
+    let groups = &[[0, 1, 2], [0, 2, 3]];
+    let [mut n0, mut n1, mut n2] = [0, 1, 2].map(|id| start(id, empty(id.into()), groups, false));
+    meet_and_wait(&mut [&mut n0, &mut n1]);
+    assert!(!is_bound(&n0) && !n0.is_founder());
+    meet_and_wait(&mut [&mut n0, &mut n1, &mut n2]);
+    assert!(n2.is_founder());
 }
+
+#[test]
+fn every_directory_that_the_founding_does_not_name_is_a_successor() {
+    let n0 = founded(new(0, 10), new(1, 11));
+    for (mut node, is_founder) in [
+        (new(1, 11), true),
+        (new(1, 21), false),
+        (new(2, 12), false),
+        (rebuilt(1, 11), false),
+    ] {
+        tell(&n0, &mut node);
+        assert_eq!([node.is_founder(), !node.is_successor()], [is_founder; 2]);
+        assert!(node.admits(NodeId(0)));
+    }
+}
+
+#[test]
+fn a_proposal_whose_member_has_lost_its_disk_or_left_is_withdrawn() {
+    let [mut n0, mut n1, _] = half_accepted();
+    let mut n2 = new(2, 22);
+    meet(&mut [&mut n0, &mut n1, &mut n2]);
+    assert!(n0.is_founder() && n1.is_founder() && n2.is_founder());
+
+    let [mut n0, mut n1, _] = half_accepted();
+    n0.disconnect(NodeId(2), 1);
+    assert!(is_bound(&n0), "that was another connection");
+    n0.disconnect(NodeId(2), 0);
+    tell(&n0, &mut n1);
+    assert!(!is_bound(&n0) && !is_bound(&n1));
+    founded(n0, n1);
+}
+
+#[test]
+fn an_acceptance_of_a_withdrawn_proposal_does_not_count_for_the_next_one() {
+    let [mut n0, n1, mut n2] = half_accepted();
+    tell(&n1, &mut n0);
+    n0.disconnect(NodeId(2), 0);
+    tell(&n1, &mut n2);
+    meet(&mut [&mut n0, &mut n2]);
+    assert!(is_bound(&n2) && !n0.is_founder());
+}
+
+#[test]
+fn a_node_holds_a_proposal_while_its_coordinator_is_away() {
+    let [_, mut n1, mut n2] = half_accepted();
+    n1.disconnect(NodeId(0), 0);
+    meet_and_wait(&mut [&mut n1, &mut n2]);
+    assert!(is_bound(&n1) && !n1.is_founder());
+}
+
+#[test]
+fn after_a_coordinator_has_lost_its_disk_a_founding_needs_all_nodes() {
+    let [_, mut n1, mut n2] = half_accepted();
+    let mut n0 = new(0, 20);
+    n1.disconnect(NodeId(2), 0);
+    meet_and_wait(&mut [&mut n0, &mut n1]);
+    assert!(!is_bound(&n0) && is_bound(&n1) && !n0.is_founder());
+    meet(&mut [&mut n0, &mut n1, &mut n2]);
+    assert!(n0.is_founder() && n1.is_founder() && n2.is_founder());
+}
+
+#[test]
+fn a_rebuilt_node_is_no_voter_and_makes_the_others_wait_for_all() {
+    let groups = &[[0, 1, 2], [1, 2, 3]];
+    let mut n0 = start(
+        0,
+        Origin::Pending(Pending::new(0, PLACEMENT, true)),
+        groups,
+        false,
+    );
+    let [mut n1, mut n2, mut n3] = [1, 2, 3].map(|id| start(id, empty(id.into()), groups, false));
+    meet_and_wait(&mut [&mut n0, &mut n1, &mut n2]);
+    assert!(!is_bound(&n1) && !n1.is_founder() && n1.joining().eq([NodeId(0)]));
+    meet(&mut [&mut n0, &mut n1, &mut n2, &mut n3]);
+    assert!(n0.is_successor() && n1.is_founder());
+
+    let [mut n0, mut n1, mut n2] = [new(0, 10), rebuilt(1, 11), rebuilt(2, 12)];
+    meet_and_wait(&mut [&mut n0, &mut n1, &mut n2]);
+    assert!(!n0.origin().is_decided());
+}
+
+#[test]
+fn nobody_founds_beside_another_placement_an_older_program_or_an_added_node() {
+    let older = |placement| Origin::New {
+        directory: 12,
+        placement,
+    };
+    for (peer, origin, is_misplaced) in [
+        (2, Origin::Pending(Pending::new(12, PLACEMENT + 1, false)), true),
+        (2, older(PLACEMENT + 1), true),
+        (2, older(PLACEMENT), false),
+        (2, Origin::Joining, false),
+        (3, rebuilt(3, 13).origin, false),
+    ] {
+        let [mut n0, mut n1] = [new(0, 10), new(1, 11)];
+        n0.hear(NodeId(peer), 0, Some(origin), false);
+        meet_and_wait(&mut [&mut n0, &mut n1]);
+        assert!(!is_bound(&n0) && !n0.is_founder());
+        assert_eq!(n0.misplaced().eq([NodeId(peer)]), is_misplaced);
+    }
+}
+
+#[test]
+fn an_origin_on_an_earlier_connection_is_ignored() {
+    let committed = founded(new(0, 10), new(1, 11)).origin;
+    for (connection, is_heard) in [(4, false), (5, true), (6, true)] {
+        let mut n2 = new(2, 12);
+        n2.hear(NodeId(0), 5, Some(empty(20)), false);
+        n2.hear(NodeId(0), connection, Some(committed.clone()), false);
+        assert_eq!(n2.is_successor(), is_heard);
+    }
+}
+
+/// A founding of version 14, with these directories of n0, n1 and n2.
+fn listed(directories: [Option<u64>; 3]) -> Origin {
+    let directories = (0..).map(NodeId).zip(directories);
+    let founders = Founders {
+        directories: directories.filter_map(|(node, id)| Some((node, id?))).collect(),
+        placement: PLACEMENT,
+        has_unnamed: false,
+    };
+    Origin::Known(founders, Founder)
+}
+
+fn former(id: u8, directories: [Option<u64>; 3]) -> Founding {
+    start(id, listed(directories), THREE, false)
+}
+
+const N0_AND_N1: [Option<u64>; 3] = [Some(10), Some(11), None];
 
 #[test]
 fn another_founding_stops_a_node_until_that_peer_is_rebuilt() {
-    let mut elsewhere = founded((2, 12), (1, 11));
+    let committed = founded(new(0, 10), new(1, 11));
+    let second = founded(new(2, 12), new(1, 21));
+    let unnamed = start(2, Origin::unnamed(), THREE, false);
+    let mut elsewhere = former(2, [None, Some(11), Some(12)]);
     if let Origin::Known(founders, _) = &mut elsewhere.origin {
         founders.placement += 1;
     }
-    for stranger in [
-        founded((2, 12), (1, 21)),
-        node(2, Origin::unnamed(), false),
-        elsewhere,
+    for (mut n0, mut n2) in [
+        (committed.clone(), second.clone()),
+        (committed, unnamed.clone()),
+        (former(0, N0_AND_N1), second),
+        (former(0, N0_AND_N1), former(2, [None, Some(21), Some(12)])),
+        (former(0, N0_AND_N1), unnamed),
+        (former(0, N0_AND_N1), elsewhere),
     ] {
-        let (mut n0, mut n2) = (founded((0, 10), (1, 11)), stranger);
         let before = (n0.origin.clone(), n2.origin.clone());
-        tell(&n2, &mut n0);
-        tell(&n0, &mut n2);
+        meet(&mut [&mut n0, &mut n2]);
+        n0.disconnect(NodeId(2), 0);
         assert_eq!(
             [n0.stopped_by(P), n2.stopped_by(P)],
             [Some(NodeId(2)), Some(NodeId(0))]
         );
         assert_eq!([1, 2].map(|peer| n0.admits(NodeId(peer))), [true, false]);
         assert_eq!((n0.origin.clone(), n2.origin), before);
-        tell(&node(2, Origin::Joining, false), &mut n0);
+        tell(&rebuilt(2, 22), &mut n0);
         assert_eq!(n0.stopped_by(P), None);
     }
 }
 
 #[test]
-fn a_peer_that_has_run_an_older_program_is_no_stranger_after_its_upgrade() {
-    let (mut n0, mut n1) = (founded((0, 10), (1, 11)), founded((1, 11), (0, 10)));
-    let mut n2 = node(2, Origin::unnamed(), false);
-    n0.hear(NodeId(2), None, false);
-    tell(&n2, &mut n1);
-    tell(&n0, &mut n1);
-    tell(&n2, &mut n0);
-    tell(&n0, &mut n2);
-    assert_eq!([&n0, &n1, &n2].map(|node| node.stopped_by(P)), [None; 3]);
-    assert_eq!(n2.origin, Origin::unnamed());
+fn a_failed_greeting_does_not_make_a_committed_founding_believe_an_unnamed_one() {
+    let mut n0 = founded(new(0, 10), new(1, 11));
+    n0.speak_unnamed();
+    n0.hear(NodeId(2), 0, None, false);
+    assert_eq!(n0.stopped_by(P), Some(NodeId(2)));
 }
 
 #[test]
 fn a_contradiction_stops_one_partition_until_that_peer_speaks_again() {
-    let mut n0 = founded((0, 10), (1, 11));
+    let mut n0 = founded(new(0, 10), new(1, 11));
     n0.contradict(NodeId(1), P);
     tell(&new(2, 12), &mut n0);
     assert_eq!(
@@ -169,34 +299,89 @@ fn a_contradiction_stops_one_partition_until_that_peer_speaks_again() {
 }
 
 #[test]
-fn a_removed_peer_stops_nothing_any_more_and_lets_no_new_node_found_a_cluster() {
-    let (peers, directory, placement) = ([1, 2].map(NodeId), 1, 0);
-    for (origin, left) in [
-        (Origin::unnamed(), &peers[1..]),
-        (Origin::New { directory, placement }, &peers),
-    ] {
-        let mut founding = Founding::new(NodeId(0), origin, peers, false);
-        peers
-            .into_iter()
-            .for_each(|peer| founding.contradict(peer, Partition(peer.0)));
-        founding.forget(peers[0]);
-        assert_eq!(Vec::from_iter(founding.silent()), left);
+fn a_removed_peer_stops_nothing_any_more() {
+    let peers = [1, 2].map(NodeId);
+    for (origin, left) in [(Origin::unnamed(), &peers[1..]), (empty(10), &peers)] {
+        let mut n0 = start(0, origin, THREE, false);
+        for peer in peers {
+            n0.contradict(peer, Partition(peer.0));
+        }
+        n0.forget(peers[0]);
         assert_eq!(
-            Vec::from_iter(Partition::all().filter_map(|of| founding.stopped_by(of))),
+            Vec::from_iter(Partition::all().filter_map(|of| n0.stopped_by(of))),
             left
         );
     }
 }
 
 #[test]
-fn a_peer_that_has_heard_no_introduction_is_no_stranger() {
-    let (mut n0, mut n1) = (founded((0, 10), (1, 11)), founded((1, 11), (0, 10)));
-    let mut n2 = node(2, Origin::Joining, false);
-    n0.speak_unnamed();
-    n2.hear(n0.own, None, false);
-    tell(&n2, &mut n0);
-    tell(&n2, &mut n1);
-    tell(&n0, &mut n1);
-    tell(&n1, &mut n2);
+fn the_first_former_founding_that_a_node_hears_of_decides_what_it_is() {
+    let known = Some(listed(N0_AND_N1));
+    for (mut node, heard, has_changed, expected) in [
+        (new(1, 11), known.clone(), true, Founder),
+        (new(1, 21), known.clone(), false, Successor),
+        (new(2, 12), known.clone(), false, Late),
+        (new(2, 12), known.clone(), true, Successor),
+        (rebuilt(2, 12), known.clone(), false, Successor),
+        (new(2, 12), Some(Origin::unnamed()), false, Late),
+        (new(2, 12), None, false, Founder),
+        (new(2, 12), None, true, Successor),
+    ] {
+        node.hear(NodeId(0), 0, heard.clone(), has_changed);
+        node.hear(NodeId(0), 0, heard, !has_changed);
+        assert!(!node.lets_new_replicas_go_on());
+        node.wait(TIMEOUT_MS);
+        assert!(matches!(node.origin, Origin::Known(_, arrival) if arrival == expected));
+        assert_eq!(node.stopped_by(P), None);
+        assert_eq!(node.is_successor(), expected == Successor);
+        assert_eq!(node.lets_new_replicas_go_on(), expected == Founder);
+    }
+    let mut waits_for_all = start(0, listed(N0_AND_N1), THREE, true);
+    waits_for_all.wait(TIMEOUT_MS);
+    assert!(!waits_for_all.lets_new_replicas_go_on());
+}
+
+#[test]
+fn lists_that_agree_are_merged() {
+    let mut n0 = former(0, N0_AND_N1);
+    tell(&former(2, [None, Some(11), Some(12)]), &mut n0);
+    let mut n2 = new(2, 22);
+    tell(&n0, &mut n2);
+    assert_eq!((n0.stopped_by(P), n2.is_successor()), (None, true));
+}
+
+#[test]
+fn a_peer_that_has_run_an_older_program_is_no_stranger_after_its_upgrade() {
+    let [mut n0, mut n1] = [0, 1].map(|id| former(id, N0_AND_N1));
+    let mut n2 = start(2, Origin::unnamed(), THREE, false);
+    n0.hear(NodeId(2), 0, None, false);
+    meet(&mut [&mut n0, &mut n1, &mut n2]);
     assert_eq!([&n0, &n1, &n2].map(|node| node.stopped_by(P)), [None; 3]);
+    assert_eq!(n2.origin, Origin::unnamed());
+}
+
+#[test]
+fn a_peer_that_has_heard_no_introduction_is_no_stranger() {
+    let [mut n0, mut n1] = [0, 1].map(|id| former(id, N0_AND_N1));
+    let mut n2 = rebuilt(2, 12);
+    n0.speak_unnamed();
+    n2.hear(NodeId(0), 0, None, false);
+    meet(&mut [&mut n2, &mut n0, &mut n1]);
+    assert_eq!([&n0, &n1, &n2].map(|node| node.stopped_by(P)), [None; 3]);
+}
+
+#[test]
+fn version_14_hears_of_everything_but_a_committed_founding() {
+    let new_in_14 = Origin::New {
+        directory: 10,
+        placement: PLACEMENT,
+    };
+    for (origin, expected) in [
+        (empty(10), Some(new_in_14)),
+        (rebuilt(0, 10).origin, Some(Origin::Joining)),
+        (listed(N0_AND_N1), Some(listed(N0_AND_N1))),
+        (founded(new(0, 10), new(1, 11)).origin, None),
+    ] {
+        assert_eq!(origin.in_version_14(), expected);
+    }
 }

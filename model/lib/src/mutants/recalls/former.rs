@@ -1,7 +1,8 @@
-//! The rules by which 0.2.0 lost acknowledged writes: each alone, and all together.
+//! The rules by which 0.2.0 lost acknowledged writes, each alone, and the whole protocol of each earlier release.
 
+use super::restarts::OVERTAKEN_MESSAGE_COUNTS;
 use crate::mutants::{Killer, Mutant};
-use katakv_core::{EntryId, Index, Membership, Rules};
+use katakv_core::{EntryId, Index, Membership, Rules, Sound};
 
 struct LearnerIsAWitness;
 
@@ -82,22 +83,25 @@ impl Rules for OldVoteCounts {
 /// The protocol of an earlier release. Its traces and event logs follow it.
 #[doc(hidden)]
 pub struct Former {
-    doubts_empty_disk: bool,
+    /// The middle number of the release.
+    minor: u8,
 }
 
 impl Former {
-    /// That of 0.1.0.
-    pub const OF_0_1_0: Former = Former {
-        doubts_empty_disk: false,
-    };
-    /// That of 0.2.0.
-    pub const OF_0_2_0: Former = Former {
-        doubts_empty_disk: true,
-    };
+    /// The protocol of 0.1.0.
+    pub const OF_0_1_0: Former = Former { minor: 1 };
+    /// The protocol of 0.2.0.
+    pub const OF_0_2_0: Former = Former { minor: 2 };
+    /// The protocol of 0.3.0.
+    pub const OF_0_3_0: Former = Former { minor: 3 };
+
+    /// `former` if this release is older than 0.3.0, which has corrected that rule.
+    fn before_0_3_0<'a>(&self, former: &'a dyn Rules) -> &'a dyn Rules {
+        if self.minor < 3 { former } else { &Sound }
+    }
 }
 
-/// The rules under which a trace of release 0.2.0 is possible.
-pub const RULES_OF_0_2_0: Mutant = Mutant {
+pub(in crate::mutants) const RULES_OF_0_2_0: Mutant = Mutant {
     name: "rules-of-0-2-0",
     description: "replicas decide as in KataKV 0.2.0 whether they may count",
     rules: &Former::OF_0_2_0,
@@ -105,32 +109,64 @@ pub const RULES_OF_0_2_0: Mutant = Mutant {
     ..LATER_EPOCH_EXCUSES
 };
 
+pub(in crate::mutants) const RULES_OF_0_3_0: Mutant = Mutant {
+    name: "rules-of-0-3-0",
+    description: "replicas decide as in KataKV 0.3.0 whether they may count",
+    rules: &Former::OF_0_3_0,
+    ..OVERTAKEN_MESSAGE_COUNTS
+};
+
+/// The mutants that have the rules of a release, the newest first. A trace that only these rules allow opens under them.
+#[doc(hidden)]
+pub const RELEASED: [Mutant; 2] = [RULES_OF_0_3_0, RULES_OF_0_2_0];
+
 impl Rules for Former {
     fn doubts_empty_disk(&self) -> bool {
-        self.doubts_empty_disk
+        self.minor > 1
     }
 
     fn is_witness(&self, membership: Membership) -> bool {
-        LearnerIsAWitness.is_witness(membership)
+        self.before_0_3_0(&LearnerIsAWitness).is_witness(membership)
     }
 
-    fn waits_out(&self, _: bool, is_new_and_alone: bool) -> bool {
-        !(is_new_and_alone && self.doubts_empty_disk)
+    fn waits_out(&self, has_quorum: bool, is_new_and_alone: bool) -> bool {
+        match self.minor {
+            1 => true,
+            2 => !is_new_and_alone,
+            _ => Sound.waits_out(has_quorum, is_new_and_alone),
+        }
     }
 
     fn acknowledgements_outlast_epoch(&self) -> bool {
-        LaterEpochExcuses.acknowledgements_outlast_epoch()
+        self.before_0_3_0(&LaterEpochExcuses)
+            .acknowledgements_outlast_epoch()
     }
 
     fn life_id(&self, unused: Option<u64>, by_logs: u64) -> u64 {
-        LifeIdFromLogs.life_id(unused, by_logs)
+        self.before_0_3_0(&LifeIdFromLogs).life_id(unused, by_logs)
     }
 
     fn names_votes(&self) -> bool {
-        false
+        self.minor >= 3
     }
 
-    fn feeds_newcomer(&self, _: Index, _: Index) -> bool {
+    fn feeds_newcomer(&self, barrier: Index, commit: Index) -> bool {
+        self.minor < 3 || Sound.feeds_newcomer(barrier, commit)
+    }
+
+    fn remembers_void_promises(&self) -> bool {
         true
+    }
+
+    fn admits_overtaken_message(&self) -> bool {
+        true
+    }
+
+    fn admits_stale_answer(&self) -> bool {
+        true
+    }
+
+    fn trusts_founder(&self) -> bool {
+        false
     }
 }

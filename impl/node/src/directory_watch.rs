@@ -1,0 +1,140 @@
+//! Keeps the file `origin` newer than any copy of it, and ends the node if its data directory disappears.
+//!
+//! `rsync` and `cp -a` put a backup back without touching a file that has not changed. If `origin` never changed, it would
+//! survive that, and vouch for the old log beside it. So a node replaces `origin` when it starts, when it stops, and at
+//! intervals while it writes its log. A restored `origin` then names a file that no longer exists.
+
+use crate::driver::{OpenError, origin};
+use katakv_platform::blocking;
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// How often the node looks for its directory.
+const LOOKS_EVERY: Duration = Duration::from_secs(2);
+/// At every so-manyth look, it replaces `origin` if it has written since. Each time costs two syncs.
+const LOOKS_UNTIL_RENEWAL: u64 = 5;
+
+/// Watches the data directory of a running node.
+#[derive(Debug)]
+pub(crate) struct DirectoryWatch {
+    /// `None` if the directory has no valid `origin`. A program that embeds a node need not use one.
+    dir: Option<PathBuf>,
+    has_written: AtomicBool,
+}
+
+impl DirectoryWatch {
+    /// The node has locked `dir`, and has not promised anything yet. This blocks.
+    pub(crate) fn begin(dir: PathBuf) -> DirectoryWatch {
+        let watch = DirectoryWatch {
+            dir: origin::is_marked(&dir)
+                .is_ok_and(|is_marked| is_marked)
+                .then_some(dir),
+            has_written: AtomicBool::new(false),
+        };
+        watch.dir.iter().for_each(|dir| renew(dir));
+        watch
+    }
+
+    /// The log has been synced.
+    pub(crate) fn note_write(&self) {
+        self.has_written.store(true, Ordering::Relaxed);
+    }
+
+    /// Runs until the directory is gone. Whatever the node wrote from then on would vanish with the process.
+    pub(crate) async fn run(&self) -> OpenError {
+        let Some(dir) = &self.dir else {
+            return std::future::pending().await;
+        };
+        for look in 1.. {
+            tokio::time::sleep(LOOKS_EVERY).await;
+            let dir = dir.clone();
+            let marked = blocking(move || origin::is_marked(&dir)).await;
+            if marked.is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+                break;
+            }
+            if look % LOOKS_UNTIL_RENEWAL == 0 {
+                self.renew_if_written().await;
+            }
+        }
+        OpenError::MissingPart {
+            part: dir.join(origin::FILE),
+        }
+    }
+
+    /// Replaces `origin` if the log has changed since the last time.
+    pub(crate) async fn renew_if_written(&self) {
+        if let Some(dir) = self.dir.clone()
+            && self.has_written.swap(false, Ordering::Relaxed)
+        {
+            blocking(move || renew(&dir)).await;
+        }
+    }
+}
+
+/// A directory that has become a copy stays one. A failure leaves the old file, which is valid, so the node goes on.
+fn renew(dir: &std::path::Path) {
+    if origin::is_marked(dir).is_ok_and(|is_marked| is_marked)
+        && let Err(error) = origin::mark(dir)
+    {
+        tracing::warn!(%error, "cannot replace the file `origin`: a restored copy of this directory may go unnoticed");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::fs;
+    use tokio::time::timeout;
+
+    const RENEWED_EVERY: Duration = LOOKS_EVERY.saturating_mul(LOOKS_UNTIL_RENEWAL as u32);
+
+    #[tokio::test(start_paused = true)]
+    async fn a_copy_that_is_written_over_the_directory_is_noticed_once_the_node_has_started_or_written() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join(origin::FILE);
+        // As `cp -a` does: the file keeps its inode.
+        let passes = |copy: &[u8]| {
+            let present = fs::read(&file).unwrap();
+            fs::write(&file, copy).unwrap();
+            let passes = origin::is_marked(dir.path()).unwrap();
+            fs::write(&file, present).unwrap();
+            passes
+        };
+        origin::mark(dir.path()).unwrap();
+        let before_the_start = fs::read(&file).unwrap();
+        let watch = DirectoryWatch::begin(dir.path().to_owned());
+        assert!(!passes(&before_the_start));
+
+        let while_it_runs = fs::read(&file).unwrap();
+        assert!(timeout(2 * RENEWED_EVERY, watch.run()).await.is_err());
+        assert!(passes(&while_it_runs), "an idle node writes nothing");
+        watch.note_write();
+        assert!(
+            timeout(RENEWED_EVERY - LOOKS_EVERY / 2, watch.run())
+                .await
+                .is_err()
+        );
+        assert!(passes(&while_it_runs));
+        assert!(timeout(RENEWED_EVERY + LOOKS_EVERY, watch.run()).await.is_err());
+        assert!(!passes(&while_it_runs));
+
+        fs::write(&file, before_the_start).unwrap();
+        watch.note_write();
+        watch.renew_if_written().await;
+        assert!(!origin::is_marked(dir.path()).unwrap(), "a copy stays one");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_notices_that_its_directory_was_deleted() {
+        let dir = tempfile::tempdir().unwrap();
+        let unmarked = DirectoryWatch::begin(dir.path().to_owned());
+        origin::mark(dir.path()).unwrap();
+        let watch = DirectoryWatch::begin(dir.path().to_owned());
+        dir.close().unwrap();
+        let ended = timeout(2 * LOOKS_EVERY, watch.run()).await;
+        assert!(matches!(ended, Ok(OpenError::MissingPart { .. })), "{ended:?}");
+        assert!(timeout(RENEWED_EVERY, unmarked.run()).await.is_err());
+    }
+}

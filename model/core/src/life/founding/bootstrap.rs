@@ -1,0 +1,281 @@
+//! How new nodes commit one founding: a two-phase commit, carried by the origins that nodes tell each other.
+//!
+//! 1. The new node with the lowest id is the *coordinator*. It proposes a random id, and the directories that it has heard of.
+//!    It waits for all nodes, or, after a timeout, for a quorum of every partition.
+//! 2. Each named node accepts the proposal, on its disk. A node holds one proposal at a time.
+//! 3. The coordinator commits when all named nodes have accepted. Any node that hears of a committed founding joins it.
+//!
+//! Until step 3 the coordinator may withdraw, which releases the others. It does so whenever it would now propose something
+//! else. So a node that leaves, or comes back with a new disk, cannot block a founding that was never committed.
+//!
+//! Two foundings would share a node in every partition. That node accepts the second only after the first was withdrawn, unless
+//! it has lost its disk. A coordinator that has lost its disk cannot say whether it had committed. So the nodes that held its
+//! proposal accept only one that names *all* nodes from then on: a node that knows of a commit would refuse that.
+
+use super::{Founding, Origin};
+use crate::vocabulary::members::QUORUM;
+use crate::{NodeId, REPLICAS};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// For how long a quorum of new nodes waits for the others. If one of those has the only data left, it needs time to start.
+pub(super) const TIMEOUT_MS: u64 = 5000;
+
+/// A founding, before or after its coordinator has committed it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Proposal {
+    /// Random. Two foundings are the same one exactly if their ids are equal.
+    pub(super) id: u64,
+    coordinator: NodeId,
+    /// The directory of each node that has to accept.
+    members: BTreeMap<NodeId, u64>,
+}
+
+/// The state of a directory that belongs to no founding yet.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Pending {
+    /// The random id of the directory.
+    pub(super) directory: u64,
+    /// The checksum of the placement in the node's configuration.
+    pub(super) placement: u32,
+    /// Whether an operator has made the directory for a cluster that had begun. It is no voter, and counts for no quorum.
+    pub(super) is_rebuilt: bool,
+    accepted: Option<Proposal>,
+    /// Whether a coordinator has lost its disk while this node held its proposal.
+    has_lost_coordinator: bool,
+}
+
+impl Pending {
+    /// For a directory that has taken no part in a bootstrap.
+    pub fn new(directory: u64, placement: u32, is_rebuilt: bool) -> Pending {
+        Pending {
+            directory,
+            placement,
+            is_rebuilt,
+            accepted: None,
+            has_lost_coordinator: false,
+        }
+    }
+
+    /// Whether the directory has a part in a bootstrap that it must remember after a restart.
+    pub fn is_bound(&self) -> bool {
+        self.accepted.is_some() || self.has_lost_coordinator
+    }
+
+    /// The origin of this directory, on the node `own`, once `founding` is committed.
+    pub(super) fn joins(&self, own: NodeId, founding: &Proposal) -> Origin {
+        Origin::Committed {
+            founding: founding.clone(),
+            is_founder: !self.is_rebuilt && founding.members.get(&own) == Some(&self.directory),
+        }
+    }
+}
+
+/// What one start of a node brings to the bootstrap.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Bootstrap {
+    pub(super) own: NodeId,
+    /// The replicas of the partitions, by the configuration.
+    groups: BTreeSet<[NodeId; REPLICAS]>,
+    pub(super) waits_for_all: bool,
+    next_id: u64,
+    /// How much of the bootstrap timeout has passed.
+    pub(super) waited_ms: u64,
+}
+
+impl Bootstrap {
+    /// For the node `own`, whose configuration places the partitions on `groups`. The ids of its proposals count up from
+    /// `random`.
+    pub fn new(
+        own: NodeId,
+        groups: impl IntoIterator<Item = [NodeId; REPLICAS]>,
+        waits_for_all: bool,
+        random: u64,
+    ) -> Bootstrap {
+        Bootstrap {
+            own,
+            groups: groups.into_iter().collect(),
+            waits_for_all,
+            next_id: random,
+            waited_ms: 0,
+        }
+    }
+
+    fn nodes(&self) -> BTreeSet<NodeId> {
+        self.groups.iter().flatten().copied().collect()
+    }
+
+    fn names_all(&self, members: &BTreeMap<NodeId, u64>) -> bool {
+        self.nodes().iter().all(|node| members.contains_key(node))
+    }
+
+    fn has_quorums(&self, voters: &BTreeSet<NodeId>) -> bool {
+        let present = |group: &[NodeId; REPLICAS]| group.iter().filter(|node| voters.contains(node)).count();
+        self.groups.iter().all(|group| present(group) >= QUORUM)
+    }
+}
+
+impl Founding {
+    /// Takes every step of the bootstrap that is due.
+    pub(super) fn advance(&mut self) {
+        let Origin::Pending(mut own) = self.origin.clone() else {
+            return;
+        };
+        if !self.bootstrap.has_quorums(&self.voters(&own)) {
+            self.bootstrap.waited_ms = 0;
+        }
+        let wanted = self.members_to_propose(&own);
+        match &own.accepted {
+            Some(proposal) if proposal.coordinator != self.bootstrap.own => self.follow_coordinator(&mut own),
+            Some(proposal) if self.is_accepted_by_all(proposal) => {
+                self.origin = own.joins(self.bootstrap.own, proposal);
+                return;
+            }
+            Some(proposal) if wanted.as_ref() != Some(&proposal.members) => own.accepted = None,
+            Some(_) | None => {}
+        }
+        if own.accepted.is_none() {
+            own.accepted = match self.members_to_propose(&own) {
+                Some(members) => Some(self.propose(members)),
+                None => self.acceptable_proposal(&own).cloned(),
+            };
+        }
+        self.origin = Origin::Pending(own);
+    }
+
+    fn pending(&self, peer: NodeId) -> Option<&Pending> {
+        match self.heard.get(&peer)? {
+            Origin::Pending(pending) => Some(pending),
+            _ => None,
+        }
+    }
+
+    /// This node, and the peers of the placement that are pending with the same placement.
+    fn candidates<'a>(&'a self, own: &'a Pending) -> BTreeMap<NodeId, &'a Pending> {
+        let candidate = |node: NodeId| {
+            let pending = if node == self.bootstrap.own {
+                own
+            } else {
+                self.pending(node)?
+            };
+            (pending.placement == own.placement).then_some((node, pending))
+        };
+        self.bootstrap.nodes().into_iter().filter_map(candidate).collect()
+    }
+
+    /// The candidates that would be voters.
+    fn voters(&self, own: &Pending) -> BTreeSet<NodeId> {
+        let candidates = self.candidates(own).into_iter();
+        let voters = candidates.filter(|(_, pending)| !pending.is_rebuilt);
+        voters.map(|(node, _)| node).collect()
+    }
+
+    /// Whether the node takes part only in a founding that names all nodes.
+    fn needs_all(&self, own: &Pending) -> bool {
+        self.bootstrap.waits_for_all || own.has_lost_coordinator || own.is_rebuilt
+    }
+
+    /// The directories that this node proposes now. `None` if it waits, or if another node coordinates.
+    fn members_to_propose(&self, own: &Pending) -> Option<BTreeMap<NodeId, u64>> {
+        let candidates = self.candidates(own);
+        let voters = self.voters(own);
+        let coordinates = voters.first() == Some(&self.bootstrap.own);
+        // Such a peer runs an older program, has another placement, or was added to a cluster that has begun.
+        let has_outsider = self.heard.keys().any(|peer| !candidates.contains_key(peer));
+        let directories = candidates
+            .iter()
+            .map(|(node, pending)| (*node, pending.directory));
+        let members = directories.collect();
+        let needs_all = candidates.values().any(|pending| self.needs_all(pending));
+        let may_go_on =
+            self.bootstrap.names_all(&members) || (self.bootstrap.waited_ms == TIMEOUT_MS && !needs_all);
+        (coordinates && !has_outsider && self.bootstrap.has_quorums(&voters) && may_go_on).then_some(members)
+    }
+
+    fn propose(&mut self, members: BTreeMap<NodeId, u64>) -> Proposal {
+        // A withdrawn id never comes again, or an old acceptance would count for the new proposal.
+        let id = self.bootstrap.next_id;
+        self.bootstrap.next_id = id.wrapping_add(1);
+        Proposal {
+            id,
+            coordinator: self.bootstrap.own,
+            members,
+        }
+    }
+
+    /// A proposal that a peer coordinates, and whose directories this node has heard itself. After that, no late word of an
+    /// earlier directory of those nodes can arrive here.
+    fn acceptable_proposal(&self, own: &Pending) -> Option<&Proposal> {
+        let candidates = self.candidates(own);
+        let is_heard = |(node, directory): (&NodeId, &u64)| {
+            candidates
+                .get(node)
+                .is_some_and(|pending| pending.directory == *directory)
+        };
+        self.heard.keys().find_map(|peer| {
+            let proposal = self.pending(*peer)?.accepted.as_ref()?;
+            let is_acceptable = proposal.coordinator == *peer
+                && proposal.members.contains_key(&self.bootstrap.own)
+                && proposal.members.iter().all(is_heard)
+                && (self.bootstrap.names_all(&proposal.members) || !self.needs_all(own));
+            is_acceptable.then_some(proposal)
+        })
+    }
+
+    fn is_accepted_by_all(&self, proposal: &Proposal) -> bool {
+        let mut others = proposal
+            .members
+            .keys()
+            .filter(|node| **node != self.bootstrap.own);
+        others.all(|node| {
+            self.pending(*node)
+                .is_some_and(|theirs| theirs.accepted.as_ref() == Some(proposal))
+        })
+    }
+
+    /// Gives up the accepted proposal if its coordinator has withdrawn it, or has lost its disk.
+    fn follow_coordinator(&self, own: &mut Pending) {
+        let Some(proposal) = &own.accepted else { return };
+        let coordinator = proposal.coordinator;
+        match self.heard.get(&coordinator) {
+            None => {}
+            Some(Origin::Pending(theirs))
+                if proposal.members.get(&coordinator) == Some(&theirs.directory) =>
+            {
+                own.accepted
+                    .take_if(|proposal| theirs.accepted.as_ref() != Some(proposal));
+            }
+            Some(_) => {
+                own.accepted = None;
+                own.has_lost_coordinator = true;
+            }
+        }
+    }
+
+    /// The other nodes of the placement that are not connected to this one.
+    pub fn silent(&self) -> impl Iterator<Item = NodeId> {
+        let nodes = self.bootstrap.nodes().into_iter();
+        nodes.filter(|node| *node != self.bootstrap.own && !self.heard.contains_key(node))
+    }
+
+    /// The peers that were rebuilt or added, and know nothing else. Their operator believes that the cluster has begun.
+    pub fn joining(&self) -> impl Iterator<Item = NodeId> {
+        self.heard.iter().filter_map(|(peer, origin)| match origin {
+            Origin::Joining | Origin::Pending(Pending { is_rebuilt: true, .. }) => Some(*peer),
+            _ => None,
+        })
+    }
+
+    /// The new peers whose configuration has another placement than that of this pending node.
+    pub fn misplaced(&self) -> impl Iterator<Item = NodeId> {
+        self.heard
+            .iter()
+            .filter_map(|(peer, origin)| match (&self.origin, origin) {
+                (
+                    Origin::Pending(own),
+                    Origin::Pending(Pending { placement, .. }) | Origin::New { placement, .. },
+                ) => (own.placement != *placement).then_some(*peer),
+                _ => None,
+            })
+    }
+}

@@ -1,0 +1,125 @@
+//! Clusters that a program before version 15 has founded. They keep that kind of founding after an upgrade.
+//!
+//! This program never makes such a founding. It joins one, and tells two of them apart:
+//!
+//! - Version 14 lists the directories of the founders. Each founder may have another part of the list, so lists that agree are
+//!   merged. Two lists that name different directories for one node are two histories.
+//! - Earlier versions, and directories restored from a backup, have no list. Their founding is *unnamed*. A node that has met
+//!   such a program believes any unnamed founding.
+//!
+//! A list does not say for certain whether an empty directory is a lost one. So its replicas ask their peers (`empty_disk.rs`).
+
+use super::bootstrap::TIMEOUT_MS;
+use super::{Founding, Origin, Pending};
+use crate::NodeId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Who has founded a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Founders {
+    /// The directory of each founder. Empty if the founding is unnamed.
+    pub(super) directories: BTreeMap<NodeId, u64>,
+    /// The checksum of their placement.
+    pub(super) placement: u32,
+    /// Whether a program that names no founding has taken part.
+    pub(super) has_unnamed: bool,
+}
+
+impl Founders {
+    fn unnamed() -> Founders {
+        Founders {
+            has_unnamed: true,
+            ..Founders::default()
+        }
+    }
+
+    pub(super) fn agree(&self, other: &Founders) -> bool {
+        if self.directories.is_empty() || other.directories.is_empty() {
+            return self.has_unnamed && other.has_unnamed;
+        }
+        let agrees = |(node, id)| other.directories.get(node).is_none_or(|other| other == id);
+        self.placement == other.placement && self.directories.iter().all(agrees)
+    }
+
+    /// An unnamed founding stays unnamed, because its nodes cannot tell whose list is their own.
+    fn merge(&mut self, other: &Founders) {
+        self.has_unnamed |= other.has_unnamed;
+        if !self.directories.is_empty() {
+            self.directories.extend(&other.directories);
+        }
+    }
+}
+
+/// When a directory has come to such a cluster. That decides what its empty replicas do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Arrival {
+    /// At the founding. The replicas may begin with a quorum.
+    Founder,
+    /// Later, perhaps for the first time. The replicas begin only if all their peers are empty, too.
+    Late,
+    /// After the cluster had begun without this directory. The replicas are learners.
+    Successor,
+}
+
+impl Origin {
+    /// The origin of a directory that has data, and has not recorded its founding.
+    pub fn unnamed() -> Origin {
+        Origin::Known(Founders::unnamed(), Arrival::Late)
+    }
+
+    /// The same origin as version 14 says it. `None` for a committed founding, which no older program may take part in.
+    pub fn in_version_14(&self) -> Option<Origin> {
+        match *self {
+            Origin::Pending(Pending { is_rebuilt: true, .. }) => Some(Origin::Joining),
+            Origin::Pending(Pending {
+                directory, placement, ..
+            }) => Some(Origin::New { directory, placement }),
+            Origin::Committed { .. } => None,
+            _ => Some(self.clone()),
+        }
+    }
+}
+
+impl Founding {
+    /// Joins the founding of a peer, or merges its list. `origin` is `None` if the peer's program names none.
+    pub(super) fn hear_of_former_founding(&mut self, origin: Option<&Origin>, has_changed: bool) {
+        let is_unnamed = origin.is_none();
+        let theirs = match origin {
+            None => &Founders::unnamed(),
+            Some(Origin::Known(theirs, _)) => theirs,
+            Some(_) => return,
+        };
+        match &mut self.origin {
+            Origin::Known(own, _) if is_unnamed || own.agree(theirs) => own.merge(theirs),
+            Origin::Pending(own) => {
+                let arrival = match theirs.directories.get(&self.bootstrap.own) {
+                    _ if own.is_rebuilt => Arrival::Successor,
+                    Some(listed) if *listed == own.directory => Arrival::Founder,
+                    Some(_) => Arrival::Successor,
+                    None if has_changed => Arrival::Successor,
+                    // A peer that names no founding may be new itself. Its replicas will say.
+                    None if is_unnamed => Arrival::Founder,
+                    None => Arrival::Late,
+                };
+                self.origin = Origin::Known(theirs.clone(), arrival);
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes that this node speaks a version without introductions on some connection. After a failed greeting the peer may run
+    /// this program, and will then say that its founding is unnamed.
+    pub fn speak_unnamed(&mut self) {
+        if let Origin::Known(own, _) = &mut self.origin {
+            own.has_unnamed = true;
+        }
+    }
+
+    /// Whether an empty replica gets election timeouts, after which it goes on without the answer of a silent peer.
+    pub fn lets_new_replicas_go_on(&self) -> bool {
+        let is_founder = matches!(self.origin, Origin::Known(_, Arrival::Founder));
+        is_founder && !self.bootstrap.waits_for_all && self.bootstrap.waited_ms == TIMEOUT_MS
+    }
+}

@@ -1,0 +1,98 @@
+//! What becomes of the messages in flight when a node restarts, and when it asks its peers what it had promised.
+//!
+//! A restart removes no message that the node has sent. The core's [`Incarnations`] decides which messages a replica may still
+//! get, as it does in the server. A refused message stays refused, so the model drops it at once.
+
+use crate::system::System;
+use crate::system::action::Action;
+use crate::world::late::Late;
+use crate::world::network::{Envelope, Msg, Network, NetworkKind};
+use katakv_core::{Incarnations, Message, NodeId};
+use std::sync::Arc;
+
+impl System {
+    /// The network after `action`, which has sent `sent`. `None` if the action has nothing to do with earlier starts.
+    pub(crate) fn network_across_starts(
+        &self,
+        before: &Network,
+        action: &Action,
+        sent: &[Arc<Envelope>],
+    ) -> Option<Network> {
+        match action {
+            Action::Crash { node, .. } | Action::Lose { node, .. } => {
+                Some(self.restarted(before, *node, sent))
+            }
+            Action::Deliver {
+                from,
+                to,
+                msg: msg @ Msg::Peer(message),
+            } if message.is_question() && before.has_late() => {
+                let place = before.find(*from, *to, msg)?;
+                Some(self.asked(before, place, message, sent))
+            }
+            _ => None,
+        }
+    }
+
+    fn restarted(&self, before: &Network, node: NodeId, sent: &[Arc<Envelope>]) -> Network {
+        let mut network = before.clone();
+        if network.kind() == NetworkKind::Ordered {
+            // The connections to the node break. The next ones cannot deliver what was on them.
+            network.drop_where(|envelope| envelope.to == node);
+        }
+        // Without questions, the rules admit everything, so the start of a message does not matter.
+        if self.scope.limits.recall_attempts > 0 {
+            network.delay(|envelope| {
+                let mut late = envelope.late;
+                // Clients know nothing of starts.
+                if !matches!(envelope.msg, Msg::Peer(_)) {
+                    return late;
+                }
+                late.restarts = late.restarts.saturating_add((envelope.from == node).into());
+                late.is_for_earlier_start |= envelope.to == node && is_answer(envelope);
+                late
+            });
+            self.drop_refused(&mut network, node, &Incarnations::new(Late::PRESENT));
+        }
+        for envelope in sent {
+            network.send(Arc::clone(envelope));
+        }
+        network
+    }
+
+    /// The `question` at `place` is delivered. The answer is for the start that has asked.
+    fn asked(&self, before: &Network, place: usize, question: &Message, sent: &[Arc<Envelope>]) -> Network {
+        let Envelope { from, to, late, .. } = *before.at(place);
+        let mut receiver = Incarnations::new(Late::PRESENT);
+        receiver.deliver(from, late.envelope(), question);
+        let mut network = before.clone();
+        network.take(place);
+        self.drop_refused(&mut network, to, &receiver);
+        let is_from_earlier_start = receiver.addressee(from) != Some(Late::PRESENT);
+        for envelope in sent {
+            network.send(envelope.delayed(Late {
+                restarts: 0,
+                is_for_earlier_start: is_from_earlier_start && is_answer(envelope),
+            }));
+        }
+        self.drop_refused(&mut network, from, &Incarnations::new(Late::PRESENT));
+        network
+    }
+
+    /// Drops the messages to `node` that its `incarnations` refuse.
+    fn drop_refused(&self, network: &mut Network, node: NodeId, incarnations: &Incarnations) {
+        network.drop_where(|envelope| match &envelope.msg {
+            Msg::Peer(message) if envelope.to == node => !incarnations.admits(
+                self.rules.rules(),
+                envelope.from,
+                envelope.late.envelope(),
+                message,
+            ),
+            _ => false,
+        });
+    }
+}
+
+fn is_answer(envelope: &Envelope) -> bool {
+    matches!(&envelope.msg, Msg::Peer(message) if message.is_answer())
+}
