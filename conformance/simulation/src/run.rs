@@ -49,9 +49,10 @@ const TIME_ERROR: Duration = Duration::from_millis(100);
 pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
     let mut plan = Plan::new(seed, left_out);
     let record = DataDir::in_memory(None)?;
-    let ended = match seed.has_years() {
-        true => super::years::run(&mut plan, left_out, record.path()),
-        false => Cluster::run(&plan, record.path()),
+    let ended = if seed.is_planned() {
+        Cluster::run(&plan, record.path())
+    } else {
+        super::years::run(&mut plan, left_out, record.path())
     };
     examine(plan, ended, record.path())
 }
@@ -60,6 +61,7 @@ pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
 fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
     let Ended {
         history,
+        read_back,
         problems,
         time,
         reached,
@@ -93,7 +95,7 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
     }
     Ok(Run {
         checksum: checksum(&history, &redis, record)?,
-        operations: history.len() + redis.len(),
+        operations: history.len() + redis.len() + read_back,
         plan,
         history,
         violations,
@@ -181,6 +183,7 @@ mod tests {
     fn a_problem_of_a_process_and_an_invalid_recording_are_violations() {
         let ended = Ended {
             history: History::default(),
+            read_back: 0,
             problems: vec!["n0 has ended by itself".into()],
             time: Duration::ZERO,
             reached: BTreeSet::new(),

@@ -23,6 +23,9 @@ const LASTING_ONE_IN: u64 = 3;
 /// And one lives through years, which takes several times as long.
 const YEARS_ONE_IN: u64 = 10;
 
+/// And one is about the bootstrap.
+const BOOTSTRAP_ONE_IN: u64 = 7;
+
 /// What many runs have shown.
 #[derive(Default)]
 pub struct Findings {
@@ -60,10 +63,11 @@ pub fn search(first: u64, count: u64, shard: Option<Shard>, left_out: &LeftOut) 
     search_with(first, count, shard, left_out, mixed)
 }
 
-/// Lets some seeds live through years, and the faults of some stay.
+/// Lets some seeds live through years, some be bootstraps, and the faults of some stay.
 pub fn mixed(seed: Seed) -> Seed {
     match seed.numbers().last() {
         Some(last) if last.is_multiple_of(YEARS_ONE_IN) => seed.years(),
+        Some(last) if last.is_multiple_of(BOOTSTRAP_ONE_IN) => seed.bootstrap(),
         Some(last) if last.is_multiple_of(LASTING_ONE_IN) => seed.lasting(),
         _ => seed,
     }
@@ -94,7 +98,7 @@ pub fn search_with(
         let seeds: Vec<Seed> = batch.iter().enumerate().map(choose).map(mode).collect();
         for run in run_all(&seeds, left_out, findings.runs, false, &progress)? {
             let is_new = findings.add(run.0);
-            if is_new && !run.1.has_years() && run.1.numbers().len() <= CONTINUED_MAX {
+            if is_new && run.1.is_planned() && run.1.numbers().len() <= CONTINUED_MAX {
                 interesting.push(run.1);
             }
         }

@@ -47,7 +47,7 @@ pub fn events(run: &Run) -> Vec<Event<'_>> {
         .plan
         .faults
         .iter()
-        .filter(|_| !run.plan.seed.has_years())
+        .filter(|_| run.plan.seed.is_planned())
         .map(fault);
     let mut events: Vec<Event<'_>> = faults.chain(told).chain(operations).collect();
     events.sort_by_key(|event| event.time);

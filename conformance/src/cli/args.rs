@@ -151,6 +151,9 @@ pub struct SeedSelection {
     /// Every cluster lives through years: its nodes and addresses change until no founder is left. Otherwise one in ten does.
     #[arg(long, conflicts_with_all = ["seed", "lasting"])]
     pub years: bool,
+    /// Every seed is a bootstrap: nodes first start at different times, and lose disks. Otherwise one in eight is.
+    #[arg(long, conflicts_with_all = ["seed", "lasting", "years"])]
+    pub bootstraps: bool,
     /// Only this one, and tell what happens.
     #[arg(long, conflicts_with_all = ["seeds", "first", "shard"])]
     pub seed: Option<Seed>,

@@ -26,6 +26,7 @@ pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
         let mode = match (selection.lasting, selection.years) {
             (true, _) => Seed::lasting,
             (_, true) => Seed::years,
+            _ if selection.bootstraps => Seed::bootstrap,
             _ => mixed,
         };
         let findings = search_with(selection.first, selection.seeds, selection.shard, &left_out, mode)?;

@@ -3,7 +3,8 @@
 use super::process::{DATA, Main};
 use crate::machines::{Disk, DiskConditions, Machine, Power, Process};
 use crate::plan::{Fault, FaultKind};
-use katakv_node::driver::{Driver, Inspection, OpenError, inspect};
+use katakv_core::Origin;
+use katakv_node::driver::{Driver, Inspection, OpenError, founding_file, inspect};
 use katakv_server::server::{DISK_RESERVE_BYTES, ServeError, ServerConfig};
 use std::path::Path;
 use std::time::Duration;
@@ -112,6 +113,14 @@ impl Host {
     pub fn initialize(&mut self, config: ServerConfig) {
         self.command(move || Driver::init(&config.data, config.driver()));
         (self.is_damaged, self.may_be_damaged) = (false, false);
+    }
+
+    /// Makes a new directory look as if a program that names no founding had run there.
+    pub fn forget_founding(&mut self) {
+        self.command(|| {
+            founding_file::write(DATA.as_ref(), &Origin::unnamed()).expect("the disk is sound");
+            Ok(())
+        });
     }
 
     /// `katakv rebuild`.

@@ -8,7 +8,7 @@
 //! - `packets.rs`: what becomes of what they send.
 
 pub mod host;
-mod packets;
+pub mod packets;
 pub mod process;
 #[cfg(test)]
 mod tests;
@@ -60,6 +60,8 @@ pub struct Cluster<'a> {
 /// What is left of a run.
 pub struct Ended {
     pub history: History,
+    /// How many acknowledged writes were read back without being part of the history.
+    pub read_back: usize,
     pub problems: Vec<String>,
     /// How long it was on the simulated clocks.
     pub time: Duration,
@@ -103,6 +105,9 @@ impl<'a> Cluster<'a> {
         for number in 0..plan.nodes {
             let config = cluster.node_config(number);
             cluster.hosts[number].initialize(config);
+            if plan.seed.has_former_founding() {
+                cluster.hosts[number].forget_founding();
+            }
         }
         if plan.has_moves() {
             cluster.operate(process::allow_moves(Target::Nodes(cluster.nodes.clone())));
@@ -128,6 +133,7 @@ impl<'a> Cluster<'a> {
                 .flat_map(|host| host.machine.reached())
                 .collect(),
             history: cluster.history,
+            read_back: 0,
             problems: cluster.problems,
             time: cluster.now,
         }

@@ -11,8 +11,10 @@ use std::time::Duration;
 const SLOW_PACKET_MAX: Duration = Duration::from_millis(300);
 /// What share of the packets is lost at most.
 const LOSS_MAX: f64 = 0.2;
+/// At what share of its packets a connection stalls at most.
+const STALLS_MAX: f64 = 0.3;
 
-pub(super) fn machine(address: IpAddr) -> usize {
+pub(crate) fn machine(address: IpAddr) -> usize {
     match address {
         IpAddr::V4(address) => usize::from(address.octets()[3]) - 1,
         IpAddr::V6(_) => unreachable!("the network has no such address"),
@@ -20,7 +22,7 @@ pub(super) fn machine(address: IpAddr) -> usize {
 }
 
 /// What becomes of a packet.
-pub(super) fn fate(active: &[&Fault], nodes: usize, from: usize, to: usize, rng: &mut StdRng) -> Fate {
+pub(crate) fn fate(active: &[&Fault], nodes: usize, from: usize, to: usize, rng: &mut StdRng) -> Fate {
     let mut takes = Duration::ZERO;
     for fault in active {
         let is_lost = match fault.kind {
@@ -29,6 +31,12 @@ pub(super) fn fate(active: &[&Fault], nodes: usize, from: usize, to: usize, rng:
             FaultKind::PacketLoss => rng.random_bool(fault.severity * LOSS_MAX),
             FaultKind::SlowNetwork => {
                 takes += SLOW_PACKET_MAX.mul_f64(fault.severity * rng.random::<f64>());
+                false
+            }
+            FaultKind::LateConnection => {
+                if fault.machine == from && rng.random_bool(fault.severity * STALLS_MAX) {
+                    return Fate::Stalls { until: fault.ends };
+                }
                 false
             }
             _ => fault.isolates(from) || fault.isolates(to),

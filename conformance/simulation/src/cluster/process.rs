@@ -8,8 +8,9 @@ use crate::workload::{REDIS_CLIENTS, read_final_state, run_client, run_redis_cli
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
 use katakv_common::placement::{Layout, Nodes, Placement};
 use katakv_common::security::SecuritySettings;
-use katakv_common::wire::{Hello, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, frame};
-use katakv_core::Message;
+use katakv_common::wire::greeting::{FOUNDINGS, Greeting, UPGRADES};
+use katakv_common::wire::{Hello, Introduction, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, frame};
+use katakv_core::{Message, Origin};
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
 use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
@@ -236,13 +237,19 @@ pub fn invalid_message((address, to): (SocketAddr, NodeId), peer: NodeId, partit
         let (cluster, from) = (CLUSTER, peer);
         let (epoch, last) = (Epoch::LIMIT, EntryId::ZERO);
         let message = PeerFrame::new(partition, Message::RequestVote { epoch, last });
+        let introduction = Introduction {
+            origin: Origin::Joining,
+            has_changed: false,
+        };
         let mut bytes = Vec::new();
+        frame::encode_as(UPGRADES, &mut bytes, &Greeting::OWN);
         frame::encode(&mut bytes, &Hello::Peer { cluster, from, to });
+        frame::encode_as(FOUNDINGS, &mut bytes, &introduction);
         frame::encode(&mut bytes, &NodeFrame::Message(message));
         if let Ok(mut node) = TcpStream::connect(address).await {
             // It is read before the connection ends, if the node runs.
             let _ = node.write_all(&bytes).await;
-            let _ = node.read(&mut [0]).await;
+            let _ = node.read_to_end(&mut Vec::new()).await;
         }
         Ok(())
     })

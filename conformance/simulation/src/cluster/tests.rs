@@ -86,4 +86,6 @@ fn the_network_loses_and_delays_packets() {
     }
     let is_late = |fate: &Fate| *fate != Fate::Arrives(Duration::ZERO);
     assert!(fates(FaultKind::SlowNetwork, 1, 2).iter().any(is_late));
+    let stalls = |from| fates(FaultKind::LateConnection, from, 2).contains(&Fate::Stalls { until: LASTS });
+    assert!(stalls(0) && !stalls(1));
 }

@@ -22,4 +22,5 @@ mod tree;
 pub use disk_faults::{DiskConditions, Power};
 pub use machine::{Disk, Machine, Process};
 pub use network::{Fate, Network};
+pub use port::accept_and_close;
 pub use turmoil_net::shim::tokio::net::TcpStream;

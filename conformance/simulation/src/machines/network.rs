@@ -20,6 +20,8 @@ pub enum Fate {
     Arrives(Duration),
     /// It is lost.
     Lost,
+    /// It arrives at this time, and so do the later packets of its connection. Other connections overtake them.
+    Stalls { until: Duration },
 }
 
 /// The network. There is one at a time in a thread.
@@ -31,6 +33,8 @@ pub struct Network {
     sent: u64,
     /// When the last packet arrives, by sender and receiver. Packets do not overtake each other.
     last_arrival: BTreeMap<(IpAddr, IpAddr), Duration>,
+    /// The connections that stall, and until when.
+    stalled: BTreeMap<Connection, Duration>,
 }
 
 impl Network {
@@ -54,6 +58,7 @@ impl Network {
             in_flight: BTreeMap::new(),
             sent: 0,
             last_arrival: BTreeMap::new(),
+            stalled: BTreeMap::new(),
         };
         (network, machines)
     }
@@ -65,18 +70,24 @@ impl Network {
         self.net.egress_all(&mut sent);
         // A process that ends drops its connections in any order.
         sent.sort_by_key(connection);
+        self.stalled.retain(|_, until| now <= *until);
         for mut packet in sent {
             let route = (packet.src, packet.dst);
-            let Fate::Arrives(after) = fate(route.0, route.1) else {
-                continue;
+            let arrives = match (self.stalled.get(&connection(&packet)), fate(route.0, route.1)) {
+                (_, Fate::Lost) => continue,
+                (Some(until), _) => *until,
+                (None, Fate::Stalls { until }) => *self.stalled.entry(connection(&packet)).or_insert(until),
+                (None, Fate::Arrives(after)) => {
+                    let last = self.last_arrival.entry(route).or_default();
+                    *last = (*last).max(now + after);
+                    *last
+                }
             };
             if let Transport::Tcp(segment) = &mut packet.payload {
                 segment.src_port = port::public(segment.src_port);
             }
-            let last = self.last_arrival.entry(route).or_default();
-            *last = (*last).max(now + after);
             self.sent += 1;
-            self.in_flight.insert((*last, self.sent), packet);
+            self.in_flight.insert((arrives, self.sent), packet);
         }
         while let Some(packet) = self.in_flight.first_entry()
             && packet.key().0 <= now
@@ -94,8 +105,10 @@ impl Network {
     }
 }
 
-/// The connection of a packet: its machines and ports.
-fn connection(packet: &Packet) -> (IpAddr, IpAddr, u16, u16) {
+/// The machines and ports of one direction of a connection.
+type Connection = (IpAddr, IpAddr, u16, u16);
+
+fn connection(packet: &Packet) -> Connection {
     let ports = match &packet.payload {
         Transport::Tcp(segment) => (segment.src_port, segment.dst_port),
         Transport::Udp(datagram) => (datagram.src_port, datagram.dst_port),

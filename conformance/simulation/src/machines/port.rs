@@ -42,6 +42,14 @@ impl Listener {
     }
 }
 
+/// What a port forwarder does while its server is down.
+pub async fn accept_and_close(address: SocketAddr) {
+    let listener = Listener::bind(address).await.expect("the server is down");
+    loop {
+        drop(listener.accept().await);
+    }
+}
+
 impl TcpListener for Listener {
     fn accept(&self) -> BoxFuture<'_, io::Result<(Box<dyn TcpStream>, SocketAddr)>> {
         Box::pin(async {

@@ -64,6 +64,8 @@ pub enum FaultKind {
     ColdBlock,
     /// An operator moves a replica to another node, and may undo that. Only with more than three nodes.
     Move,
+    /// Some connections of a node stall at any packet, while its other ones go on. The rest arrives when the fault ends.
+    LateConnection,
 }
 
 /// A fault of one run.
@@ -315,6 +317,7 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
         FaultKind::CutLink => format!("nothing gets from {machine} to {other}"),
         FaultKind::Isolation => format!("{machine} is cut off"),
         FaultKind::PacketLoss => format!("{:.0} % of the packets are lost", percent / 5.0),
+        FaultKind::LateConnection => format!("some connections of {machine} stall"),
         FaultKind::SlowNetwork => "packets are slow".into(),
         FaultKind::LeadershipTransfer => "an operator lets another node lead".into(),
         FaultKind::Move => {

@@ -117,7 +117,7 @@ impl Plan {
             balance_after,
         };
         // Years are long, so they have one client in each application. They add their nodes and faults as they go.
-        if seed.has_years() {
+        if !seed.is_planned() {
             (plan.nodes, plan.timer_factor, plan.faults) = (0, 1, Vec::new());
             plan.clients.retain(|client| *client <= 2);
         }

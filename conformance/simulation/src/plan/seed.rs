@@ -4,17 +4,18 @@ use std::fmt;
 use std::str::FromStr;
 
 /// `17` is a run. `17.5` is the same run, continued with the faults of 5. In `L17` the faults stay. In `Y17` the cluster
-/// lives through years.
+/// lives through years. `B17` is about the bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seed(Vec<u64>, &'static str);
 
 const LASTING: &str = "L";
 const YEARS: &str = "Y";
+const BOOTSTRAP: &str = "B";
 
 /// The text is no seed.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay. Y17 lives through years"
+    "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay. Y17 lives through years, and B17 is a bootstrap"
 )]
 pub struct InvalidSeed;
 
@@ -39,6 +40,25 @@ impl Seed {
 
     pub fn has_years(&self) -> bool {
         self.1 == YEARS
+    }
+
+    /// The bootstrap of its last number. It continues no other run, either.
+    pub fn bootstrap(self) -> Seed {
+        Seed(self.years().0, BOOTSTRAP)
+    }
+
+    pub fn is_bootstrap(&self) -> bool {
+        self.1 == BOOTSTRAP
+    }
+
+    /// Whether the faults are drawn before the run. Otherwise they depend on how the cluster reacts.
+    pub fn is_planned(&self) -> bool {
+        !self.has_years() && !self.is_bootstrap()
+    }
+
+    /// Whether the cluster looks as if an older program had founded it. It then begins with the version of 0.1.0.
+    pub fn has_former_founding(&self) -> bool {
+        self.first() % 3 == 2 && !self.is_bootstrap()
     }
 
     /// The same numbers, and then the faults of `number`. All of its faults end.
@@ -70,6 +90,9 @@ impl FromStr for Seed {
     fn from_str(text: &str) -> Result<Seed, InvalidSeed> {
         if let Some(number) = text.strip_prefix(YEARS) {
             return Ok(Seed::new(number.parse().map_err(|_| InvalidSeed)?).years());
+        }
+        if let Some(number) = text.strip_prefix(BOOTSTRAP) {
+            return Ok(Seed::new(number.parse().map_err(|_| InvalidSeed)?).bootstrap());
         }
         let lasting = text.strip_prefix(LASTING);
         let numbers: Result<Vec<u64>, _> = lasting.unwrap_or(text).split('.').map(str::parse).collect();

@@ -5,7 +5,7 @@ use crate::cluster::process::{CLUSTER, PORT};
 use crate::plan::FaultKind;
 use katakv_client::client::{Client, ClientOptions};
 use katakv_common::placement::Layout;
-use katakv_core::{NodeId, REPLICAS};
+use katakv_core::NodeId;
 use katakv_node::driver::{Driver, layout_file};
 use katakv_server::ops::layout::{self, Command, Failure, Options};
 use rand::Rng;
@@ -130,7 +130,8 @@ impl World<'_> {
 
     /// Makes the directory of `node`. One that the file does not name asks the cluster for the others.
     pub fn make(&mut self, node: NodeId, making: Making) -> Lived {
-        let (mut config, has_joined) = (self.config(node), usize::from(node.0) >= REPLICAS);
+        let mut config = self.config(node);
+        let has_joined = usize::from(node.0) >= self.founders;
         if has_joined {
             config.nodes = self.layout()?.to_nodes();
         }

@@ -2,6 +2,7 @@
 
 use crate::cluster::STEP;
 use crate::cluster::host::{self, Host, Role};
+use crate::cluster::packets;
 use crate::cluster::process::{self, CLUSTER, PORT};
 use crate::history::History;
 use crate::machines::{Fate, Network};
@@ -10,7 +11,7 @@ use crate::workload::run_client;
 use katakv_client::client::{AckLevel, Client, ClientOptions, Session, any_key_in};
 use katakv_common::Address;
 use katakv_common::placement::{Layout, Nodes};
-use katakv_core::{NodeId, Partition, REPLICAS};
+use katakv_core::{NodeId, Partition};
 use katakv_server::router::Router;
 use katakv_server::server::{ServeError, ServerConfig, serve_joining};
 use parking_lot::Mutex;
@@ -77,6 +78,8 @@ pub struct World<'a> {
     pub rng: StdRng,
     pub now: Duration,
     pub chapter: usize,
+    /// How many nodes the first configuration has.
+    pub founders: usize,
     pub nodes: BTreeMap<NodeId, Node>,
     pub file: Arc<Mutex<File>>,
     /// When it has last converged, and to what.
@@ -90,11 +93,11 @@ pub struct World<'a> {
 }
 
 impl<'a> World<'a> {
-    /// Three founders and their clients, which have just started.
-    pub fn new(plan: &'a mut Plan, record: &'a Path) -> World<'a> {
+    /// So many `founders` with empty disks. Nothing runs yet.
+    pub fn new(plan: &'a mut Plan, record: &'a Path, founders: usize) -> World<'a> {
         let mut rng = StdRng::seed_from_u64(plan.seed.first());
         let (network, machines) = Network::new((0..=INSPECTOR).map(|_| rng.random()));
-        let (nodes, join) = (process::nodes(&machines[..REPLICAS]), Vec::new());
+        let (nodes, join) = (process::nodes(&machines[..founders]), Vec::new());
         let mut world = World {
             plan,
             record,
@@ -107,6 +110,7 @@ impl<'a> World<'a> {
             rng,
             now: Duration::ZERO,
             chapter: 0,
+            founders,
             nodes: BTreeMap::new(),
             converged: (Duration::ZERO, Layout::of(&nodes)),
             file: Arc::new(Mutex::new(File { nodes, join })),
@@ -114,14 +118,23 @@ impl<'a> World<'a> {
             link_takes: Duration::ZERO,
             old_reads: Arc::default(),
         };
-        for machine in 0..REPLICAS {
-            let id = world.place(machine);
-            let config = world.config(id);
-            world.hosts[machine].initialize(config);
-            world.start(id);
+        for machine in 0..founders {
+            world.place(machine);
         }
-        world.start_clients();
         world
+    }
+
+    /// Starts the founders and their clients.
+    pub fn found(&mut self) {
+        for id in self.members() {
+            let config = self.config(id);
+            self.host(id).initialize(config);
+            if self.plan.seed.has_former_founding() {
+                self.host(id).forget_founding();
+            }
+            self.start(id);
+        }
+        self.start_clients();
     }
 
     /// Gives the next id a machine with an empty disk.
@@ -348,8 +361,20 @@ impl<'a> World<'a> {
         self.now += STEP;
         self.history.set_time(self.now);
         let (others, slow) = (self.hosts[ROUTER].machine.address(), self.link_takes);
+        // Only a bootstrap has these faults, and there each node is on the machine of its number.
+        let is_stall = |fault: &&Fault| fault.kind == FaultKind::LateConnection && fault.is_active(self.now);
+        let stalls = Vec::from_iter(self.plan.faults.iter().filter(is_stall));
         self.network.step(self.now, |from, to| {
-            Fate::Arrives(slow * u32::from(from.max(to) < others))
+            match packets::fate(
+                &stalls,
+                0,
+                packets::machine(from),
+                packets::machine(to),
+                &mut self.rng,
+            ) {
+                Fate::Arrives(_) => Fate::Arrives(slow * u32::from(from.max(to) < others)),
+                stalls => stalls,
+            }
         });
         Ok(())
     }

@@ -1,0 +1,245 @@
+//! The first minute of a cluster. Three to five nodes start at different times, stop, and lose their disks, while a client writes.
+//!
+//! Nothing is planned ahead. A disk is lost whenever `survives` allows that in each of its partitions, so a run may lose many.
+//! At the end all nodes run. Then every replica must count, and every acknowledged write must be there.
+
+use super::operator::Making;
+use super::world::{Lived, SECOND, World};
+use crate::cluster::process::PORT;
+use crate::machines::accept_and_close;
+use crate::plan::{FaultKind, LeftOut, Part};
+use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Session};
+use katakv_common::placement::Placement;
+use katakv_core::{Index, Mishap, NodeId, Partition, survives};
+use rand::Rng;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+const STEPS: usize = 24;
+const WRITES_IN_A_STEP: usize = 3;
+/// The pauses between two steps. The short ones hit the bootstrap itself, and the long one outlasts its timeout.
+const PAUSES_MS: [u64; 8] = [0, 10, 20, 40, 300, 1000, 1500, 6000];
+/// So long after a replica says that it is a voter, the record of that is on its disk.
+const SYNCED: Duration = Duration::from_millis(100);
+const ANSWERS_WITHIN: Duration = Duration::from_millis(600);
+const SERVES_WITHIN: Duration = Duration::from_secs(30);
+
+struct Beginning<'a, 'b> {
+    world: &'a mut World<'b>,
+    placement: Placement,
+    init: Making,
+    running: BTreeSet<NodeId>,
+    /// The nodes that count as having lost their disks: those that have, and those that may have missed the bootstrap.
+    lacking: BTreeSet<NodeId>,
+    has_had_quorums: bool,
+    acknowledged: Vec<String>,
+}
+
+/// Returns how many acknowledged writes were read back.
+pub fn run(world: &mut World<'_>, left_out: &LeftOut) -> Lived<usize> {
+    let placement = world.file.lock().nodes.placement;
+    let init = world.one_of(&[Making::Init, Making::InitWaitingForAll]);
+    world.tell(format!("all nodes get {init:?}"));
+    for node in world.members() {
+        world.make(node, init)?;
+    }
+    let mut beginning = Beginning {
+        world,
+        placement,
+        init,
+        running: BTreeSet::new(),
+        lacking: BTreeSet::new(),
+        has_had_quorums: false,
+        acknowledged: Vec::new(),
+    };
+    for step in 0..STEPS {
+        beginning.world.chapter = step;
+        beginning.step(left_out)?;
+    }
+    beginning.end()?;
+    Ok(beginning.acknowledged.len())
+}
+
+impl Beginning<'_, '_> {
+    fn step(&mut self, left_out: &LeftOut) -> Lived {
+        // More nodes start than stop, or a quorum of every partition would be rare.
+        let drawn = [self.world.any_member(), self.world.any_member()];
+        let down = drawn.into_iter().find(|node| !self.running.contains(node));
+        let node = down.unwrap_or(drawn[0]);
+        let kinds = [
+            FaultKind::Kill,
+            FaultKind::PowerFailure,
+            FaultKind::LostDisk,
+            FaultKind::LostDisk,
+            FaultKind::LateConnection,
+        ];
+        let kind = self.world.one_of(&kinds);
+        let is_left_out = [Part::Kind(kind), Part::Fault(self.world.chapter)]
+            .iter()
+            .any(|part| left_out.contains(part));
+        match kind {
+            _ if !self.running.contains(&node) => self.start(node),
+            _ if is_left_out => {}
+            FaultKind::LostDisk if self.may_lose(node) => self.lose_disk(node)?,
+            FaultKind::LateConnection => {
+                let now = self.world.now;
+                let fault = self.world.fault(kind, node, now..now + 2 * SECOND);
+                self.world.plan.faults.push(fault);
+            }
+            FaultKind::LostDisk => {}
+            _ => self.stop(node, kind),
+        }
+        let pause = Duration::from_millis(self.world.one_of(&PAUSES_MS));
+        self.world.wait(pause)?;
+        if pause >= SYNCED {
+            self.write()?;
+            self.note_voters()?;
+        }
+        Ok(())
+    }
+
+    fn start(&mut self, node: NodeId) {
+        self.world.tell(format!("{node} starts"));
+        self.world.host(node).kill();
+        self.world.start(node);
+        self.running.insert(node);
+        let has_quorum = |partition| {
+            let replicas = self.placement.replicas(partition);
+            replicas.iter().filter(|node| self.running.contains(node)).count() > replicas.len() / 2
+        };
+        if !self.has_had_quorums && Partition::all().all(has_quorum) {
+            self.has_had_quorums = true;
+            if matches!(self.init, Making::Init) {
+                self.lacking.extend(self.world.members());
+            }
+        }
+    }
+
+    /// Sometimes a port forwarder stays, which accepts connections and closes them.
+    fn stop(&mut self, node: NodeId, kind: FaultKind) {
+        self.running.remove(&node);
+        match kind {
+            FaultKind::PowerFailure => self.world.host(node).lose_power(),
+            _ => self.world.host(node).kill(),
+        }
+        let has_forwarder = self.world.rng.random();
+        let forwarder = if has_forwarder {
+            ", and its port closes each connection at once"
+        } else {
+            ""
+        };
+        self.world.tell(format!("{node} is down: {kind}{forwarder}"));
+        if has_forwarder {
+            let machine = self.world.nodes[&node].machine;
+            let address = self.world.address(machine, PORT);
+            self.world.begin(machine, accept_and_close(address));
+        }
+    }
+
+    fn may_lose(&self, node: NodeId) -> bool {
+        let held = Partition::all().filter(|partition| self.placement.holds(node, *partition));
+        let replicas = held.flat_map(|partition| self.placement.replicas(partition));
+        let mut lacking = replicas.filter(|other| self.lacking.contains(other));
+        lacking.all(|other| survives((other, Mishap::LostDisk), (node, Mishap::LostDisk)))
+    }
+
+    fn lose_disk(&mut self, node: NodeId) -> Lived {
+        let making = self.world.one_of(&[self.init, Making::Rebuild]);
+        self.world
+            .tell(format!("{node} loses its disk, and gets {making:?}"));
+        self.running.remove(&node);
+        self.world.host(node).kill();
+        self.world.host(node).machine.replace_disk();
+        // Before any bootstrap can have begun, a new directory is as good as the old one.
+        if self.has_had_quorums || matches!(making, Making::Rebuild) {
+            self.lacking.insert(node);
+        }
+        self.world.make(node, making)
+    }
+
+    fn client(&self, timeout: Duration) -> Client {
+        let options = ClientOptions {
+            timeout,
+            ..ClientOptions::default()
+        };
+        Client::with_nodes(self.world.file.lock().nodes.clone(), options)
+    }
+
+    fn write(&mut self) -> Lived {
+        let client = self.client(ANSWERS_WITHIN);
+        let chapter = self.world.chapter;
+        let put_all = async move |_| {
+            let mut puts = JoinSet::new();
+            for number in 0..WRITES_IN_A_STEP {
+                let (client, key) = (client.clone(), format!("key-{chapter}-{number}"));
+                puts.spawn(async move {
+                    let mut session = Session::default();
+                    let put = client.put(&mut session, key.as_str(), "value", AckLevel::Quorum);
+                    put.await.is_ok().then_some(key)
+                });
+            }
+            puts.join_all().await
+        };
+        let acknowledged = self.world.ask(put_all)?;
+        self.acknowledged.extend(acknowledged.into_iter().flatten());
+        Ok(())
+    }
+
+    /// A node lacks nothing any more once each of its replicas is a voter with entries.
+    fn note_voters(&mut self) -> Lived {
+        let client = self.client(ANSWERS_WITHIN);
+        let status = self.world.ask(async move |_| client.status().await)?;
+        self.world.wait(SYNCED)?;
+        if let Ok(status) = status {
+            self.lacking.retain(|node| !counts_everywhere(&status, *node));
+        }
+        Ok(())
+    }
+
+    fn end(&mut self) -> Lived {
+        let members = self.world.members();
+        for node in &members {
+            if !self.running.contains(node) {
+                self.start(*node);
+            }
+        }
+        self.world
+            .within(SERVES_WITHIN, "every replica counts", |status| {
+                members.iter().all(|node| counts_everywhere(status, *node))
+            })?;
+        for key in self.acknowledged.clone() {
+            let (client, read) = (self.client(SERVES_WITHIN), key.clone());
+            let get = async move |_| {
+                client
+                    .get_linearizable(&mut Session::default(), read.as_str())
+                    .await
+            };
+            match self.world.ask(get)? {
+                Ok(got) if got.value.is_some() => {}
+                other => {
+                    return Err(format!(
+                        "{key} was acknowledged at quorum, and a read says {other:?}"
+                    ));
+                }
+            }
+        }
+        let hindrances = self.world.ask(async |client| client.hindrances().await)?;
+        match hindrances
+            .into_iter()
+            .find_map(|node| Some((node.node, node.stopped?)))
+        {
+            Some((node, why)) => Err(format!("{node} {why}")),
+            None => Ok(()),
+        }
+    }
+}
+
+fn counts_everywhere(status: &ClusterStatus, node: NodeId) -> bool {
+    let own = status.nodes.get(usize::from(node.0)).and_then(Option::as_ref);
+    own.is_some_and(|own| {
+        own.partitions.iter().all(|replica| {
+            replica.membership.is_voter() && !replica.recalling && replica.applied.index > Index::ZERO
+        })
+    })
+}
