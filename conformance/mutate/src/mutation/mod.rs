@@ -2,6 +2,7 @@
 //! tests notice it. The tool itself builds a package once for each mistake. Here one build has all of them, and each
 //! is made active in its turn, which is some fifty times as fast.
 
+mod exclusions;
 mod packages;
 mod suite;
 
@@ -117,6 +118,7 @@ pub fn run(
     select: &[String],
 ) -> anyhow::Result<Mutation> {
     let started = Instant::now();
+    check_exclusions()?;
     let mut mistakes = list(package, select)?;
     if mistakes.is_empty() {
         // Not every diff changes code that can have a mistake.
@@ -221,10 +223,31 @@ fn look_for(
     Ok(noticed.map(|(name, _)| name.to_string()).collect())
 }
 
+/// Compares the exclusions with all mistakes of the workspace, whichever of them are tried.
+fn check_exclusions() -> anyhow::Result<()> {
+    let names = cargo_mutants(&["--workspace", "--no-config"], &[])?;
+    let names = Vec::from_iter(names.lines());
+    // A tool that lists nothing at all says nothing about the exclusions.
+    if names.is_empty() {
+        return Ok(());
+    }
+    exclusions::check(&root(), &names)
+}
+
 fn list(package: Option<&str>, select: &[String]) -> anyhow::Result<Vec<Mistake>> {
+    let options = [vec!["--json"], selected(package)].concat();
+    match cargo_mutants(&options, select)?.trim() {
+        // The selected lines have nothing to change.
+        "" => Ok(Vec::new()),
+        mistakes => Ok(serde_json::from_str(mistakes)?),
+    }
+}
+
+/// What `cargo mutants --list` prints.
+fn cargo_mutants(options: &[&str], select: &[String]) -> anyhow::Result<String> {
     let output = Command::new("cargo")
-        .args(["mutants", "--list", "--json"])
-        .args(selected(package))
+        .args(["mutants", "--list"])
+        .args(options)
         .args(select)
         .current_dir(root())
         .output()
@@ -234,11 +257,7 @@ fn list(package: Option<&str>, select: &[String]) -> anyhow::Result<Vec<Mistake>
         "cargo mutants --list fails. If it is missing: cargo install cargo-mutants --locked\n{}",
         String::from_utf8_lossy(&output.stderr)
     );
-    match output.stdout.trim_ascii() {
-        // The selected lines have nothing to change.
-        [] => Ok(Vec::new()),
-        mistakes => Ok(serde_json::from_slice(mistakes)?),
-    }
+    Ok(String::from_utf8(output.stdout)?)
 }
 
 /// The options of Cargo for one package, or for all.
