@@ -10,7 +10,7 @@
 //! | `simulation` | whole clusters with faults, in one process, each decided by one seed. It is a crate of its own |
 //! | `validate` | processes to model: what nodes have recorded is replayed through the protocol. It is a crate of its own |
 //! | `seeded_bugs` | a test of the tests: patches put bugs into the code, and a layer must catch each. The crate in `mutate` builds them |
-//! | `cli` | the commands, and the main job that runs every check in turn |
+//! | `cli` | the commands, and the main job that runs every check |
 #![allow(
     missing_docs,
     reason = "a test suite: nobody depends on this crate, and most names say it all"

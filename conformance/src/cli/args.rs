@@ -29,9 +29,9 @@ pub const REPLAYED: [&str; 8] = [
 pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 
 const EXAMPLES: &str = "\
-Without a command, the main job: the three promises on the actors, check, prove, mutants, replay, simulate, failover
-and lifecycle, then a verdict. It takes about a minute on two cores, and says what it has left out. With --long it
-checks the standard scopes and every trace: about five minutes. Larger scopes need `check full`, and the proof needs z3.
+Without a command, this program runs the main job: it checks the model, then real nodes against the model, and
+prints each result when it is known. The main job takes a sample, and says what it has left out. --long takes
+several times as long, and leaves out only the scopes of `check full`. The proof needs z3.
 
 Examples:
   katakv-conformance                      the main job

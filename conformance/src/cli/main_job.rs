@@ -1,37 +1,42 @@
-//! The main job: from the model to three processes, then a verdict.
+//! The main job: every part, from the model to real processes, then a verdict.
 //!
-//! The short run takes a sample of the two longest parts, and says what it leaves out. `--long` runs these whole.
+//! The short run takes a sample of the long parts, and says what it leaves out. `--long` runs these whole.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | this one | the parts, their samples and their order |
+//! | `main_job/verdict.rs` | the text that a reader gets |
+
+mod verdict;
 
 use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
-use super::part::Part;
+use super::part::{Part, number};
 use super::{mix, model, recorded, replay, simulate};
 use crate::data_dir::DataDir;
 use crate::machine::{self, Trouble};
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::matrix::Matrix;
 use anyhow::Context;
-use katakv_model_lib::process::terminal::{note, say};
+use katakv_model_lib::process::terminal::{Progress, note, say};
 use katakv_model_lib::{Scope, ScopeSet, scopes};
 use katakv_model_proof as proof;
 use katakv_model_search::check::Verdict;
-use katakv_model_show::diagram::wrap;
 use katakv_model_show::junit::{self, Case};
 use katakv_model_show::report::{PartResult, Report};
 use serde_json::{Value, json};
-use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
-
-const COLUMNS: usize = 100;
+use std::{fs, panic, thread};
 
 const KILLS: usize = 3;
 
 /// The short run replays one of so many traces.
-const REPLAYED_ONE_OF: usize = 32;
+const REPLAYED_ONE_OF: usize = 128;
 
-/// How many clusters are simulated: more than an hour on their clocks. And how many in the short run.
+/// How many clusters are simulated: more than an hour on their clocks.
 const SEEDS: u64 = 250;
-const SEEDS_SHORT: u64 = 24;
+/// The first ten seeds have each kind of run: faults that end, faults that stay, and years of operation.
+const SEEDS_SHORT: u64 = 10;
 
 /// The part that no main job runs.
 const MATRIX: &str = "matrix";
@@ -39,35 +44,61 @@ const MATRIX: &str = "matrix";
 /// Why there is no part `prove`.
 const NO_PROOF: &str = "the proof for every size, because z3 is not installed";
 
-#[derive(Default)]
-struct MainJob {
-    /// Whether the parts that hold print their tables, too.
-    verbose: bool,
-    /// Whether stdout gets only the verdict, as JSON.
-    json: bool,
-    /// What each part has found, for programs.
-    details: Vec<(Value, Case)>,
-    /// Whether it is the long form, and whether it is without z3.
-    is_long: bool,
-    lacks_proof: bool,
-    report: Report,
-    took: Vec<Duration>,
+/// What is known of a part before it runs.
+struct Task {
+    name: &'static str,
+    /// What the part checks, for a reader who knows Raft and nothing of KataKV.
+    checks: &'static str,
+    /// What belongs to the part, and will not run.
+    left_out: Option<String>,
 }
 
-impl MainJob {
-    /// Runs a part, or what `left_out` leaves of it. If it cannot run, it does not hold.
-    fn run(
-        &mut self,
-        name: &'static str,
-        title: &str,
-        left_out: Option<String>,
-        run: impl FnOnce(&mut Report) -> anyhow::Result<Part>,
-    ) {
-        let say = |text: &str| if self.json { note(text) } else { say(text) };
-        let title = hanging(&format!("== {name}: "), title);
-        match self.verbose {
-            true => say(&format!("\n{title}")),
-            false => say(title.trim_end()),
+impl Task {
+    fn whole(name: &'static str, checks: &'static str) -> Task {
+        Task {
+            name,
+            checks,
+            left_out: None,
+        }
+    }
+}
+
+/// A part that has run.
+struct Finished {
+    result: PartResult,
+    took: Duration,
+    /// All that the part has found, for programs.
+    details: Value,
+    case: Case,
+}
+
+/// Runs parts one after the other, and prints the result of each at once.
+struct Runner {
+    flags: JobFlags,
+    report: Report,
+    finished: Vec<Finished>,
+}
+
+impl Runner {
+    fn new(flags: JobFlags) -> Runner {
+        Runner {
+            flags,
+            report: Report::default(),
+            finished: Vec::new(),
+        }
+    }
+
+    /// With `--json`, stdout gets nothing but the JSON.
+    fn print(&self, text: &str) {
+        // A search on another thread may be showing its progress on this line.
+        Progress::new().clear();
+        if self.flags.json { note(text) } else { say(text) }
+    }
+
+    /// A part that cannot run does not hold.
+    fn run(&mut self, task: Task, run: impl FnOnce(&mut Report) -> anyhow::Result<Part>) {
+        if self.flags.verbose {
+            self.print(&format!("== {}\n", task.name));
         }
         let started = Instant::now();
         let part = run(&mut self.report).unwrap_or_else(|error| Part {
@@ -79,68 +110,231 @@ impl MainJob {
             holds: false,
             json: Value::Null,
         });
-        if self.verbose || !part.holds {
-            say(part.text.trim_end());
+        let took = started.elapsed();
+        let case = part.case(task.name);
+        let result = PartResult {
+            name: task.name,
+            holds: part.holds,
+            summary: part.summary,
+            left_out: task.left_out,
+        };
+        let row = verdict::row(&result, task.checks, took);
+        // One call, so that the other thread prints nothing in between.
+        if self.flags.verbose || !part.holds {
+            self.print(&format!("{}\n\n{row}", part.text.trim_end()));
+        } else {
+            self.print(&row);
         }
-        let case = part.case(name);
-        let Part {
-            holds, summary, json, ..
-        } = part;
-        self.details.push((json, case));
-        self.took.push(started.elapsed());
-        self.report.parts.push(PartResult {
-            name,
-            holds,
-            summary,
-            left_out,
+        self.finished.push(Finished {
+            result,
+            took,
+            details: part.json,
+            case,
+        });
+    }
+
+    /// The same for a part of which the short run takes a sample, and leaves out `rest`.
+    fn run_sample(
+        &mut self,
+        task: Task,
+        rest: String,
+        run: impl FnOnce(&mut Report) -> anyhow::Result<Part>,
+    ) {
+        let left_out = (!self.flags.all).then_some(rest);
+        self.run(Task { left_out, ..task }, run);
+    }
+
+    /// The parts that only compute. They open no file and start no program, so they can run beside
+    /// [`Runner::processes`]: a child process would share their file locks until it has started.
+    fn searches(&mut self) {
+        for promise in &model::PROMISES {
+            self.run(Task::whole(promise.name, promise.says), |_| Ok(promise.check()));
+        }
+        let checks = "Membership changes end: once the faults stop, the replacement of a replica is finished \
+                      or undone.";
+        self.run(Task::whole("moves", checks), |_| Ok(model::moves_end()));
+
+        let JobFlags { all, verbose, .. } = self.flags;
+        let set = if all { ScopeSet::Standard } else { ScopeSet::Quick };
+        let task = Task {
+            name: "check",
+            checks: "All safety properties, such as Raft's log matching, in scopes with crashes, lost disks, \
+                     snapshots, retries and more.",
+            left_out: Some(larger_scopes(set)),
+        };
+        self.run(task, |report| Ok(model::check(&scopes::of(set), report, verbose)));
+
+        // Some mutants need scopes that are searched only for them.
+        let scopes = if all { scopes::all() } else { scopes::of(set) };
+        let checks = "The model checker itself: it must find each of many bugs that are put into the \
+                      protocol, one at a time.";
+        let rest = "the bugs that show only in larger scopes".to_owned();
+        self.run_sample(Task::whole("mutants", checks), rest, |report| {
+            Ok(model::mutants(&scopes, report))
+        });
+    }
+
+    /// The parts with real processes, which mostly wait for timers and disks.
+    fn processes(&mut self, data_dir: &Path) {
+        let on_step = if self.flags.verbose {
+            recorded::print_step
+        } else {
+            |_: &str| {}
+        };
+        let checks = "Three real processes, whose leader gets kill -9. Writes must go on, and the client \
+                      must read its write from a follower and from the restarted node.";
+        self.run(Task::whole("kills", checks), |report| {
+            let part = recorded::failover(&data_dir.join("failover"), KILLS, on_step)?;
+            report.texts.push(("Failovers".to_owned(), part.text.clone()));
+            Ok(part)
+        });
+        let checks = "Three real processes under load, with kills, a paused leader, a lost disk and a \
+                      rolling restart. Each step that they record must be the one that the model takes.";
+        // These scopes only add to a statistic of which edges were visited.
+        let compared = found(if self.flags.all { &COMPARED } else { &[] });
+        self.run(Task::whole("lifecycle", checks), |report| {
+            let part = recorded::lifecycle(&data_dir.join("lifecycle"), &compared, on_step)?;
+            let title = "What processes recorded, and which edges they visited".to_owned();
+            report.texts.push((title, part.text.clone()));
+            Ok(part)
+        });
+    }
+
+    /// Runs the searches, and returns the processes that have run meanwhile.
+    fn searches_beside_processes(&mut self, data_dir: &Path) -> Runner {
+        let mut processes = Runner::new(self.flags);
+        // Tables and steps are printed line by line, and must not mix.
+        if self.flags.verbose {
+            self.searches();
+            processes.processes(data_dir);
+            return processes;
+        }
+        thread::scope(|threads| {
+            let waiting = threads.spawn(|| processes.processes(data_dir));
+            self.searches();
+            if !waiting.is_finished() {
+                note("Waiting for the real processes.\n");
+            }
+            waiting.join().unwrap_or_else(|cause| panic::resume_unwind(cause));
+        });
+        processes
+    }
+
+    fn mix(&mut self, data_dir: &Path) {
+        let checks = "Features and faults in combination, such as a membership change with a lost disk: each \
+                      pair in every state of a small scope, each triple on random paths.";
+        let states = number(mix::STATES_SHORT);
+        let rest = format!("the pairs with over {states} states, and most random paths");
+        let is_long = self.flags.all;
+        self.run_sample(Task::whole("mix", checks), rest, |report| {
+            mix::mix(is_long, &data_dir.join("mix"), report)
+        });
+    }
+
+    fn prove(&mut self) {
+        let checks = "An inductive proof that an abstract version of the protocol is safe for any number of \
+                      nodes, epochs and writes. Each of its actions must be possible, or the proof would be \
+                      vacuous.";
+        self.run(Task::whole("prove", checks), model::prove);
+    }
+
+    fn replay(&mut self, data_dir: &Path) {
+        let checks = "Real nodes, with their log files and wire format, follow paths of the model. After \
+                      each step their whole state must equal the model's.";
+        let rest = format!("{} of every {REPLAYED_ONE_OF} paths", REPLAYED_ONE_OF - 1);
+        let selection = TraceSelection {
+            binary: None,
+            scopes: found(&REPLAYED),
+            with: Vec::new(),
+            traces: None,
+            trace: None,
+            shard: (!self.flags.all).then(|| Shard::first(REPLAYED_ONE_OF)),
+        };
+        self.run_sample(Task::whole("replay", checks), rest, |report| {
+            replay::replay(selection, data_dir, report)
+        });
+    }
+
+    fn simulate(&mut self) {
+        let checks = "Whole clusters of the real code, on simulated networks, disks and clocks, with random \
+                      faults. What clients are told must keep every guarantee.";
+        let rest = format!("{} of {SEEDS} clusters", SEEDS - SEEDS_SHORT);
+        let seeds = if self.flags.all { SEEDS } else { SEEDS_SHORT };
+        let compared = self.flags.all.then(|| found(&COMPARED));
+        self.run_sample(Task::whole("simulate", checks), rest, |report| {
+            let part = simulate::simulate_some(seeds, compared.as_deref())?;
+            let title = "Simulated clusters".to_owned();
+            report.texts.push((title, part.text.clone()));
+            Ok(part)
+        });
+    }
+
+    /// Adds an earlier run of the seeded bugs. That run may have tried only some of them.
+    fn add_matrix(&mut self, matrix: &Matrix) {
+        let task = Task {
+            name: MATRIX,
+            checks: "The tests themselves: they must find each of many bugs that are put into the real code.",
+            left_out: matrix.left_out(),
+        };
+        self.run(task, |report| {
+            report.seeded_bugs = Some(matrix.for_report());
+            Part::of_matrix(matrix)
         });
     }
 
     /// Prints the verdict, writes the files, and returns whether all parts hold.
-    fn finish(self, page_dir: Option<&Path>, junit: Option<&Path>) -> anyhow::Result<bool> {
-        let (parts, (details, mut cases)) = (
-            &self.report.parts,
-            self.details.into_iter().unzip::<_, _, Vec<_>, Vec<_>>(),
-        );
-        let (name, text) = ("prove".to_owned(), format!("not run: {NO_PROOF}"));
-        cases.extend(self.lacks_proof.then_some(Case {
-            name,
-            verdict: Verdict::NotExhausted,
-            text,
-        }));
-        let holds = parts.iter().all(|part| part.holds);
-        if self.json {
-            let parts = parts.iter().zip(details).zip(&self.took).map(|((part, details), took)| {
-                let (seconds, PartResult { name, holds, summary, left_out }) = (took.as_secs_f64(), part);
-                json!({"name": name, "holds": holds, "summary": summary, "left_out": left_out, "seconds": seconds, "details": details})
+    fn finish(
+        mut self,
+        has_proof: bool,
+        page_dir: Option<&Path>,
+        junit: Option<&Path>,
+    ) -> anyhow::Result<bool> {
+        let holds = self.finished.iter().all(|part| part.result.holds);
+        let json = json!({
+            "holds": holds,
+            "parts": Vec::from_iter(self.finished.iter().map(Finished::json)),
+            "proof_was_run": has_proof,
+        });
+        let mut cases = Vec::new();
+        for part in self.finished.drain(..) {
+            self.report.parts.push(part.result);
+            cases.push(part.case);
+        }
+        if !has_proof {
+            self.report
+                .texts
+                .push(("Not run".to_owned(), NO_PROOF.to_owned()));
+            cases.push(Case {
+                name: "prove".to_owned(),
+                verdict: Verdict::NotExhausted,
+                text: format!("not run: {NO_PROOF}"),
             });
-            say(format_args!(
-                "{:#}",
-                json!({"holds": holds, "parts": Vec::from_iter(parts), "proof_was_run": !self.lacks_proof})
-            ));
+        }
+        if self.flags.json {
+            say(format_args!("{json:#}"));
         } else {
-            say(format_args!(
-                "\n== verdict\n\n{}",
-                verdict(parts, &self.took, self.is_long, self.lacks_proof)
-            ));
+            say(verdict::conclusion(&self.report.parts, self.flags.all, has_proof));
         }
         junit::write(junit, "katakv-conformance", &cases).map_err(anyhow::Error::msg)?;
         if let Some(dir) = page_dir {
             let written = self.report.write(dir);
             written.with_context(|| format!("cannot write {}", dir.display()))?;
-            let tell = if self.json { note } else { say };
-            tell(format!("The report is {}", dir.join("index.html").display()));
+            self.print(&format!("\nThe report is {}", dir.join("index.html").display()));
         }
         Ok(holds)
     }
+}
 
-    /// Adds an earlier run of the seeded bugs. It may have tried only some of them.
-    fn add(&mut self, matrix: &Matrix) {
-        let title = "seeded bugs in the real code; a test must catch each";
-        self.run(MATRIX, title, matrix.left_out(), |report| {
-            report.seeded_bugs = Some(matrix.for_report());
-            Part::of_matrix(matrix)
-        });
+impl Finished {
+    fn json(&self) -> Value {
+        json!({
+            "name": self.result.name,
+            "holds": self.result.holds,
+            "summary": self.result.summary,
+            "left_out": self.result.left_out,
+            "seconds": self.took.as_secs_f64(),
+            "details": self.details,
+        })
     }
 }
 
@@ -152,113 +346,30 @@ pub fn run(
     matrix: Option<&Matrix>,
     junit: Option<&Path>,
 ) -> anyhow::Result<bool> {
-    let JobFlags { all, verbose, json } = flags;
     if let Some(dir) = page_dir {
         // Now, and not after minutes.
         fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     }
     machine::allow_open_files();
-    let (memory, disk) = (DataDir::in_memory(None)?, DataDir::new(None)?);
-    let mut job = MainJob {
-        verbose,
-        json,
-        is_long: all,
-        lacks_proof: !proof::is_installed(),
-        ..MainJob::default()
-    };
-    for promise in &model::PROMISES {
-        job.run(promise.name, promise.says, None, |_| Ok(promise.check()));
-    }
-    let set = match all {
-        true => ScopeSet::Standard,
-        false => ScopeSet::Quick,
-    };
-    job.run(
-        "check",
-        &format!("every state of the {set} scopes, against every property"),
-        Some(larger_scopes(set)),
-        |report| Ok(model::check(&scopes::of(set), report, verbose)),
-    );
-    let larger_pairs =
-        (!all).then(|| format!("the pairs with over {} states, and most walks", mix::STATES_SHORT));
-    job.run(
-        "mix",
-        "features and faults together, in scopes that the machine draws",
-        larger_pairs,
-        |report| mix::mix(all, &memory.path().join("mix"), report),
-    );
-    match job.lacks_proof {
-        true => job.report.texts.push(("Not run".to_owned(), NO_PROOF.to_owned())),
-        false => job.run(
-            "prove",
-            "the protocol that those steps refine, for every size",
-            None,
-            model::prove,
-        ),
-    }
-    // Some mutants need scopes that are searched only for them.
-    let mutants_of = if all { scopes::all() } else { scopes::of(set) };
-    let other_mutants = (!all).then(|| "the mutants that need larger scopes".to_owned());
-    job.run(
-        "mutants",
-        "one decision broken at a time; a property must catch it",
-        other_mutants,
-        |report| Ok(model::mutants(&mutants_of, report)),
-    );
-    let title = match all {
-        true => format!("every edge of {} scopes, on real nodes", REPLAYED.len()),
-        false => format!(
-            "one of {REPLAYED_ONE_OF} traces through {} scopes, on real nodes",
-            REPLAYED.len()
-        ),
-    };
-    let other_traces = (!all).then(|| format!("{} of {REPLAYED_ONE_OF} traces", REPLAYED_ONE_OF - 1));
-    job.run("replay", &title, other_traces, |report| {
-        let selection = TraceSelection {
-            binary: None,
-            scopes: found(&REPLAYED),
-            with: Vec::new(),
-            traces: None,
-            trace: None,
-            shard: (!all).then(|| Shard::first(REPLAYED_ONE_OF)),
-        };
-        replay::replay(selection, memory.path(), report)
-    });
-    let title = match all {
-        true => "whole clusters with faults, each decided by one seed",
-        false => "some clusters with faults, each decided by one seed",
-    };
-    let seeds = if all { SEEDS } else { SEEDS_SHORT };
-    let other_seeds = (!all).then(|| format!("{} of {SEEDS} seeds", SEEDS - SEEDS_SHORT));
-    job.run("simulate", title, other_seeds, |report| {
-        let part = simulate::simulate_some(seeds, all.then(|| found(&COMPARED)).as_deref())?;
-        report
-            .texts
-            .push(("Simulated clusters".to_owned(), part.text.clone()));
-        Ok(part)
-    });
-    let on_step: fn(&str) = if verbose { recorded::print_step } else { |_| {} };
-    job.run("kills", "three processes; the leader is killed", None, |report| {
-        let part = recorded::failover(&disk.path().join("failover"), KILLS, on_step)?;
-        report.texts.push(("Failovers".to_owned(), part.text.clone()));
-        Ok(part)
-    });
-    job.run(
-        "lifecycle",
-        "load, kills, a lost disk, a rolling restart; the recording is validated",
-        None,
-        |report| {
-            let part = recorded::lifecycle(&disk.path().join("lifecycle"), &found(&COMPARED), on_step)?;
-            let title = "What processes recorded, and which edges they visited".to_owned();
-            report.texts.push((title, part.text.clone()));
-            Ok(part)
-        },
-    );
-    if let Some(matrix) = matrix {
-        job.add(matrix);
-    }
+    let memory = DataDir::in_memory(None)?;
+    let disk = DataDir::new(None)?;
+    let has_proof = proof::is_installed();
 
-    job.finish(page_dir, junit)
+    let mut job = Runner::new(flags);
+    job.print(verdict::INTRODUCTION);
+    let processes = job.searches_beside_processes(disk.path());
+    job.mix(memory.path());
+    if has_proof {
+        job.prove();
+    }
+    job.replay(memory.path());
+    job.simulate();
+    job.finished.extend(processes.finished);
+    job.report.texts.extend(processes.report.texts);
+    if let Some(matrix) = matrix {
+        job.add_matrix(matrix);
+    }
+    job.finish(has_proof, page_dir, junit)
 }
 
 /// The scopes that could be exhausted, and are not in `set`.
@@ -266,57 +377,7 @@ fn larger_scopes(set: ScopeSet) -> String {
     let larger = scopes::of(ScopeSet::Full)
         .into_iter()
         .filter(|scope| scope.set > set);
-    format!(
-        "{} larger scopes, which `katakv-model scopes` lists",
-        larger.count()
-    )
-}
-
-/// `text` after `head`, in lines of at most [`COLUMNS`] that begin below each other.
-fn hanging(head: &str, text: &str) -> String {
-    let lines = Vec::from_iter(text.lines().flat_map(|line| wrap(line, COLUMNS - head.len())));
-    format!("{head}{}\n", lines.join(&format!("\n{}", " ".repeat(head.len()))))
-}
-
-/// A line for each part, what was left out, and whether everything holds.
-fn verdict(parts: &[PartResult], took: &[Duration], is_long: bool, lacks_proof: bool) -> String {
-    let mut text = String::new();
-    for (part, took) in parts.iter().zip(took) {
-        let (name, verdict, seconds, summary) =
-            (part.name, part.verdict(), took.as_secs_f64(), &part.summary);
-        text += &hanging(&format!("{name:<16} {verdict:<14} {seconds:>6.1} s  "), summary);
-    }
-    let rest = match is_long {
-        true => "`cargo run --release -- check full` runs these, too.",
-        false => {
-            "`cargo run --release -- --long` runs these, too, except the scopes that only `check full` has."
-        }
-    };
-    for (runs_matrix, rest) in [
-        (false, rest),
-        (true, "`cargo run --release -- matrix` runs these, too."),
-    ] {
-        let left_out: String = parts
-            .iter()
-            .filter(|part| (part.name == MATRIX) == runs_matrix)
-            .filter_map(|part| Some(hanging(&format!("  {:<9} ", part.name), part.left_out.as_ref()?)))
-            .collect();
-        if !left_out.is_empty() {
-            text += &format!("\nNot run:\n{left_out}{rest}\n");
-        }
-    }
-    if lacks_proof {
-        text += &format!("\nNot run:\n  prove     {NO_PROOF}\n");
-    }
-    let is_whole = !lacks_proof && parts.iter().all(|part| part.left_out.is_none());
-    let mut failed = parts.iter().filter(|part| !part.holds);
-    let is_only_trouble = failed.all(|part| part.summary.starts_with(PartResult::TROUBLE));
-    text + match (parts.iter().all(|part| part.holds), is_whole) {
-        (false, _) if is_only_trouble => "\nNOT everything could run on this machine: see above.",
-        (false, _) => "\nNOT everything holds: see above.",
-        (true, true) => "\nEverything holds.",
-        (true, false) => "\nEverything that was run holds.",
-    }
+    format!("{} larger scopes", larger.count())
 }
 
 /// The scopes that are named in this program.

@@ -6,7 +6,7 @@ use super::replay::diverged;
 use crate::replay::harness;
 use katakv_model_lib::process::terminal::Progress;
 use katakv_model_search::check::Verdict;
-use katakv_model_search::mix::Plan;
+use katakv_model_search::mix::{Features, Mixed, Plan};
 use katakv_model_search::shard::Shard;
 use katakv_model_show::mix as show;
 use katakv_model_show::report::Report;
@@ -46,8 +46,24 @@ pub fn mix(is_long: bool, data_dir: &Path, report: &mut Report) -> anyhow::Resul
         mixed.missing_triples().is_empty() && mixed.pairs.iter().all(|pair| pair.verdict == Verdict::Holds);
     Ok(Part {
         text,
-        summary: format!("{}, {replayed} walks replayed", show::summary(&mixed)),
+        summary: summary(&mixed, replayed),
         holds: mixed.verdict() != Verdict::Fails && replayed > 0 && (is_whole || !is_long),
         json: show::json(&mixed),
     })
+}
+
+fn summary(mixed: &Mixed, replayed: usize) -> String {
+    let found = if mixed.verdict() == Verdict::Fails {
+        "A combination FAILS."
+    } else {
+        "No violation."
+    };
+    let exhausted = mixed.pairs.iter().filter(|pair| pair.verdict == Verdict::Holds);
+    let [pairs, triples] = [2, 3].map(|count| Features::combinations(count).len());
+    format!(
+        "{found} {} of {pairs} pairs were searched completely, and {} of {triples} triples occurred on a \
+         path. Real nodes followed {replayed} of those paths.",
+        exhausted.count(),
+        triples - mixed.missing_triples().len()
+    )
 }

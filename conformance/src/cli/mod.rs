@@ -1,4 +1,4 @@
-//! The command line. Without a command it runs the main job: every check in turn, then a verdict.
+//! The command line. Without a command it runs the main job: every check, then a verdict.
 //!
 //! | file | what it holds |
 //! |---|---|

@@ -1,14 +1,15 @@
 //! The checks that need the model alone. `katakv-model` has more of them, and more options.
 
-use super::part::Part;
+use super::part::{Part, number};
 use katakv_model_lib::mutants::{self, Mutant};
-use katakv_model_lib::process::terminal::{ParallelProgress, say};
+use katakv_model_lib::process::terminal::{ParallelProgress, Progress, say};
 use katakv_model_lib::{Scope, scopes};
 use katakv_model_proof as proof;
 use katakv_model_search::check::{self, ScopeReport, SearchOptions, Verdict};
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::matrix::Matrix;
-use katakv_model_search::verdicts::{self, PropertyVerdict};
+use katakv_model_search::own::Outcome;
+use katakv_model_search::verdicts::PropertyVerdict;
 use katakv_model_search::{mutant_search, watchdog};
 use katakv_model_show::report::{PartResult, Report};
 use katakv_model_show::{json, live_check, outcomes, table};
@@ -29,17 +30,9 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
             }
         },
     );
-    let unique: usize = reports.iter().map(|report| report.unique).sum();
-    let others: usize = reports.iter().map(ScopeReport::unrefined_edges).sum();
-    let edges: usize = reports.iter().map(ScopeReport::refined_edges).sum();
-    let exhausted = reports.iter().filter(|report| report.exhausted).count();
     let part = Part {
-        text: text(&reports, verbose),
-        summary: format!(
-            "{exhausted} of {} scopes exhausted, {unique} unique states, {edges} edges refined, {others} not; {}",
-            reports.len(),
-            verdicts::counted(&reports)
-        ),
+        text: format!("{}\n{}", refinement(&reports), text(&reports, verbose)),
+        summary: summary(&reports),
         holds: reports.iter().all(ScopeReport::passes),
         json: json::check_report(&reports),
     };
@@ -48,12 +41,51 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
     unless_cut_off(part, worst, watchdog::has_lacked_memory())
 }
 
+/// How far the search got, the verdicts on the properties, and how much of the search the proof covers.
+fn summary(reports: &[ScopeReport]) -> String {
+    let exhausted = reports.iter().filter(|report| report.exhausted).count();
+    let states = number(reports.iter().map(|report| report.unique).sum());
+    let mut text = format!(
+        "{exhausted} of {} scopes were searched completely: {states} states.",
+        reports.len()
+    );
+    let verdicts = Vec::from_iter(PropertyVerdict::all(reports));
+    let count = |wanted| verdicts.iter().filter(|(_, verdict)| *verdict == wanted).count();
+    text += &format!(" {} properties hold.", count(PropertyVerdict::Holds));
+    for (name, verdict) in &verdicts {
+        if let PropertyVerdict::Violated(_) = verdict {
+            text += &format!(" “{name}” is {verdict}.");
+        }
+    }
+    let idle = count(PropertyVerdict::NotExercised);
+    if idle > 0 {
+        text += &format!(" {idle} more are about something that never occurs in these scopes.");
+    }
+    if reports.iter().all(ScopeReport::passes) {
+        let refined = reports.iter().filter(|report| report.refined_edges() > 0).count();
+        text += &format!("\nIn {refined} scopes, every step also matches the abstract protocol of `prove`.");
+        if refined < reports.len() {
+            text += " The other scopes have steps that the proof does not cover, such as a disk rollback.";
+        }
+    }
+    text
+}
+
 /// A search that has found nothing wrong before memory ran out says nothing about the protocol.
 fn unless_cut_off(mut part: Part, worst: Option<Verdict>, has_lacked_memory: bool) -> Part {
     if worst == Some(Verdict::NotExhausted) && has_lacked_memory {
         part.summary = format!("{}: too little memory. {}", PartResult::TROUBLE, part.summary);
     }
     part
+}
+
+/// How many edges count as steps of the proved protocol.
+fn refinement(reports: &[ScopeReport]) -> String {
+    let refined = number(reports.iter().map(ScopeReport::refined_edges).sum());
+    let others = number(reports.iter().map(ScopeReport::unrefined_edges).sum());
+    format!(
+        "{refined} edges are in scopes whose every step refines the proved protocol, and {others} in others."
+    )
 }
 
 /// The scopes that fail, unless they are printed already; the verdict on each property; and the counterexamples.
@@ -72,15 +104,16 @@ fn text(reports: &[ScopeReport], are_printed: bool) -> String {
 /// One of the things that the project promises.
 pub struct Promise {
     pub name: &'static str,
+    /// The promise in words for the verdict.
     pub says: &'static str,
-    /// It has a failover, and a client that reads.
+    /// A scope with a failover, and a client that reads.
     scope: &'static str,
     /// What must occur there.
     shows: &'static [&'static str],
     /// The properties that say it. Each must be exercised.
     properties: &'static [&'static str],
     /// Its other half: what must happen in every fair run.
-    liveness: &'static [&'static str],
+    liveness: &'static str,
 }
 
 const FAILOVER: &str = "a later epoch's leader serves";
@@ -89,7 +122,8 @@ const READ: &str = "the client reads after its write";
 pub const PROMISES: [Promise; 3] = [
     Promise {
         name: "replication",
-        says: "the replicas apply one log, and an acknowledged write is on as many disks as was asked",
+        says: "All replicas apply the same log. A write that asks for three copies is acknowledged only once \
+               three disks have it. Once the faults stop, a committed write reaches every running replica.",
         scope: "client with client={writes=[All],reads=1},crashes=0",
         shows: &[FAILOVER, READ, "acknowledged at all", "logs diverge"],
         properties: &[
@@ -97,11 +131,12 @@ pub const PROMISES: [Promise; 3] = [
             "state machine safety",
             "quorum acknowledgements durable",
         ],
-        liveness: &["a committed write reaches every replica", "a move ends"],
+        liveness: "a committed write reaches every replica",
     },
     Promise {
         name: "failover",
-        says: "an epoch has one leader, and it has every write that was acknowledged at quorum",
+        says: "An epoch has at most one leader, and a later leader has every committed write. Once the \
+               faults stop, a leader serves again, even if any one replica stays down.",
         scope: "client with client={writes=[Quorum],reads=1}",
         shows: &[
             FAILOVER,
@@ -114,11 +149,13 @@ pub const PROMISES: [Promise; 3] = [
             "leader completeness",
             "quorum acknowledgements durable",
         ],
-        liveness: &["after a leader dies, another serves"],
+        liveness: "after a leader dies, another serves",
     },
     Promise {
         name: "read-your-writes",
-        says: "a client reads its write at every replica, or gets LOST",
+        says: "A client reads its own write, whichever replica answers. If it had asked for one copy only, \
+               and a failover has dropped the write, it gets the error LOST and never an older value. Once \
+               the faults stop, every running replica answers.",
         scope: "client with crashes=0",
         shows: &[FAILOVER, READ, "the client gets LOST"],
         properties: &[
@@ -127,7 +164,7 @@ pub const PROMISES: [Promise; 3] = [
             "monotonic reads",
             "no silent loss",
         ],
-        liveness: &["a session's read is answered"],
+        liveness: "a session's read is answered",
     },
 ];
 
@@ -142,37 +179,74 @@ impl Promise {
             actors: true,
             ..SearchOptions::with_threads(threads())
         };
-        let reports = [check::run(scope, options, |_| {})];
+        let mut progress = Progress::new();
+        let report = check::run(scope, options, |stage| {
+            progress.show(|| format!("{}: {stage}", self.name));
+        });
+        progress.clear();
+        let reports = [report];
         let [report] = &reports;
         let holds = |name: &&str| PropertyVerdict::of(name, &reports) == PropertyVerdict::Holds;
+        let is_safe = report.verdict() == Verdict::Holds && self.properties.iter().all(holds);
+        let states = number(report.unique);
+        let safety = if is_safe {
+            format!("Safety holds in all {states} states")
+        } else {
+            format!("Safety is NOT SHOWN after {states} states")
+        };
         let script = scope.client.expect("it has a client");
-        let properties = self
-            .liveness
-            .iter()
-            .map(|name| BuiltIn::find(name).expect("it is built in"));
-        let live = Vec::from_iter(properties.map(|property| property.check(property.scope(), None, |_| {})));
-        let lines = self
-            .liveness
-            .iter()
-            .zip(&live)
-            .map(|(name, it)| format!("\nliveness, {} states: {name}", it.unique));
+        let bounds = format!(
+            "epochs {}, crashes {}, writes {}, reads {}",
+            scope.epochs,
+            scope.crashes,
+            script.writes.len(),
+            script.reads
+        );
+        let live = [liveness(self.liveness)];
+        let [outcome] = &live;
         let mut json = json::check_report(&reports);
         json["eventually"] = outcomes::json(&live);
-        let worst = live
-            .iter()
-            .map(|outcome| outcome.verdict)
-            .chain([report.verdict()])
-            .max();
         let part = Part {
             text: text(&reports, false) + &outcomes::text(&live),
-            summary: format!(
-                "safety, {} states of the actors: epochs {}, crashes {}, a write at {:?}, reads {}",
-                report.unique, scope.epochs, scope.crashes, script.writes[0], script.reads
-            ) + &String::from_iter(lines),
-            holds: worst == Some(Verdict::Holds) && self.properties.iter().all(holds),
+            summary: format!("{safety} ({bounds}).\n{}", liveness_summary(outcome)),
+            holds: is_safe && outcome.verdict == Verdict::Holds,
             json,
         };
-        unless_cut_off(part, worst, watchdog::has_lacked_memory())
+        let worst = report.verdict().max(outcome.verdict);
+        unless_cut_off(part, Some(worst), watchdog::has_lacked_memory())
+    }
+}
+
+/// Checks the built-in liveness property that belongs to none of the [`PROMISES`].
+pub fn moves_end() -> Part {
+    let live = [liveness("a move ends")];
+    let [outcome] = &live;
+    let part = Part {
+        text: outcomes::text(&live),
+        summary: liveness_summary(outcome),
+        holds: outcome.verdict == Verdict::Holds,
+        json: json!({"eventually": outcomes::json(&live)}),
+    };
+    unless_cut_off(part, Some(outcome.verdict), watchdog::has_lacked_memory())
+}
+
+/// Checks the built-in liveness property called `name`.
+fn liveness(name: &str) -> Outcome {
+    let property = BuiltIn::find(name).expect("it is built in");
+    let mut progress = Progress::new();
+    let outcome = property.check(property.scope(), None, |so_far| {
+        progress.show(|| format!("{name}: {so_far}"));
+    });
+    progress.clear();
+    outcome
+}
+
+fn liveness_summary(outcome: &Outcome) -> String {
+    let states = number(outcome.unique);
+    match outcome.verdict {
+        Verdict::Holds => format!("Liveness holds in every fair run ({states} states)."),
+        Verdict::NotExhausted => format!("Liveness is NOT SHOWN after {states} states."),
+        Verdict::Fails => "Liveness is VIOLATED: a fair run waits for ever.".to_owned(),
     }
 }
 
@@ -205,7 +279,7 @@ pub fn mutants(scopes: &[Scope], report: &mut Report) -> Part {
     let matrix = Matrix::of(&report.mutant_results);
     let part = Part {
         text: matrix.render(),
-        summary: format!("{} of {} killed", matrix.killed(), chosen.len()),
+        summary: format!("{} of {} bugs were found.", matrix.killed(), chosen.len()),
         holds: matrix.holds(),
         json: json!(matrix),
     };
@@ -236,9 +310,20 @@ mod tests {
         };
         let mut part = promise.check();
         assert!(
-            part.holds && part.summary.contains("\nliveness, "),
+            part.holds && part.summary.contains("\nLiveness holds "),
             "{}",
             part.text
+        );
+        let unexercised = Promise {
+            properties: &["linearizable"],
+            ..promise
+        };
+        let unexercised = unexercised.check();
+        assert!(!unexercised.holds);
+        assert!(
+            unexercised.summary.starts_with("Safety is NOT SHOWN"),
+            "{}",
+            unexercised.summary
         );
         for (worst, lacks, is_trouble) in [
             (Verdict::Fails, true, false),

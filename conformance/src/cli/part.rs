@@ -2,15 +2,21 @@
 
 use crate::seeded_bugs::matrix::Matrix;
 use katakv_model_lib::process::terminal::say;
+use katakv_model_lib::process::text::grouped;
 use katakv_model_search::check::Verdict;
 use katakv_model_show::junit::Case;
 use serde_json::{Value, json};
+
+/// `1234567` as `1,234,567`, which stays together when a summary is wrapped.
+pub(super) fn number(number: usize) -> String {
+    grouped(number).replace(' ', ",")
+}
 
 /// The result of one check.
 pub struct Part {
     /// All of it, for reading.
     pub text: String,
-    /// One line, for the verdict at the end of the main job.
+    /// What came out, for the verdict of the main job. Its reader knows Raft, and has not read the manual.
     pub summary: String,
     pub holds: bool,
     /// All of it as an object, for programs.

@@ -2,7 +2,7 @@
 
 use super::args::Excerpt;
 use super::former;
-use super::part::Part;
+use super::part::{Part, number};
 use super::visited_edges::VisitedEdges;
 use crate::machine::with_logs;
 use crate::processes::{failover, lifecycle};
@@ -23,13 +23,13 @@ pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Res
     let json = json!({"unavailable_ms": unavailable_ms, "validated": report});
     unavailable_ms.sort();
     let (median, worst) = (unavailable_ms[kills / 2], unavailable_ms[kills - 1]);
-    let mut summary = format!("writes were unavailable for {median} ms");
+    let mut summary = format!("Writes were unavailable for {median} ms");
     if kills > 1 {
         summary += &format!(" (median), {worst} ms (worst) after {kills} kills");
     }
     Ok(Part {
         text: format!("{summary}\n\nThe recording is valid: {report}"),
-        summary: format!("{summary}; {}", validated(&report)),
+        summary: format!("{summary}.\n{}", validated(&report)),
         holds: report.has_checked() && report.refined() > 0,
         json,
     })
@@ -111,12 +111,14 @@ fn validated(report: &Report) -> String {
     } else {
         "NOTHING CHECKED: "
     };
-    format!(
-        "{nothing}{} recorded events validated, {skipped} skipped, {} steps refined, {} unchecked",
-        events - skipped,
-        report.refined(),
-        report.unchecked()
-    )
+    let mut text = format!(
+        "{nothing}{} recorded events agree with the model.",
+        number(events - skipped)
+    );
+    if *skipped > 0 {
+        text += &format!(" {} more could not be checked.", number(*skipped));
+    }
+    text
 }
 
 /// The report, and which edges of the replayed and of other `scopes` the recorded steps have visited.
@@ -127,7 +129,7 @@ fn with_coverage(report: &Report, scopes: &[Scope]) -> Part {
     former::add_keys(&mut json, report);
     Part {
         text: format!("{report}\n{}", visited.text),
-        summary: format!("{}; {}", validated(report), visited.summary),
+        summary: validated(report),
         holds: report.has_checked(),
         json,
     }
@@ -146,7 +148,7 @@ mod tests {
         };
         assert_eq!(
             validated(&report),
-            "NOTHING CHECKED: 7 recorded events validated, 3 skipped, 0 steps refined, 0 unchecked"
+            "NOTHING CHECKED: 7 recorded events agree with the model. 3 more could not be checked."
         );
     }
 }

@@ -2,7 +2,7 @@
 
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
-use super::part::Part;
+use super::part::{Part, number};
 use crate::data_dir::free_bytes;
 use crate::machine::{self, Trouble};
 use crate::replay::harness::{self, Coverage, Divergence, Harness};
@@ -261,7 +261,11 @@ fn result(
     Part {
         text,
         summary: format!(
-            "{replayed} of {in_model} edges replayed on real nodes, {traces} traces, no divergence"
+            "No difference on {} paths. They take {} of the {} transitions of {} scopes.",
+            number(*traces),
+            number(replayed),
+            number(in_model),
+            suites.len()
         ),
         holds: *traces > 0 && (replayed == in_model || !is_whole),
         json: json!({
@@ -322,7 +326,7 @@ mod tests {
         };
         let whole = result(true, 1);
         assert!(!whole.holds, "{}", whole.text);
-        assert!(whole.summary.starts_with("0 of 2 edges"), "{}", whole.summary);
+        assert!(whole.summary.contains(" 0 of the 2 "), "{}", whole.summary);
         // Nobody has asked for the others.
         assert!(result(false, 1).holds);
         assert!(!result(false, 0).holds, "nothing was replayed");

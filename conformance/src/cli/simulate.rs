@@ -1,7 +1,7 @@
 //! `simulate`: whole clusters, each from one seed.
 
 use super::args::SeedSelection;
-use super::part::Part;
+use super::part::{Part, number};
 use super::visited_edges::VisitedEdges;
 use anyhow::Context;
 use katakv_model_lib::Scope;
@@ -19,6 +19,9 @@ use std::fmt::Write;
 use std::fs;
 use std::time::Instant;
 use tabular::{Table, row};
+
+/// In the main job, the clients of a cluster make more operations than this, on average.
+const OPERATIONS_MIN: usize = 125;
 
 pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
     let left_out: LeftOut = selection.without.iter().copied().collect();
@@ -57,35 +60,47 @@ pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
 /// The first `seeds` seeds, with all faults.
 pub fn simulate_some(seeds: u64, compared: Option<&[Scope]>) -> anyhow::Result<Part> {
     let left_out = LeftOut::new();
-    report(search(1, seeds, None, &left_out)?, &left_out, compared)
+    let findings = search(1, seeds, None, &left_out)?;
+    let has_load = findings.operations > OPERATIONS_MIN * findings.runs;
+    let mut part = report(findings, &left_out, compared)?;
+    if !has_load {
+        part.holds = false;
+        part.summary += " The clients have done TOO LITTLE.";
+    }
+    Ok(part)
 }
 
 fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) -> anyhow::Result<Part> {
     let (simulated, took) = (findings.simulated.as_secs_f64(), findings.took.as_secs_f64());
     let mut summary = format!(
-        "{} seeds, {:.1} simulated hours in {took:.0} s; {} failed",
+        "{} of {} clusters kept every guarantee, in {} operations of clients.",
+        number(findings.runs - findings.failed.len()),
+        number(findings.runs),
+        number(findings.operations)
+    );
+    let mut headline = format!(
+        "{} seeds, {:.1} simulated hours in {took:.0} s; {} failed; {} steps refined, {} unchecked",
         grouped(findings.runs),
         simulated / 3600.0,
-        findings.failed.len()
-    );
-    summary += &format!(
-        "; {} steps refined, {} unchecked",
+        findings.failed.len(),
         grouped(findings.refined as usize),
         grouped(findings.unchecked as usize)
     );
+    let mut warn = |warning: &str| {
+        summary += &format!(" {warning}.");
+        headline += &format!("; {warning}");
+    };
     // Each run begins with an election among the founders, whose steps refine the proved protocol.
     let has_checked = findings.refined > 0 && findings.operations > 0;
     if !has_checked {
-        summary += "; NOTHING CHECKED: no step was compared with the proof, or no client has done anything";
+        warn("NOTHING CHECKED: no step was compared with the proof, or no client has done anything");
     }
     if findings.skipped > 0 {
-        summary += &format!(
-            "; {} recorded events could not be checked",
-            grouped(findings.skipped)
-        );
+        let skipped = number(findings.skipped);
+        warn(&format!("{skipped} recorded events could not be checked"));
     }
     let mut text = format!(
-        "{summary}\n{} operations of clients; {} seeds continue one that reached something new; in {} the faults stay; {} live through years\n\n",
+        "{headline}\n{} operations of clients; {} seeds continue one that reached something new; in {} the faults stay; {} live through years\n\n",
         grouped(findings.operations),
         findings.continued,
         findings.lasting,
@@ -110,15 +125,17 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         .filter(|one| !findings.reached.contains_key(one));
     let never: Vec<&str> = never.map(|mechanism| mechanism.name()).collect();
     if !never.is_empty() {
-        summary += &format!("; {} mechanisms not reached", never.len());
+        summary += &format!(
+            " They never reached {} of {} rare situations of a server.",
+            never.len(),
+            Mechanism::ALL.len()
+        );
     }
     let mut json = json!({});
     if let Some(scopes) = compared {
         let visited = VisitedEdges::new(&findings.transitions, scopes);
         text += "\n";
         text += &visited.text;
-        summary += "; ";
-        summary += &visited.summary;
         json = visited.json;
     }
     let holds = findings.failed.is_empty() && has_checked;

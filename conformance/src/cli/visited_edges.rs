@@ -6,10 +6,9 @@ use katakv_model_lib::Scope;
 use katakv_validate::coverage::{self, NOT_COMPARED, TransitionCounts};
 use serde_json::{Value, json};
 
-/// The comparison, as a table, in a line, and for programs.
+/// The comparison, as a table and for programs.
 pub struct VisitedEdges {
     pub text: String,
-    pub summary: String,
     pub json: Value,
 }
 
@@ -23,17 +22,12 @@ impl VisitedEdges {
         let mut model = replayed.clone();
         model.merge(&TransitionCounts::of_scopes(&compared[REPLAYED.len()..]));
         let rows = coverage::compare(&model, &replayed, steps);
-        let total = rows.last().expect("the last row is the total");
         let names: Vec<&str> = compared.iter().map(|scope| scope.name).collect();
         VisitedEdges {
             text: format!(
                 "Edges of the scopes {}:\n{}",
                 names.join(", "),
                 coverage::render(&rows)
-            ),
-            summary: format!(
-                "{} of {} edges are of a kind that was seen",
-                total.in_production, total.in_model
             ),
             json: json!({"scopes": names, "edges": rows, "not_compared": NOT_COMPARED}),
         }

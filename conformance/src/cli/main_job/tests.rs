@@ -1,76 +1,120 @@
+use super::verdict::{conclusion, row};
 use super::*;
 use crate::seeded_bugs::catalog::ALL;
 use crate::seeded_bugs::layers::Layer;
 use crate::seeded_bugs::matrix::Row;
 
-#[test]
-fn the_verdict_says_what_was_left_out() {
-    let whole = || PartResult::whole("mutants", true, "86 of 86 killed".into());
-    let some = || PartResult {
-        left_out: Some(larger_scopes(ScopeSet::Quick)),
-        ..PartResult::whole("check", true, "32 of 32 scopes exhausted".into())
-    };
-    let of = |parts: &[PartResult]| verdict(parts, &[Duration::from_secs(1); 2], false, false);
-    let everything = of(&[whole(), whole()]);
-    assert!(everything.ends_with("\nEverything holds."), "{everything}");
-    let short = of(&[some(), whole()]);
-    assert!(short.starts_with("check            no failure "), "{short}");
-    assert!(short.contains("Not run:\n  check     "), "{short}");
-    assert!(
-        short.contains(&format!(
-            " {} larger scopes, ",
-            scopes::of(ScopeSet::Full).len() - scopes::of(ScopeSet::Quick).len()
-        )),
-        "{short}"
-    );
-    assert!(short.ends_with("\nEverything that was run holds."), "{short}");
-    let failed = of(&[
-        some(),
-        PartResult {
-            holds: false,
-            ..whole()
-        },
-    ]);
-    assert!(failed.contains("mutants          DOES NOT HOLD"), "{failed}");
-    assert!(failed.ends_with("see above."), "{failed}");
+fn runner(is_long: bool) -> Runner {
+    Runner::new(JobFlags {
+        all: is_long,
+        verbose: false,
+        json: false,
+    })
+}
+
+/// The rows and the conclusion of what `job` has run.
+fn text(job: Runner, has_proof: bool) -> String {
+    let parts = Vec::from_iter(job.finished.into_iter().map(|part| part.result));
+    let rows = parts.iter().map(|part| row(part, "Something.", Duration::ZERO));
+    String::from_iter(rows) + &conclusion(&parts, job.flags.all, has_proof)
+}
+
+fn part(holds: bool) -> anyhow::Result<Part> {
+    Ok(Part {
+        text: String::new(),
+        summary: "So it went.".to_owned(),
+        holds,
+        json: json!({"runs": 1}),
+    })
+}
+
+fn with_sample(is_long: bool) -> Runner {
+    let mut job = runner(is_long);
+    let rest = "9 of 10 clusters".to_owned();
+    job.run_sample(Task::whole("simulate", ""), rest, |_| part(true));
+    job
 }
 
 #[test]
-fn without_z3_and_the_largest_scopes_not_everything_holds() {
-    let part = |left_out| {
-        [PartResult {
-            left_out,
-            ..PartResult::whole("check", true, String::new())
-        }]
-    };
-    let without_z3 = verdict(&part(None), &[Duration::ZERO], true, true);
-    let long = verdict(
-        &part(Some(larger_scopes(ScopeSet::Standard))),
-        &[Duration::ZERO],
-        true,
-        false,
-    );
+fn a_sample_says_what_it_has_left_out_and_how_to_run_that() {
+    let short = text(with_sample(false), true);
+    let row = "simulate: sample holds (0.0 s)\n  checked   Something.\n  result    So it went.\n  \
+               left out  9 of 10 clusters\n";
+    assert!(short.starts_with(row), "{short}");
+    for said in ["\nEverything that was run holds.", "-- --long ", "-- check full "] {
+        assert!(short.contains(said), "{said}: {short}");
+    }
+    let long = text(with_sample(true), true);
+    assert!(long.starts_with("simulate: holds "), "{long}");
+    assert!(long.contains("\nEverything holds.\n"), "{long}");
+    assert!(!long.contains("left out"), "{long}");
+}
+
+#[test]
+fn without_z3_or_the_largest_scopes_not_everything_holds() {
+    let without_z3 = text(with_sample(true), false);
     assert!(without_z3.contains("z3 is not installed"), "{without_z3}");
+
+    let mut job = runner(true);
+    let task = Task {
+        left_out: Some(larger_scopes(ScopeSet::Standard)),
+        ..Task::whole("check", "")
+    };
+    job.run(task, |_| part(true));
+    let long = text(job, true);
+    let larger = scopes::of(ScopeSet::Full).len() - scopes::of(ScopeSet::Standard).len();
+    assert!(long.contains(&format!(" {larger} larger scopes\n")), "{long}");
     assert!(
-        long.contains("larger scopes") && long.contains("-- check full`"),
+        long.contains("-- check full ") && !long.contains("--long"),
         "{long}"
     );
-    assert!(
-        [without_z3, long]
-            .iter()
-            .all(|text| text.ends_with("that was run holds."))
-    );
+    for text in [without_z3, long] {
+        assert!(text.contains("\nEverything that was run holds."), "{text}");
+    }
 }
 
 #[test]
-fn a_part_that_cannot_run_does_not_hold() {
-    let mut job = MainJob::default();
-    job.run("replay", "every edge", None, |_| {
-        Err(anyhow::anyhow!("no space is left"))
+fn the_conclusion_names_the_parts_that_fail_or_cannot_run() {
+    let mut job = with_sample(false);
+    job.run(Task::whole("mutants", ""), |_| part(false));
+    job.run(Task::whole("replay", ""), |_| anyhow::bail!("no such trace"));
+    let text = text(job, true);
+    for said in [
+        "mutants: DOES NOT HOLD",
+        "replay: DOES NOT HOLD",
+        "could not run: no such trace",
+        "NOT everything holds. See above for: mutants, replay.",
+    ] {
+        assert!(text.contains(said), "{said}: {text}");
+    }
+}
+
+#[test]
+fn the_commands_to_try_next_are_those_of_the_readme() {
+    let text = text(with_sample(false), true);
+    let (_, next) = text.split_once("Try next:").unwrap();
+    let lines = next.lines().map(str::trim);
+    let commands = Vec::from_iter(lines.filter(|line| line.starts_with("cargo ")));
+    assert_eq!(commands.len(), 3, "{next}");
+    let readme = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md")).unwrap();
+    for command in commands {
+        assert!(readme.contains(&format!("`{command}`")), "{command}");
+    }
+}
+
+#[test]
+fn a_part_has_the_keys_of_the_releases() {
+    let mut json = with_sample(false).finished[0].json();
+    assert!(json["seconds"].take().is_f64(), "{json}");
+    let expected = json!({
+        "name": "simulate",
+        "holds": true,
+        "summary": "So it went.",
+        "left_out": "9 of 10 clusters",
+        "seconds": null,
+        "details": {"runs": 1},
     });
-    let text = verdict(&job.report.parts, &job.took, false, false);
-    assert!(text.contains("DOES NOT HOLD"), "{text}");
-    assert!(text.contains("no space is left"), "{text}");
+    assert_eq!(json, expected);
 }
 
 #[test]
@@ -82,42 +126,36 @@ fn a_matrix_of_one_seeded_bug_is_not_whole() {
         shortest: None,
         seeds: None,
     };
-    let mut job = MainJob::default();
-    job.add(&Matrix {
+    let mut job = runner(false);
+    job.add_matrix(&Matrix {
         seconds: 1.0,
         layers: Layer::ALL.into(),
         rows: vec![row],
     });
-    let text = verdict(&job.report.parts, &job.took, false, false);
-    assert!(text.starts_with("matrix           no failure "), "{text}");
+    let text = text(job, true);
+    assert!(text.starts_with("matrix: sample holds "), "{text}");
     assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
     assert!(text.contains(&ALL[1].name), "{text}");
-    assert!(
-        text.contains("`cargo run --release -- matrix` runs these"),
-        "{text}"
-    );
-    assert!(text.ends_with("\nEverything that was run holds."), "{text}");
+    assert!(text.contains("-- matrix ") && !text.contains("--long"), "{text}");
+    assert!(text.contains("\nEverything that was run holds."), "{text}");
 }
 
 #[test]
 fn trouble_with_the_machine_is_no_verdict_and_a_missing_proof_is_skipped() {
-    let mut job = MainJob {
-        lacks_proof: true,
-        ..MainJob::default()
+    let on_full_disk = || {
+        let mut job = runner(false);
+        job.run(Task::whole("kills", ""), |_| {
+            Err(std::io::Error::from(rustix::io::Errno::NOSPC).into())
+        });
+        job
     };
-    job.run("kills", "", None, |_| {
-        Err(std::io::Error::from(rustix::io::Errno::NOSPC).into())
-    });
-    let text = verdict(&job.report.parts, &job.took, false, false);
+    let text = text(on_full_disk(), true);
     assert!(
         text.contains("COULD NOT RUN") && !text.to_lowercase().contains("hold"),
         "{text}"
     );
     let file = tempfile::NamedTempFile::new().unwrap();
-    assert!(!job.finish(None, Some(file.path())).unwrap());
-    assert!(
-        fs::read_to_string(file)
-            .unwrap()
-            .contains("name=\"prove\"><skipped")
-    );
+    assert!(!on_full_disk().finish(false, None, Some(file.path())).unwrap());
+    let junit = fs::read_to_string(file).unwrap();
+    assert!(junit.contains("name=\"prove\"><skipped"), "{junit}");
 }

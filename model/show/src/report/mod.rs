@@ -71,7 +71,7 @@ impl PartResult {
             (false, _) if self.summary.starts_with(PartResult::TROUBLE) => "COULD NOT RUN",
             (false, _) => "DOES NOT HOLD",
             (true, None) => "holds",
-            (true, Some(_)) => "no failure",
+            (true, Some(_)) => "sample holds",
         }
     }
 }
