@@ -32,6 +32,7 @@ fn three_processes_fail_over() {
 }
 
 #[test]
+#[ignore = "the main job runs the same; this is for `mutate`, which runs only tests"]
 fn the_recording_of_a_lifecycle_is_valid() {
     let data_dir = tempfile::tempdir().unwrap();
     let (code, out, err) = run(&["lifecycle", "--data", path(data_dir.path())]);
@@ -40,6 +41,16 @@ fn the_recording_of_a_lifecycle_is_valid() {
 }
 
 #[test]
+fn a_search_of_seeds_says_how_many_it_has_run() {
+    let (code, out, err) = run(&["simulate", "--seeds", "1", "--json"]);
+    assert_eq!(code, 0, "{out}{err}");
+    let found: serde_json::Value = serde_json::from_str(&out).unwrap();
+    assert_eq!(found["runs"], 1, "{out}");
+    assert!(found["operations"].as_u64() > Some(0), "{out}");
+}
+
+#[test]
+#[ignore = "the main job runs the same; this is for `mutate`, which runs only tests"]
 fn simulated_clusters_keep_every_promise() {
     let (code, out, err) = run(&["simulate", "--seeds", "8", "--json"]);
     assert_eq!(code, 0, "{out}{err}");

@@ -284,6 +284,8 @@ impl Suite {
         if tests.len() <= TESTS_MAX {
             command.args(tests).arg("--exact");
         }
+        // `cargo test` ignores what the main job repeats. Here no main job runs.
+        command.arg("--include-ignored");
         command.current_dir(&self.directory);
         command
     }
@@ -351,7 +353,8 @@ mod tests {
                 Path::new("tests"),
                 suite.waiting.iter().flat_map(|test| &test.names),
             );
-            assert_eq!(all.get_args().len() > 0, takes_names);
+            assert_eq!(all.get_args().len() > 1, takes_names);
+            assert!(all.get_args().any(|option| option == "--include-ignored"));
         }
     }
 
