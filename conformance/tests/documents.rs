@@ -48,8 +48,9 @@ fn code(text: &str) -> Vec<String> {
 /// The words of each command for one of our programs, in a line of code.
 fn commands(line: &str) -> Vec<Vec<String>> {
     let line = line
-        .replace("cargo run --release --bin katakv-model -- ", "katakv-model ")
-        .replace("cargo run --release -- ", "katakv-conformance ");
+        .replace("cargo run --release ", "cargo run ")
+        .replace("cargo run --bin katakv-model -- ", "katakv-model ")
+        .replace("cargo run -- ", "katakv-conformance ");
     let simple = line.split(['#', '|', ';', '&', '>', '<', '(', ')']);
     let words = simple.map(|command| {
         let words = command
