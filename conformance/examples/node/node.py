@@ -339,8 +339,8 @@ class Replica:
 
     def on_heartbeat_timeout(self) -> None:
         silence = min(follower.silence for follower in self.followers.values())
-        patience = self.limits["quorum_heartbeats"]
-        if patience and silence >= patience:
+        silence_max = self.limits["quorum_heartbeats"]
+        if silence_max and silence >= silence_max:
             self.step_down()
             return
         for peer, follower in self.followers.items():
@@ -349,7 +349,7 @@ class Replica:
                 follower.in_flight = []
             self.send_append(peer, [])
             # Perhaps only their disks are slow. The reply to this waits for no disk.
-            if patience and silence:
+            if silence_max and silence:
                 self.send(peer, "confirm")
         self.start_timer("heartbeat")
 
