@@ -1,9 +1,9 @@
 //! The time of a cluster: the median of its clocks. So one wrong clock changes nothing.
 //!
-//! A process asks the others what their clocks show. It knows when it has asked and when the answer came, by its steady
-//! clock, which nobody sets. So it knows an interval in which each other clock is now (Marzullo 1984, as in NTP). It
-//! keeps its own time unless most clocks are *certainly* elsewhere. A slow network or a pause only makes the intervals
-//! wider, and never moves the time of a sound clock.
+//! A process asks the others what their clocks show. It measures when it asked and when the answer came by
+//! its steady (monotonic) clock. From that it knows an interval in which each other clock is now (Marzullo
+//! 1984, as in NTP). The process keeps its own time unless most clocks are *certainly* elsewhere. A slow
+//! network or a pause only makes the intervals wider, and never moves the time of a correct clock.
 
 /// What another clock has shown at some moment between a question and its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,18 +34,20 @@ impl ClockReading {
     }
 }
 
-/// The time, in milliseconds since the Unix epoch. The two differ only if half of the clocks disagree with the others.
+/// The time of the cluster, in milliseconds since the Unix epoch. The two fields differ only if half of the
+/// clocks disagree with the other half.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct AgreedTime {
-    /// Keys expire by this one,
+    /// Keys expire by this time.
     pub earliest_ms: u64,
-    /// and a TTL counts from this one. So no key ends early, whoever is right.
+    /// A TTL counts from this time. So no key expires early, whichever half of the clocks is right.
     pub latest_ms: u64,
 }
 
 impl AgreedTime {
-    /// When the own clock shows `own_ms`, and the steady one `steady_ms`.
+    /// The median of this process's clock and the `others`, at the moment when its own clock shows `own_ms`
+    /// and its steady clock `steady_ms`.
     pub fn of(own_ms: u64, steady_ms: u64, others: &[ClockReading]) -> AgreedTime {
         let intervals = || others.iter().map(|other| other.interval(steady_ms));
         let behind = intervals().filter(|(_, most)| *most < own_ms).count();
@@ -55,7 +57,8 @@ impl AgreedTime {
             ends.sort_unstable();
             ends
         };
-        // The clock that so many others come before.
+        // The time of the clock at position `before` when all are sorted. A clock whose interval contains the
+        // own time counts as equal to it.
         let clock = |before: usize| match () {
             () if behind > before => sorted(|(_, most)| most)[before],
             () if ahead > others.len() - before => sorted(|(least, _)| least)[before - 1],

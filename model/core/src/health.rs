@@ -1,4 +1,4 @@
-//! Whether a node can do its duty.
+//! Whether a node is healthy enough to lead and to answer reads.
 //!
 //! A node that has died is replaced by an election. One that is *sick* still sends heartbeats, so nobody replaces it
 //! (Huang et al. 2017, *Gray Failure*). So each node examines itself five times a second, and tells its peers. A sick
@@ -44,8 +44,8 @@ impl Ailment {
         }
     }
 
-    /// After how many examinations in a row it begins, and after how many without a symptom it is over. One alone may
-    /// follow a pause of the whole process.
+    /// After how many examinations in a row with a symptom the ailment begins, and after how many without one
+    /// it is over. A single slow write may only mean that the whole process was paused.
     fn examinations(self) -> (u32, u32) {
         match self {
             Ailment::LogHangs | Ailment::StoreHangs => (2, 25),
@@ -70,11 +70,11 @@ impl fmt::Display for Ailment {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct WriteTimes {
-    /// How long the present one has taken so far.
+    /// How long the write in progress has taken so far.
     pub waiting_us: u64,
-    /// The longest of the last seconds, the present one included.
+    /// The longest write of the last seconds, the one in progress included.
     pub longest_us: u64,
-    /// A fast and a slow one among the last few, if there were enough.
+    /// The times of a fast and of a slow write among the last few, if there were enough writes.
     pub typical_us: Option<(u64, u64)>,
 }
 
@@ -89,12 +89,13 @@ pub struct Vitals {
     pub disk_is_low: bool,
 }
 
-/// After how long a write of the log hangs.
+/// A write of the log counts as hanging after this time.
 const LOG_HANGS_US: u64 = 800_000;
-/// After how long one of the store does, if clients wait for it, and otherwise.
+/// A write of the store counts as hanging after the first time if the store is full, so that clients wait.
+/// Otherwise it does after the second.
 const FULL_STORE_HANGS_US: u64 = 1_200_000;
 const STORE_HANGS_US: u64 = 10_000_000;
-/// And only if it takes so many times as long as the longest write of the peers.
+/// A write counts as hanging only if it also takes so many times as long as the peers' longest writes.
 const HANGS_FACTOR: u64 = 4;
 /// A log is slow if even its fast writes take this long, and so many times as long as the slow ones of the peers.
 const SLOW_US: u64 = 4_000;
@@ -126,14 +127,15 @@ impl Vitals {
     }
 }
 
-/// More than half of the values are no larger.
+/// The median of `values`. Of an even number of values, it is the larger of the two in the middle.
 fn upper_median(values: impl Iterator<Item = u64>) -> Option<u64> {
     let mut values: Vec<u64> = values.collect();
     values.sort_unstable();
     values.get(values.len() / 2).copied()
 }
 
-/// Makes an ailment of symptoms that last, so that a node does not change its mind all the time.
+/// Reports an ailment only when symptoms last, and clears it only when they stay away. So a node does not
+/// flap between sick and fit.
 #[derive(Clone, Copy, Debug, Default)]
 #[doc(hidden)]
 pub struct Diagnosis {

@@ -22,10 +22,10 @@
 //!
 //! **How a replica comes back.** After a crash, a replica reads its synced records, restarts as a follower,
 //! and gets from the leader what it lacks: entries, or a snapshot where the leader's log no longer has them.
-//! After the loss of its disk, it restarts as a *learner*, because it may have forgotten a vote or an
-//! acknowledgement. It neither votes nor counts until an entry that promotes it is committed. A disk may also
-//! have gone back to an earlier state, so a restarted replica first asks its peers what it had promised, if
-//! [`Limits::recall_attempts`] is above 0, as it is in the server.
+//! After the loss of its disk, the replica restarts as a *learner*, because it may have forgotten a vote or
+//! an acknowledgement. A learner neither votes nor counts until an entry that promotes it is committed. A
+//! disk may also have been rolled back to an earlier state. So a restarted replica first asks its peers what
+//! it had promised them, if [`Limits::recall_attempts`] is above 0, as it is in the server.
 //!
 //! **How a replica is replaced.** The members are in the log. A newcomer catches up as a learner. Then the old
 //! and the new group decide together, and at last the new one alone. The old replica removes its data.
@@ -46,7 +46,7 @@
 //! | `vocabulary/` | ids, entries, messages, records, requests, effects, limits |
 //! | `election/` | pre-vote, votes, leadership transfer, adaptive timeouts, publishing the result |
 //! | `replication/` | the leader's and the follower's side, commitment, snapshots |
-//! | `life/` | whether a replica may count: after a restart, a lost disk, a move, and at the founding |
+//! | `life/` | whether a replica may count: after a restart, a lost disk, a move, and at the bootstrap |
 //! | `moves/` | replacing one replica by another |
 //! | `durability/` | recovery, checkpoints, the quarantine, the log to keep of stopped replicas |
 //! | `sync_queue.rs` | messages and votes that are held until their records are synced |
@@ -69,7 +69,7 @@
 //! let (log, store) = (MemLog::default(), MemStore::default());
 //! let mut node = recover(config, [], log, store, &mut effects).unwrap();
 //!
-//! // It hears no leader, and asks the others whether they would vote for it. That needs no record.
+//! // The replica hears no leader, and asks for pre-votes. A pre-vote needs no record.
 //! effects.clear();
 //! step(&Sound, &mut node, Input::Timeout(Timer::Election), &mut effects);
 //! assert!(!effects.iter().any(|effect| matches!(effect, Effect::Persist(_))));

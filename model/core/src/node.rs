@@ -36,14 +36,17 @@ pub struct Node<L, S> {
     pub(crate) role: Role,
     /// A leader's snapshot that is not durable yet. The log begins after it already.
     pub(crate) staged: Option<Snapshot>,
-    /// Since its restart: until it knows what it had promised before.
+    /// The check for a disk rollback: present from a restart until the replica knows what it had promised its
+    /// peers.
     pub(crate) recall: Option<Recall>,
-    /// What the other founders have promised to it, in the order of `Config::peers`.
+    /// What each of the two initial peers has promised to this replica, in the order of `Config::peers`.
     pub(crate) promises: [Promise; REPLICAS - 1],
-    /// Event logs have replicas as they start, and [`Node::allow_moves`] finds this again.
+    /// The state of membership changes. Binary formats omit it: event logs hold only replicas that have just
+    /// started, for which [`Node::allow_moves`] restores it.
     #[serde(default, with = "crate::vocabulary::in_text")]
     pub(crate) moves: Moves,
-    /// A replica that has just started has nothing here.
+    /// The next rebuild id, and whether votes name their log. Binary formats omit this, too: the caller sets
+    /// both after each start.
     #[serde(default, with = "crate::vocabulary::in_text")]
     pub(crate) lives: Lives,
 }
@@ -54,7 +57,7 @@ impl<L, S> Node<L, S> {
         self.config.id
     }
 
-    /// Its place in the group, and its limits.
+    /// The replica's id, initial peers and limits.
     pub fn config(&self) -> &Config {
         &self.config
     }
@@ -109,7 +112,7 @@ impl<L, S> Node<L, S> {
         self.sync_queue.held()
     }
 
-    /// The messages among them, each with its receiver.
+    /// The messages that are held until their records are synced, each with its receiver.
     pub fn held_messages(&self) -> impl Iterator<Item = (NodeId, &Message)> {
         self.sync_queue.held_messages()
     }
@@ -147,8 +150,9 @@ impl<L, S> Node<L, S> {
             .is_some_and(|leadership| leadership.barrier <= self.commit)
     }
 
-    /// Renames the members. They have no order, so a state and its renamings are equivalent. Only for a replica
-    /// that takes no part in moves: their entries name members, too.
+    /// Renames the members, for the checker's symmetry reduction: the protocol treats all members alike, so a
+    /// state and its renamings are equivalent. The replica must take no part in moves, because this does not
+    /// rename the members that entries name.
     pub fn rename_nodes(&mut self, name: impl Fn(NodeId) -> NodeId) {
         self.config.id = name(self.config.id);
         self.config.peers = self.config.peers.map(&name);

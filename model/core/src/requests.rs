@@ -61,7 +61,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if !entries.is_empty() {
             self.append_to_log(after, entries);
             self.replicate_to_all();
-            // Nothing of it is durable yet, so this answers none of them. A mutant may think otherwise.
+            // No entry of the batch is durable yet, so the sound protocol answers no write here. The call
+            // lets a mutant answer too early.
             self.maybe_commit();
         } else if retries && self.node.leads() {
             // A retry of a write that was applied before can be answered now.
@@ -69,11 +70,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Answers a session that has seen `seen` with what `found` finds in the store, if the store includes
-    /// that.
+    /// Answers a session read with what `found` reads from the store, if the store includes the entry `seen`.
+    /// Otherwise the answer is `NotCaughtUp` or `Lost`.
     fn session_read(&self, seen: EntryId, found: impl FnOnce(&S, EntryId) -> Reply) -> Reply {
         let applied = self.node.applied();
-        // It cannot tell what it lacks, and a new session does not say what to look for.
+        // A learner may lack any amount of data, and the empty token of a new session would not reveal that.
         if !self.node.membership().is_voter() {
             return Refusal::NotCaughtUp { applied }.into();
         }
@@ -147,7 +148,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         Some(self.next_entry(request, payload, level, before))
     }
 
-    /// The entry after `before` others of its batch. `request` waits for it.
+    /// Makes the entry for `payload`, which follows `before` other entries of its batch, and adds `request`
+    /// to the pending writes.
     pub(crate) fn next_entry(
         &mut self,
         request: RequestId,

@@ -11,21 +11,22 @@ use std::collections::VecDeque;
 )]
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Role {
-    /// It follows a leader, or waits to hear of one.
+    /// The replica follows a leader, or waits to hear of one.
     Follower {
         /// The epoch's leader, once it is known.
         leader: Option<NodeId>,
     },
-    /// It asks for votes.
+    /// The replica asks for votes.
     Candidate {
-        /// Who has voted for it. Its own vote is among them once it is synced.
+        /// The replicas that have voted for this candidate. The candidate's own vote is added once it is
+        /// synced.
         votes: Vec<NodeId>,
     },
-    /// It leads.
+    /// The replica leads its epoch.
     Leader(Leadership),
-    /// It hears no leader, and asks whether it would be elected (pre-vote).
+    /// The replica hears no leader, and asks whether it would be elected (pre-vote).
     PreCandidate {
-        /// Who would vote for it, itself included.
+        /// The replicas that have granted the pre-vote, this one included.
         granted: Vec<NodeId>,
     },
 }
@@ -33,10 +34,10 @@ pub enum Role {
 /// What a leader keeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Leadership {
-    /// Its first entry. It serves clients once this is committed.
+    /// The index of the leader's first entry. The leader serves clients once this entry is committed.
     pub barrier: Index,
-    /// What it knows of the other founders, in the order of `Config::peers`. [`Node::followers`](crate::Node::followers) has
-    /// the members of today.
+    /// The progress of the two initial peers, in the order of `Config::peers`.
+    /// [`Node::followers`](crate::Node::followers) returns the progress of the current members.
     pub progress: [Progress; REPLICAS - 1],
     /// Writes that have not reached their level, in the order of the log.
     pub pending: VecDeque<PendingWrite>,
@@ -46,7 +47,7 @@ pub struct Leadership {
     pub transfer: Option<Transfer>,
     /// Idempotent writes and registrations that are in the log and not applied yet.
     pub unapplied: Unapplied,
-    /// The times that it has put into its log.
+    /// The latest time that this leader has appended, and whether an expiry is in progress.
     pub expiry: Expiry,
 }
 
@@ -85,6 +86,7 @@ pub struct PendingWrite {
     pub index: Index,
     /// The level that it waits for.
     pub level: AckLevel,
-    /// What it did: known at once for a blind write, and when it is applied for a conditional one.
+    /// What the write did. For a blind write this is known at once, and for a conditional write when the
+    /// entry is applied.
     pub outcome: Option<Outcome>,
 }

@@ -37,20 +37,23 @@ pub trait Rules {
         membership.is_voter()
     }
 
-    /// Whether a restarted replica may promise something again, when so many peers have not yet said what it
-    /// had promised to them. Any of them may have its last vote or acknowledgement.
+    /// Whether a restarted replica may vote and acknowledge again, while `unanswered` peers have not yet
+    /// reported what it had promised them. Any one of them may be the only peer that knows its last vote or
+    /// acknowledgement.
     fn has_recalled(&self, unanswered: usize) -> bool {
         unanswered == 0
     }
 
-    /// Whether a replica of this membership tells a restarted peer what it knows. A learner may have forgotten what the peer
-    /// had promised, who the members are, and that the partition has begun.
+    /// Whether a replica of this membership answers a restarted peer that asks what it had promised. A
+    /// learner does not: it may have forgotten the peer's promises, who the members are, and that the cluster
+    /// is bootstrapped.
     fn is_witness(&self, membership: Membership) -> bool {
         membership.is_voter()
     }
 
-    /// Whether an election timeout counts as time that a restarted replica has waited for its peers. Until a quorum has
-    /// answered, it could do nothing anyway, and the others may be about to connect.
+    /// Whether an election timeout counts towards the time for which a restarted replica waits for silent
+    /// peers. The wait begins only when a quorum has answered. Before that the replica could do nothing
+    /// anyway, and the other peers may be about to connect.
     fn waits_out(&self, has_quorum: bool, _is_new_and_alone: bool) -> bool {
         has_quorum
     }
@@ -88,13 +91,15 @@ pub trait Rules {
         true
     }
 
-    /// The id of a replica's next life: the `unused` one, if its caller has given it a random number. One that is taken from
-    /// logs can come again, and then an old promotion counts.
+    /// The id of a replica's next rebuild: the `unused` random one, if the caller has provided one. The id
+    /// `by_logs` is derived from logs and can repeat, and then the promotion of an earlier rebuild would
+    /// count for this one.
     fn life_id(&self, unused: Option<u64>, by_logs: u64) -> u64 {
         unused.unwrap_or(by_logs)
     }
 
-    /// Whether a vote names the log that it is for, once all peers understand that.
+    /// Whether a voter answers with `VoteFor`, which names the candidate's last entry, once all peers
+    /// understand that message.
     fn names_votes(&self) -> bool {
         true
     }
@@ -104,13 +109,15 @@ pub trait Rules {
         named == own
     }
 
-    /// Whether a replica with an empty disk asks if its cluster has begun, before it takes part. The disk may be a lost one.
+    /// Whether a replica with an empty disk first asks its peers if the cluster is already bootstrapped. The
+    /// empty disk may replace a lost one.
     fn doubts_empty_disk(&self) -> bool {
         true
     }
 
-    /// The vote of a replica with an empty disk, in an epoch that had begun before it started. It may have voted in it,
-    /// so it takes itself for its choice, and grants no other.
+    /// The vote that a replica with an empty disk records in an epoch that had begun before it started. The
+    /// replica may have voted in that epoch with a disk that is now lost. So it records a vote for itself,
+    /// which keeps it from granting another.
     fn vote_of_empty_disk(&self, own: NodeId) -> Option<NodeId> {
         Some(own)
     }
@@ -137,7 +144,8 @@ pub trait Rules {
         )
     }
 
-    /// Whether a follower has the entry before an append: its own must be of the same epoch (Raft §5.3).
+    /// Whether a follower has the entry before an append: the follower's entry at that index must be of the
+    /// same epoch (Raft §5.3).
     fn matches_prev(&self, own: Option<Epoch>, prev: Epoch) -> bool {
         own == Some(prev)
     }
@@ -185,7 +193,7 @@ pub trait Rules {
         barrier <= commit
     }
 
-    /// Whether `count` reaches the limit `max`. Queues, windows and waits are bounded by it.
+    /// Whether `count` reaches the limit `max`. All queues, windows and waits check their bounds here.
     fn limit_reached(&self, count: u64, max: u64) -> bool {
         count >= max
     }
@@ -208,7 +216,8 @@ pub trait Rules {
         applied >= index
     }
 
-    /// How far the log drops its entries, when the caller allows it up to `asked`: if applied (Raft §7).
+    /// Up to which entry the log is compacted, when the caller allows it up to `asked`. Only applied entries
+    /// are dropped (Raft §7).
     fn compacted_to(&self, asked: Index, applied: Index) -> Index {
         asked.min(applied)
     }
@@ -236,14 +245,15 @@ pub trait Rules {
         value
     }
 
-    /// Whether an idempotent write without a result is new. It is not if the log holds it already, or if its
-    /// client is unknown: the client may have been forgotten after the write was applied (thesis, §6.3).
+    /// Whether an idempotent write for which the client table has no result is new. The write is not new if
+    /// the log already holds it. Nor is it if the client is unknown, because the client may have been
+    /// forgotten after the write was applied (thesis, §6.3).
     fn is_new_write(&self, client_is_known: bool, is_in_log: bool) -> bool {
         client_is_known && !is_in_log
     }
 
-    /// From when on a TTL counts, when the leader's clock shows `now_ms` and the latest time in its log is
-    /// `latest_ms`: from the later one. So a slow clock does not expire a key early (Lamport 1978, IR2).
+    /// When a TTL starts: at the later of the leader's clock, `now_ms`, and the latest time in its log,
+    /// `latest_ms`. So a slow clock does not expire a key early (Lamport 1978, IR2).
     fn ttl_starts_at(&self, now_ms: u64, latest_ms: u64) -> u64 {
         now_ms.max(latest_ms)
     }
@@ -254,8 +264,9 @@ pub trait Rules {
         !in_progress
     }
 
-    /// Who decides an election, for a candidate whose log has the `latest` members, and the `committed` ones before them.
-    /// Others may have committed the latest ones, so a group is in force once it is in the log (Raft §6).
+    /// Whose votes count for a candidate: those of the `latest` members in its log, and not those of the last
+    /// members that it knows to be committed. Other replicas may have committed the latest group, so a group
+    /// is in force once it is in the log (Raft §6).
     fn electors(&self, latest: Members, _committed: Members) -> Members {
         latest
     }
@@ -265,21 +276,23 @@ pub trait Rules {
         latest
     }
 
-    /// Whether a leader may append a group, when its last one is at `group` and the log is committed up to `commit`. Until its
-    /// `barrier` is committed, an earlier leader may come back with another successor of the same group (Ongaro 2015, *bug in
-    /// single-server membership changes*).
+    /// Whether a leader may append a new group. Its previous group, at index `group`, must be committed, and
+    /// so must its `barrier`. Before the barrier is committed, an earlier leader could be elected again with
+    /// another successor of the same group (Ongaro 2015, *bug in single-server membership changes*).
     fn may_regroup(&self, barrier: Index, group: Index, commit: Index) -> bool {
         barrier.max(group) <= commit
     }
 
-    /// Whether a leader sends entries to a newcomer that does not count yet. Until its `barrier` is committed, a member may have the
-    /// joint group from an earlier leader, and need the newcomer's vote. With a fresher log the newcomer would refuse that, and it
-    /// cannot campaign itself.
+    /// Whether a leader sends entries to a newcomer that does not count yet: only once the leader's `barrier`
+    /// is committed. Until then, another member may have a joint group from an earlier leader, and need the
+    /// newcomer's vote. A newcomer with a fresher log would refuse that vote, and cannot campaign itself, so
+    /// nobody could be elected.
     fn feeds_newcomer(&self, barrier: Index, commit: Index) -> bool {
         barrier <= commit
     }
 
-    /// Whether a newcomer whose log is durable up to `matched` is ready for the stage after that of the entry `group`.
+    /// Whether a newcomer whose log is durable up to `matched` is ready for the next stage of its move. The
+    /// newcomer must have the entry of the current stage, at index `group`.
     fn has_caught_up(&self, matched: Index, group: Index) -> bool {
         matched >= group
     }
@@ -295,29 +308,30 @@ pub trait Rules {
         }
     }
 
-    /// Whether a replica dismisses those who are not in its last group, which is at `group`. Until that is committed, they may
-    /// be needed for an election.
+    /// Whether a replica tells nodes outside its last group, at index `group`, that they are dismissed. That
+    /// group must be committed: until then, an election may still need those nodes.
     fn dismisses(&self, group: Index, commit: Index) -> bool {
         group <= commit
     }
 
-    /// Whether a replica stays in its epoch when a dismissed one asks in a later one (thesis, §4.2.3).
+    /// Whether a replica stays in its epoch when a dismissed replica asks for a vote in a later epoch.
+    /// Otherwise a removed server could disrupt the group (thesis, §4.2.3).
     fn ignores_outsiders(&self) -> bool {
         true
     }
 
-    /// Whether a replica whose log ends at `last` removes its data, if it is no member as of the entry `at`. With a later entry
-    /// it may have become a member again.
+    /// Whether a replica whose log ends at `last` removes its data, when it is told that it is no member as
+    /// of the entry `at`. If its log goes further, a later entry may have made it a member again.
     fn obeys_dismissal(&self, last: EntryId, at: EntryId) -> bool {
         last <= at
     }
 
-    /// Not a decision: who counts the branches that are taken. Only the checker does.
+    /// Not a decision: the counter of the branches that steps take. Only the checker has one.
     fn coverage(&self) -> Option<&dyn Coverage> {
         None
     }
 
-    /// Not a decision: counts a branch, if anybody does.
+    /// Not a decision: counts a branch, if there is a counter.
     fn reached(&self, branch: Branch) {
         if let Some(coverage) = self.coverage() {
             coverage.reached(branch);

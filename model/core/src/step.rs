@@ -31,7 +31,7 @@ where
         held: Vec::new(),
     };
     match input {
-        // Its log is about to go.
+        // The replica is dismissed, and will remove its log once the record of the dismissal is synced.
         Input::Receive { .. } | Input::Compact { .. } if step.node.moves.vacating.is_some() => {
             rules.reached(Branch::Vacating)
         }
@@ -127,10 +127,12 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// The oldest `count` records are durable. What was held for them leaves, and a leader counts its copies.
+    /// The oldest `count` records are durable. Releases the effects that were held for these records, and
+    /// lets a leader count its own copies.
     fn on_synced(&mut self, count: u32) {
         self.node.sync_queue.synced(count);
-        // This may win an election. What that persists belongs to this step's record.
+        // Releasing a candidate's own vote may win the election. The new leader's barrier then goes into this
+        // step's record.
         self.release();
         if self.node.leads() {
             self.maybe_commit();
@@ -250,7 +252,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let record = std::mem::take(&mut self.record);
         match (&record.tail, &record.base) {
             (Some(tail), _) => self.truncated_and_appended(tail.after, tail.last()),
-            // Of the old log, only what is applied is known to be part of the snapshot.
+            // Only the applied part of the old log is known to agree with the snapshot, so only that part
+            // stays durable.
             (None, Some(Base::Installed(snapshot))) => {
                 self.truncated_and_appended(self.node.applied().index, snapshot.last().index);
             }

@@ -121,7 +121,7 @@ impl SyncQueue {
         ready.map(|held| held.what).collect()
     }
 
-    /// Drops what is held: nobody may count on it any more.
+    /// Drops all held effects, because the epoch or the promises that they belong to are over.
     pub(crate) fn forget_held(&mut self) {
         self.held.clear();
     }

@@ -7,9 +7,9 @@
 //! A program speaks a range of versions. What a version has added, be it a message, an entry or a file format, may
 //! be used once that version is *active*. Until a node has *promised* a version, it may go back to an older program.
 //!
-//! One step would not do. A node could go back between saying that it speaks a version and hearing that the version
-//! is active. It would start, and no peer would talk to it. A promise is durable, and older programs refuse a disk
-//! that has one.
+//! A single step would not be safe. A node could say that it speaks a version, and be downgraded before it
+//! hears that the version is active. The node would then start, but no peer would talk to it. A promise
+//! prevents that: it is durable, and older programs refuse a disk that has one.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -43,7 +43,8 @@ impl WireVersions {
     }
 }
 
-/// How far one node is. It is durable before anybody hears of it, and neither version ever falls.
+/// How far one node is in an upgrade. The node makes this state durable before it reports it, and neither
+/// version ever falls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct UpgradeState {
     /// No program that lacks this version runs on the node's disk any more.
@@ -80,7 +81,8 @@ impl UpgradeState {
         }
     }
 
-    /// Another node uses `version`, which this one speaks. So a node learns again what a lost disk had said.
+    /// Adopts a `version` that another node already uses, and that this node speaks. A node that has lost its
+    /// disk gets its state back this way.
     #[must_use]
     pub fn adopt(self, version: WireVersion) -> UpgradeState {
         UpgradeState {
@@ -89,7 +91,9 @@ impl UpgradeState {
         }
     }
 
-    /// The node has asked every node of the cluster, itself too. `None` stands for one that did not say.
+    /// The state after this node has asked all `nodes` of the cluster, itself included. `None` stands for a
+    /// node that did not answer. A version becomes active here once all nodes have promised it or one node
+    /// uses it, but never beyond this node's own promise.
     #[must_use]
     pub fn hear(self, nodes: &[Option<UpgradeState>]) -> UpgradeState {
         // `None` is less than any version.

@@ -84,7 +84,8 @@ impl<L: Log, S: Store> Node<L, S> {
             Message::Dismissed { at, .. } if at.index == Index::ZERO => {
                 Err(Violation::IndexOutOfRange(at.index))
             }
-            // Data is removed only on the word of its own history.
+            // A dismissal removes data, so it must come from the same history as this replica's committed
+            // log.
             Message::Dismissed { at, .. } if at.index <= self.commit && !self.holds(*at) => {
                 Err(Violation::ContradictsCommitted(at.index))
             }
@@ -169,12 +170,13 @@ impl<L: Log, S: Store> Node<L, S> {
         }
     }
 
-    /// Every leader's history has what is committed here, as far as both go. The entries of an epoch are one
-    /// run, so the last index that both know decides for those before it.
+    /// Checks that a snapshot's history agrees with what is committed here. The entries of an epoch are one
+    /// run, so it is enough to compare the last committed index that both have.
     fn validate_epoch_history(&self, epoch_history: &EpochHistory) -> Result<(), Violation> {
         let both = self.commit.min(epoch_history.last().index);
         let own = self.log.epoch_at(both);
-        // This replica was away for very many elections.
+        // The snapshot may have dropped this epoch from its history, if this replica was down for very many
+        // elections.
         let is_forgotten = own.is_some_and(|own| epoch_history.has_forgotten(EntryId::new(own, both)));
         if is_forgotten || epoch_history.epoch_at(both) == own {
             Ok(())

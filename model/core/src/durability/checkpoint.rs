@@ -15,15 +15,15 @@
 
 use crate::{Base, EntryId, EpochHistory, HardState, Log, Node, Record, RecoverError, Recovery, Store, Tail};
 
-/// Whether recovery knows what the records begin with.
+/// Whether recovery has seen a complete starting point for the records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Beginning {
-    /// Yes: the first record of all was there, or a whole checkpoint.
+    /// Recovery has read the very first record, or a whole checkpoint.
     #[default]
     Complete,
-    /// Not yet: the first records are purged.
+    /// The first records are purged, and recovery skips records until a checkpoint begins.
     Purged,
-    /// It is reading a checkpoint, which may lack its end.
+    /// Recovery is reading a checkpoint, whose end a crash may have cut off.
     InCheckpoint,
 }
 
@@ -105,13 +105,14 @@ impl<L: Log> Recovery<L> {
             return Err(RecoverError::EpochOrder(hard));
         }
         self.hard = hard;
-        // What an earlier checkpoint without its end has left.
+        // Drops the entries that an earlier, incomplete checkpoint has left in the log.
         self.log.truncate_after(self.log.compacted().index);
         self.log.rebase(epoch_history);
         Ok(())
     }
 
-    /// The records before the checkpoint are there: they must say the same.
+    /// Checks that a record of a checkpoint agrees with the state that the records before the checkpoint have
+    /// led to.
     fn compare(&self, record: &Record) -> Result<(), RecoverError> {
         let compacted = self.log.compacted();
         if let Some(hard) = record.hard

@@ -72,7 +72,8 @@ impl<L: Log, S: Store> Node<L, S> {
 }
 
 impl<L: Log> Recovery<L> {
-    /// What the records so far have truncated, unless a store's disk is known to have it.
+    /// The entries that the records so far have truncated, except those that the store's own disk is known to
+    /// have in quarantine.
     pub fn quarantined(&self) -> &BTreeMap<EntryId, Payload> {
         &self.quarantined
     }

@@ -48,7 +48,7 @@ impl<L: Log> Recovery<L> {
 
     /// Takes the next durable record.
     pub fn push(&mut self, record: Record) -> Result<(), RecoverError> {
-        // A vacant replica has nothing from before this record, so it does not matter what was purged.
+        // This record makes the replica vacant. No earlier record matters then, purged or not.
         if let (Some(hard), Some(Base::Installed(snapshot))) = (record.hard, &record.base)
             && snapshot.last() == EntryId::ZERO
             && !hard.membership.is_voter()
@@ -57,7 +57,8 @@ impl<L: Log> Recovery<L> {
             (self.hard, self.staged, self.beginning) = (hard, None, Beginning::Complete);
             return Ok(());
         }
-        // The checkpoint that follows repeats what is left of purged records. One that has begun lacks its end.
+        // After a purge, ordinary records are skipped until a checkpoint, which repeats their result. An
+        // ordinary record inside a checkpoint shows that a crash has cut that checkpoint off.
         if self.beginning != Beginning::Complete {
             self.beginning = Beginning::Purged;
             return Ok(());
@@ -100,7 +101,8 @@ impl<L: Log> Recovery<L> {
         Ok(())
     }
 
-    /// The log dropped entries that the store's own disk had. It also had what was in quarantine.
+    /// Replays a compaction. At that time the store's own disk had the dropped entries and the quarantine, so
+    /// recovery need not keep either.
     fn compact(&mut self, epoch_history: EpochHistory) -> Result<(), RecoverError> {
         let (last, compacted) = (self.log.last(), epoch_history.last());
         if !epoch_history.is_valid() || self.log.epoch_at(compacted.index) != Some(compacted.epoch) {
@@ -141,7 +143,7 @@ impl<L: Log> Recovery<L> {
         }
         let (compacted, last) = (self.log.compacted(), self.log.last());
         if applied.index < compacted.index {
-            // The log begins after that snapshot.
+            // The store is behind the beginning of the log. Only a staged snapshot can fill that gap.
             return match &self.staged {
                 Some(_) => Ok(()),
                 None => Err(RecoverError::StoreBehind { applied, compacted }),
@@ -175,8 +177,9 @@ impl<L: Log> Recovery<L> {
         // The store may have lost its quarantine again, too.
         let quarantined = self.quarantined.into_iter();
         quarantine(&mut store, quarantined.map(|(id, payload)| Entry { id, payload }));
-        // An applied promotion is valid, even if its own record was lost. A learner that asks its peers gets
-        // another one: its disk may have gone back to before this one.
+        // A promotion that the store has applied is valid, even if the crash has lost the record of the new
+        // membership. But a replica that checks for disk rollbacks stays a learner, and gets another
+        // promotion: its disk may have been rolled back since this one.
         let applied = store.applied().index;
         let asks = config.limits.recall_attempts > 0;
         let membership = match self.hard.membership {

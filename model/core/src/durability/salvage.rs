@@ -1,10 +1,11 @@
 //! Which log to keep if the replicas of a partition are stopped for good, and what it may lack.
 //!
-//! It is the log that would win an election among them: the one whose last entry is of the latest epoch, and of those the
-//! longest. Length alone says nothing, because a deposed leader may have appended much that nobody else has.
+//! The log to keep is the one that would win an election among these replicas: the log whose last entry is of
+//! the latest epoch, and of those the longest. Length alone says nothing, because a deposed leader may have
+//! appended much that nobody else has.
 //!
-//! A replica that was replaced while it was away takes itself for a voter, and lacks later writes at every level. That is found out
-//! only if one of the disks knows of the move.
+//! A replica that was replaced while it was down still believes that it is a voter, and lacks later writes at
+//! every level. This is detected only if one of the disks knows of the move.
 
 use crate::moves::peers::Moves;
 use crate::vocabulary::members::QUORUM;
@@ -16,7 +17,8 @@ use crate::{AckLevel, EntryId, HardState, Index, Log, Members, NodeId};
 pub struct Survivor {
     /// Whose disk it is.
     pub node: NodeId,
-    /// A learner has lost a disk, or has not caught up.
+    /// Whether the replica is a voter. A learner has lost a disk or has not caught up, so it may lack any
+    /// write.
     pub is_voter: bool,
     /// The last entry of its log.
     pub last: EntryId,
@@ -30,9 +32,10 @@ pub struct Survivor {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Salvage {
-    /// Who has it.
+    /// The node that has the log.
     pub node: NodeId,
-    /// It has every write that was acknowledged at this level, or at a higher one. `None` if any write may be missing.
+    /// The log has every write that was acknowledged at this level, or at a higher one. `None` if any write
+    /// may be missing.
     pub has_writes_at: Option<AckLevel>,
 }
 
@@ -54,7 +57,8 @@ impl Survivor {
 /// The log to keep of one partition. `None` if none of the `survivors` has an entry.
 pub fn salvage(survivors: &[Survivor]) -> Option<Salvage> {
     let heard = survivors.iter().filter_map(|survivor| survivor.heard).max();
-    // Without an entry it may be no replica at all, or a lost disk that was taken for a new one.
+    // A disk without an entry says nothing: its node may never have been a member, or the disk may replace a
+    // lost one.
     let survivors = survivors.iter().filter(|survivor| survivor.last != EntryId::ZERO);
     let winner = (survivors.clone()).max_by_key(|survivor| (survivor.is_voter, survivor.last))?;
     let voters = survivors.filter(|survivor| survivor.is_voter);

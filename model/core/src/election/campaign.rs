@@ -59,7 +59,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.send(from, vote);
     }
 
-    /// A vote for the log that ends at `last`. An earlier life of this replica may have asked for it, in the same epoch.
+    /// Counts a vote only if it names this candidate's current last entry. A vote for another log answers a
+    /// request that this replica sent in the same epoch, before it was rebuilt.
     pub(crate) fn on_vote_for(&mut self, from: NodeId, last: EntryId) {
         match self.rules.counts_vote(last, self.node.log.last()) {
             true => self.on_vote(from),
@@ -84,13 +85,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Whose votes count for this replica.
+    /// The members whose votes count for this replica as a candidate.
     pub(crate) fn electors(&self) -> Members {
         self.rules
             .electors(self.node.members(), self.node.committed_members())
     }
 
-    /// Whether it may campaign: it is a voter, and its own vote counts.
+    /// Whether this replica may campaign: it must be a voter, and a member whose vote counts.
     pub(crate) fn is_eligible(&self) -> bool {
         self.rules.is_voter(self.node.membership()) && self.node.members().counts(self.node.id())
     }
@@ -124,7 +125,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.node.sync_queue.forget_held();
     }
 
-    /// Hears the leader of this epoch. While a restarted replica waits for answers, its timer must fire.
+    /// Follows the leader of this epoch, and restarts the election timer. A restarted replica that still
+    /// waits for its peers' answers leaves the timer running, because that timer repeats its question.
     pub(crate) fn hear_leader(&mut self, leader: NodeId) {
         self.follow(Some(leader));
         if self.has_recalled() {
@@ -142,7 +144,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                     self.reply(read.request, Refusal::NotLeader { leader });
                 }
                 for PendingWrite { request, index, .. } in leadership.pending {
-                    // It cannot know whether the write survives.
+                    // A leader that steps down cannot know whether the next leader keeps the write.
                     let epoch = self
                         .node
                         .log

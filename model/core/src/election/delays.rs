@@ -12,7 +12,8 @@ use std::cmp::Reverse;
 /// A longer sync or round trip counts as this long, so that no timeout is endless.
 const DELAY_MAX: u64 = 5_000_000;
 
-/// What holds up the answers of a replica, or of a quorum. All times are in microseconds.
+/// How long the disk and the network delay the answers of a replica, or of a quorum. All times are in
+/// microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Delays {
     /// How long a sync of the log takes.
@@ -22,15 +23,17 @@ pub struct Delays {
 }
 
 impl Delays {
-    /// Of a peer that reports these times of its `log`. Its longest sync may be long past, so that counts only as far as its
-    /// typical ones, or the latest one here, are slow too.
+    /// The delays of a peer that reports these write times of its `log`. The peer's longest sync may be a
+    /// single outlier. So that sync counts only up to the peer's typical slow sync, or up to this node's
+    /// `own_sync` if that is longer. A sync that is still running counts in full.
     pub fn of_peer(log: WriteTimes, round_trip: u64, own_sync: u64) -> Delays {
         let typical_us = log.typical_us.map_or(log.longest_us, |(_, slow)| slow);
         let sync = log.waiting_us.max(log.longest_us.min(typical_us.max(own_sync)));
         Delays { sync, round_trip }
     }
 
-    /// Of the fastest quorum. A member that does not answer has none. Without a quorum there is nothing to wait for.
+    /// The delays of the fastest quorum. `of` returns `None` for a member that does not answer. If no quorum
+    /// answers, the delays are zero, because waiting longer would not help.
     pub fn of_quorum(members: Members, of: impl Fn(NodeId) -> Option<Delays>) -> Delays {
         let quorum = |part: fn(Delays) -> u64| {
             let slowest = members.quorum(|member| of(member).map(part).map(Reverse));
@@ -42,16 +45,20 @@ impl Delays {
         }
     }
 
-    /// For check-quorum and for a transfer, a leader counts at most one heartbeat in this time.
+    /// The shortest time between two heartbeats that count towards the timeouts of check-quorum and of a
+    /// leadership transfer.
     pub fn of_heartbeat(self) -> u64 {
         self.sync.max(self.round_trip)
     }
 
-    /// The shortest election timeout of a replica. If it [awaits votes](Node::awaits_votes), it names its latest sync. The
-    /// candidate syncs its vote and then the voter does, each perhaps after a sync that had begun before.
+    /// The shortest election timeout of a replica. `own_sync` is the duration of its latest sync if it
+    /// [awaits votes](Node::awaits_votes), and otherwise `None`. An election takes up to four syncs: the
+    /// candidate syncs its vote, then the voter does, and each may first wait for a sync that is already
+    /// running.
     ///
-    /// Each later `place` among the members waits three quarters longer. That is the time in which the request of the one before
-    /// arrives. Random timeouts of this length would split the vote in most rounds.
+    /// The timeouts are staggered by the replica's `place` among the members: each place adds three quarters
+    /// of the time of an election. In that time, the vote request of the member before it arrives. Random
+    /// timeouts of this length would split the vote in most rounds.
     pub fn of_election(self, own_sync: Option<u64>, place: usize) -> u64 {
         let sync = own_sync.map(|own| own.min(DELAY_MAX).max(self.sync));
         (sync.unwrap_or_default() * 4 + self.round_trip * 2) * (4 + 3 * place as u64) / 4
@@ -59,12 +66,13 @@ impl Delays {
 }
 
 impl<L, S> Node<L, S> {
-    /// Whether an election may be under way in its epoch, which its next timeout would end.
+    /// Whether an election may be under way in this replica's epoch. The replica's next election timeout
+    /// would then cut that election short.
     #[doc(hidden)]
     pub fn awaits_votes(&self) -> bool {
         match self.role {
             Role::Candidate { .. } => true,
-            // With its own vote it has stepped down, or given up.
+            // A follower that has voted for itself is a former leader or candidate, so its election is over.
             Role::Follower { leader: None } => !self.is_recalling() && self.hard.vote != Some(self.id()),
             _ => false,
         }

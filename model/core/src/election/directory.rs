@@ -67,8 +67,8 @@ impl Directory {
 }
 
 impl<L: Log, S: Store> Node<L, S> {
-    /// The result that this replica publishes: that it leads. It waits until it serves, because it would send
-    /// all clients away before.
+    /// The election result that this replica publishes, if it leads. `None` until the barrier is committed:
+    /// until then the leader refuses clients.
     pub fn elected(&self) -> Option<Elected> {
         self.serving().then(|| Elected {
             epoch: self.epoch(),

@@ -6,9 +6,10 @@
 //! first. They grant the pre-vote if they hear no leader either, and if its log is fresh enough for their
 //! votes. With a quorum it campaigns.
 //!
-//! The question carries the epoch that the replica *is* in, so the usual rule of epochs applies: a receiver
-//! enters a later epoch, and ignores an earlier one. This matters for a replica that is ahead of its group in
-//! epochs. It ignores its leader, and would stay locked out. Its question brings the others to its epoch.
+//! A pre-vote carries the epoch that its sender *is* in, so the usual rule of epochs applies: a receiver
+//! enters a later epoch, and ignores an earlier one. This matters for a replica whose epoch is ahead of its
+//! group's. That replica ignores the group's leader, and would stay locked out. Its pre-vote brings the
+//! others to its epoch.
 //!
 //! Pre-votes are not held until synced. They promise nothing: a replica may vote for another one a moment
 //! later, and a crash that makes either side forget takes nothing away. Only votes elect, and these are held.
@@ -21,7 +22,7 @@ use crate::{Branch, EntryId, Log, Message, NodeId, Role, Rules, Store, Timer};
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// The election timer fired.
     pub(crate) fn on_election_timeout(&mut self) {
-        // A leader has a heartbeat timer. This one is late.
+        // A leader runs only the heartbeat timer, so this election timeout is stale.
         if self.node.leads() {
             return self.rules.reached(Branch::ElectionTimerLate);
         }
@@ -33,10 +34,12 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             self.rules.reached(Branch::LearnerWaits);
             let leader = self.node.leader();
             self.follow(None);
-            // It campaigned before it found out what its disk had lost. The others may never have heard of that epoch, and it
-            // ignores their leader until they enter it. It does not count their answers.
+            // The learner may have campaigned before it detected a disk rollback. Then it is alone in its
+            // epoch, and ignores the group's leader. Its pre-votes bring the others to its epoch. The learner
+            // does not count their answers.
             let has_campaigned = self.node.hard.vote == Some(self.node.id());
-            // A newcomer whose move was undone finds out by asking. Its log need not name the leader.
+            // A newcomer whose move was undone learns of its dismissal from the answer to a pre-vote. The
+            // last leader is asked, too, because the newcomer's log may not list that node as a member.
             let may_be_dismissed = self.node.start_id().is_some() && !self.node.is_vacant();
             if has_campaigned && self.node.members().contains(self.node.id()) || may_be_dismissed {
                 self.send_pre_votes(leader);
@@ -50,7 +53,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// The replica gives up its leader first. So it grants the same question to others.
+    /// Forgets the leader, and asks the peers for pre-votes. Without a leader, this replica also grants the
+    /// pre-votes of others.
     fn ask_for_pre_votes(&mut self) {
         self.follow(None);
         let granted = vec![self.node.id()];
@@ -59,7 +63,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.send_pre_votes(None);
     }
 
-    /// A peer in an earlier epoch enters this one.
+    /// Sends `PreVote` to all peers, and to `also_to` if that node is no member. A receiver in an earlier
+    /// epoch enters this replica's epoch.
     fn send_pre_votes(&mut self, also_to: Option<NodeId>) {
         let (epoch, last) = (self.node.epoch(), self.node.log.last());
         let other = also_to.filter(|other| !self.node.members().contains(*other));
@@ -68,7 +73,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// A replica that hears no leader in this epoch asks for a pre-vote. A denial is no message.
+    /// A replica that hears no leader in this epoch asks for a pre-vote. To deny it, this replica sends no
+    /// answer.
     pub(crate) fn on_pre_vote(&mut self, from: NodeId, last: EntryId) {
         let would_vote = self.may_promise() && self.rules.fresh_enough(last, self.node.log.last());
         if !would_vote || !self.rules.may_pre_vote(self.node.leader(), from) {
@@ -81,7 +87,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// A peer would vote for this replica.
     pub(crate) fn on_pre_voted(&mut self, from: NodeId) {
         let electors = self.electors();
-        // It may have heard a leader since, or campaigns already.
+        // Since it asked, this replica may have heard a leader, or begun its campaign.
         let Role::PreCandidate { granted } = &mut self.node.role else {
             return self.rules.reached(Branch::PreVoteLate);
         };

@@ -43,7 +43,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let may_lead = |peer: NodeId| members.counts(peer) && to.is_none_or(|to| to == peer);
         let target = (self.node.followers())
             .filter(|(peer, _)| may_lead(*peer))
-            // Of two equal ones, the one that answered last is more likely to be up.
+            // Of two followers with equal logs, the one that answered last is more likely to be up.
             .max_by_key(|(peer, progress)| (progress.matched, Reverse((progress.missed_heartbeats, *peer))));
         if let Some((to, _)) = target {
             self.leadership().transfer = Some(Transfer {
@@ -54,14 +54,16 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// The caller has found that this node cannot do a leader's duty. Nothing here waits for the disk.
+    /// Steps down at once, because the caller has found that this node is too sick to lead. Unlike a
+    /// transfer, this does not wait for the disk.
     pub(crate) fn step_down(&mut self) {
         if self.node.leads() {
             self.follow(None);
         }
     }
 
-    /// A heartbeat passes. The leader gives up, or may send `TimeoutNow` again: it may be lost.
+    /// Counts a heartbeat against the timeout of the transfer, and gives the transfer up when the timeout is
+    /// over. Otherwise the leader may send `TimeoutNow` again, since that message may be lost.
     pub(crate) fn wait_for_target(&mut self) {
         let heartbeats_max = self.node.config.limits.transfer_heartbeats;
         let rules = self.rules;
@@ -88,8 +90,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let has_all = target.is_some_and(|progress| progress.matched == last);
         if let Role::Leader(leadership) = &mut self.node.role
             && let Some(transfer) = leadership.transfer.as_mut().filter(|transfer| !transfer.timeout_now_sent)
-            // Any other write would have an unknown outcome. An applied one waits for a node that may be
-            // down: its client can ask the next leader.
+            // A pending write that is not applied would end with an unknown outcome, so the transfer waits
+            // for it. An applied write waits only for more copies, perhaps on a node that is down. Its client
+            // can ask the next leader.
             && leadership.pending.iter().all(|write| write.index <= applied)
             && has_all
         {
@@ -100,7 +103,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// The leader of this epoch transfers its leadership to this replica. It asks again if nothing happens.
+    /// The leader of this epoch transfers its leadership to this replica. If this replica cannot campaign
+    /// yet, the leader sends `TimeoutNow` again after its next heartbeat.
     pub(crate) fn on_timeout_now(&mut self) {
         match self.has_recalled() && self.is_eligible() {
             true => self.campaign(),

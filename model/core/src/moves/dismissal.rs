@@ -1,11 +1,13 @@
-//! A replica that is no member any more finds out, and removes its data.
+//! How a replica learns that it was removed from its group (*dismissed*), and removes its data.
 //!
-//! It hears no leader, so it asks for pre-votes. A replica that has committed a group without it answers `Dismissed`, and does not
-//! enter its epoch. The answer names a committed entry as of which it is no member. It may be late: the node may have been made a
-//! member again since. So it counts only for a log that goes no further than that entry.
+//! A dismissed replica hears no leader, so it asks for pre-votes. A peer that has committed a group without
+//! the asker answers `Dismissed`, and does not enter the asker's epoch. The answer names a committed entry as
+//! of which the asker is no member. The answer may arrive late, when the node has become a member again. So a
+//! replica obeys it only if its log goes no further than that entry.
 //!
-//! What is left is a *vacant* replica: a learner with an empty log, as after a lost disk. It keeps its epoch, and never votes. If it
-//! becomes a member again, it is promoted like any learner. A node that has never held the partition begins the same way.
+//! What is left is a *vacant* replica: a learner with an empty log, as after a lost disk. A vacant replica
+//! keeps its epoch, and never votes. If its node becomes a member again, the replica is promoted like any
+//! learner. A node that has never held the partition also begins with a vacant replica.
 
 use crate::step::Step;
 use crate::sync_queue::SyncQueue;
@@ -49,14 +51,16 @@ impl<L: Log, S: Store> Node<L, S> {
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// A replica without any record becomes vacant. It has never promised anything.
+    /// Makes a replica without any record vacant. Such a replica has never promised anything, so it need not
+    /// check for a disk rollback.
     pub(crate) fn join(&mut self, start_id: u64) {
         self.node.allow_moves(start_id);
         self.begin_life(EntryId::ZERO);
         self.persist_base(nothing(None));
     }
 
-    /// The question is a pre-vote. That promises nothing, so a replica in doubt may ask, too.
+    /// Sends `member` a pre-vote, which `member` answers with `Dismissed` if this replica was removed. A
+    /// pre-vote promises nothing, so a replica may send it while it still checks for a disk rollback.
     pub(crate) fn ask_if_dismissed(&mut self, member: NodeId) {
         if self.node.listens_to(member) && !self.node.is_vacant() {
             let (epoch, last) = (self.node.epoch(), self.node.log.last());
@@ -64,7 +68,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Answers a message of a replica that this one knows to be dismissed. Returns whether it is one.
+    /// Answers a message whose sender this replica knows to be dismissed. Returns whether the message is
+    /// dealt with, so that the caller must not process it.
     pub(crate) fn answers_outsider(&mut self, from: NodeId, message: &Message) -> bool {
         let members = self.node.members();
         let knows = self.node.membership().is_voter()
@@ -75,7 +80,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
         let (epoch, at) = (self.node.epoch(), self.node.committed());
         match *message {
-            // With a longer log it may be a member of a group that this replica has yet to hear of.
+            // A sender with a longer log may be a member of a group that this replica has not heard of yet.
             Message::PreVote { last, .. } | Message::RequestVote { last, .. } if last <= at => {
                 self.send(from, Message::Dismissed { epoch, at, members });
             }
@@ -85,8 +90,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.rules.ignores_outsiders()
     }
 
-    /// A dismissed replica may be in an epoch that the members have never entered. If their leader wants it back, it has to say so:
-    /// it ignores that leader, and never campaigns.
+    /// Answers a stale append at a vacant replica with a pre-vote, which brings the leader to this replica's
+    /// epoch. A dismissed replica may be in an epoch that the members have never entered. If it is made a
+    /// member again, it would otherwise ignore their leader for ever, since a learner never campaigns.
     pub(crate) fn answer_earlier_leader(&mut self, from: NodeId, message: &Message) {
         if self.node.start_id().is_some()
             && self.node.is_vacant()
@@ -97,7 +103,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// As of the committed entry `at`, these are the `members`. This replica is none of them.
+    /// A peer reports that the group had these `members` as of the committed entry `at`, and that this
+    /// replica is not among them.
     pub(crate) fn on_dismissed(&mut self, at: EntryId, members: Members) {
         if self.node.is_vacant() || !self.rules.obeys_dismissal(self.node.log.last(), at) {
             return self.rules.reached(Branch::DismissalLate);
@@ -128,7 +135,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 }
 
 impl<L: Log> Recovery<L> {
-    /// Whether the records are of a dismissed replica. Its store may still have what it had before.
+    /// Whether the records are those of a dismissed replica. After a crash, its store may still hold the data
+    /// from before the dismissal.
     pub(crate) fn was_dismissed(&self) -> bool {
         matches!(self.hard.membership, Membership::Learner { .. })
             && self.log.compacted() == EntryId::ZERO

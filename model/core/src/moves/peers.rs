@@ -1,8 +1,9 @@
 //! A replica's peers, by id.
 //!
-//! The members are those of the last [`Group`] in its log. Before there is one, they are the *founders*, which its
-//! [`Config`](crate::Config) names. What it keeps about a founder is at that one's place in the arrays of [`Leadership`](crate::Leadership)
-//! and [`Node`]; everybody else is in a map. This file hides the difference.
+//! The members are those of the last [`Group`] in the replica's log. Before there is such an entry, they are
+//! the *founders*: the initial members, which the replica's [`Config`](crate::Config) names. The state about
+//! a founder is in the arrays of [`Leadership`](crate::Leadership) and [`Node`], at the founder's position in
+//! the configuration. The state about any other peer is in a map. This file hides that difference.
 
 use crate::{
     Entry, EpochHistory, Group, Index, Log, Members, Node, NodeId, Payload, Progress, Promise, Role,
@@ -21,9 +22,10 @@ pub(crate) struct Moves {
     groups: Vec<Arc<Group>>,
     /// As a leader: its followers that are no founders, and the last round that each has confirmed.
     pub(crate) followers: BTreeMap<NodeId, (Progress, u64)>,
-    /// What others than the founders have promised to it.
+    /// What peers other than the founders have promised to this replica.
     promises: BTreeMap<NodeId, Promise>,
-    /// It is dismissed from this group, and removes its data once the record of that is synced.
+    /// The group that has dismissed this replica, until the record of the dismissal is synced and the data is
+    /// removed.
     pub(crate) vacating: Option<Arc<Group>>,
 }
 
@@ -158,24 +160,27 @@ impl<L, S> Node<L, S> {
         self.moves.start_id
     }
 
-    /// Whether it takes messages from `node`. A replica that is behind does not know its leader.
+    /// Whether this replica accepts messages from `node`. With moves it accepts any other node, because a
+    /// replica that is behind may not know that its leader is a member.
     pub(crate) fn listens_to(&self, node: NodeId) -> bool {
         node != self.id() && (self.start_id().is_some() || self.members().contains(node))
     }
 }
 
 impl<L: Log, S> Node<L, S> {
-    /// Lets a replica that has just started take part in moves: it takes messages from nodes that its log does not name. All
-    /// replicas of the partition need this, at each start.
+    /// Lets a replica that has just started take part in moves. The replica then accepts messages from nodes
+    /// that its log does not name. Call this for every replica of the partition, at each start.
     ///
-    /// `start_id` must be random. The ids of its next lives count up from it, and none may come twice in a partition.
+    /// `start_id` must be random: the replica's next rebuild ids count up from it, and no rebuild id may
+    /// occur twice in a partition.
     pub fn allow_moves(&mut self, start_id: u64) {
         self.moves.start_id = Some(start_id);
         self.lives.next_id = Some(start_id);
         self.read_members();
     }
 
-    /// A replica that starts finds its members in its log, and asks these what it had promised.
+    /// Reads the members from the log of a replica that starts. If the log has a group, the check for a disk
+    /// rollback asks those members, and not the founders.
     pub(crate) fn read_members(&mut self) {
         self.moves.read(&self.log);
         let peers = self.group().is_some().then(|| self.peers());

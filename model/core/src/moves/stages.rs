@@ -1,13 +1,14 @@
 //! A leader takes a move from one stage to the next.
 //!
-//! - It appends a group only when its barrier is committed, and the group before. So any two groups that are in force
-//!   somewhere have quorums that overlap, or one of them can no longer elect anybody.
-//! - It goes on when the newcomer is a voter and has the entry of the present stage. So a move never ends at a node that does
-//!   not answer, and the newcomer has all that the replica which leaves had been counted for.
-//! - All of that is in the log, so the next leader goes on where this one has stopped. A newcomer that does not count yet gets
-//!   its entries only once its barrier is committed.
-//! - It never appends a group without itself, but transfers its leadership. It sends the last entry of a move only to those
-//!   that stay. So no leader or candidate is outside its own group.
+//! - The leader appends a group only when its barrier and the previous group are committed. So any two groups
+//!   that are in force somewhere have quorums that overlap, or one of them can no longer elect anybody.
+//! - The leader begins the next stage when the newcomer is a voter and has the entry of the current stage. So
+//!   a move never ends at a node that does not answer, and the newcomer has every entry for which the leaving
+//!   replica was counted.
+//! - Each stage is in the log, so the next leader continues where this one has stopped. A leader sends
+//!   entries to a newcomer that does not count yet only once the leader's barrier is committed.
+//! - A leader never appends a group without itself, but transfers its leadership first. And it sends the last
+//!   entry of a move only to the members that stay. So no leader or candidate is outside its own group.
 
 use crate::step::Step;
 use crate::{
@@ -16,8 +17,8 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What the caller wants of a group. A leader that may not do it now does nothing, so the caller repeats it until
-/// [`Node::committed_group`] shows it.
+/// An input about a partition's group. A leader ignores a `Move`, `Undo` or `Note` that it may not append
+/// now, so the caller repeats it until [`Node::committed_group`] shows the result.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Regroup {
@@ -34,22 +35,25 @@ pub enum Regroup {
     Note(Bytes),
     /// The first input of a replica that has started: [`Node::allow_moves`].
     Allow {
-        /// As there.
+        /// A random number: see [`Node::allow_moves`].
         start_id: u64,
     },
-    /// The same for a replica without any record, on a node that is no founder. It becomes vacant, and waits for a leader. Its
-    /// configuration names it and any two other nodes.
+    /// Like `Allow`, for a replica without any record on a node that is no founder. The replica becomes
+    /// vacant, and waits for a leader. Its configuration names itself and any two other nodes.
     Join {
-        /// As there.
+        /// A random number: see [`Node::allow_moves`].
         start_id: u64,
     },
-    /// A random number for the ids of its next lives, as from [`Node::allow_moves`], for a replica that takes no part in moves.
+    /// A random number from which the replica's next rebuild ids count up. This is for a replica that takes
+    /// no part in moves; others get the number from [`Node::allow_moves`].
     Seed(u64),
     /// Every replica of the partition understands [`Message::VoteFor`](crate::Message::VoteFor). This is needed at each start.
     NameVotes,
-    /// The cluster had begun without this disk. If the replica is still [new](Node::is_new), it becomes a learner.
+    /// The cluster was bootstrapped without this disk. If the replica is still [new](Node::is_new), it
+    /// becomes a learner.
     Begun,
-    /// The caller has heard that this node is a member, and the replica is none. It asks there: all its own peers may have left.
+    /// The caller has heard that the given node is a member, and that this replica is not. The replica asks
+    /// that node whether it is dismissed, because all peers that its own log names may have left.
     AskIfDismissed(NodeId),
     /// In place of a heartbeat timeout, while the followers' disks or links are slow. The leader sends heartbeats, and counts them
     /// neither for check-quorum nor for a transfer.
@@ -111,7 +115,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             })
     }
 
-    /// The newcomer of a move, while this leader sends it no entries.
+    /// The newcomer of a move, as long as this leader must not send it entries: see
+    /// [`Rules::feeds_newcomer`].
     pub(crate) fn waiting_newcomer(&self) -> Option<NodeId> {
         let newcomer = self
             .node
@@ -125,10 +130,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         (!self.rules.feeds_newcomer(barrier, self.node.commit)).then_some(newcomer)
     }
 
-    /// A learner's copies are not in `matched`, so this one is a voter.
+    /// Whether the newcomer is ready for the next stage. A learner's copies do not count in `matched`, so a
+    /// newcomer that has caught up is also a voter.
     fn has_caught_up(&self, newcomer: NodeId) -> bool {
         let matched = self.node.progress_of(newcomer).map(|progress| progress.matched);
-        // If this leader keeps nothing about the newcomer, it is the newcomer.
+        // A leader has no progress for itself. So without progress, the newcomer is this leader.
         matched.is_none_or(|matched| self.rules.has_caught_up(matched, self.node.group_index()))
     }
 

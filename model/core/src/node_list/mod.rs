@@ -7,8 +7,9 @@
 //!   the list marks n3 as leaving  -->  each partition notes the mark  -->  the list removes n3, if no partition has it
 //! ```
 //!
-//! A partition that has noted the mark begins no move to n3. So if it lacks n3 at that entry or a later one, it lacks it for good.
-//! A mark may be taken back, and so a note counts only for the version of the marks that it has copied.
+//! A partition that has noted the mark begins no move to n3. So if n3 is no member of that partition at that
+//! entry or a later one, it never becomes one. An operator may take a mark back. So a partition's note counts
+//! only for the version of the marks that it has copied.
 
 use crate::{Members, NodeId, PARTITIONS, Partition, REPLICAS, bounded_list};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -25,12 +26,12 @@ const FORMER_MAX: usize = 64;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(bound(deserialize = "A: Deserialize<'de>"))]
 pub struct NodeList<A> {
-    /// How often it was changed. At 0 it is that of a configuration.
+    /// How often the list was changed. Version 0 is the list of the configuration file.
     pub version: u64,
     /// By id.
     #[serde(deserialize_with = "short_list")]
     pub nodes: Vec<ListedNode<A>>,
-    /// Programs before version 14 have no room for these, so they are encoded apart.
+    /// Encoded separately, because the format of the list before wire version 14 has no room for them.
     #[serde(skip)]
     pub remarks: Remarks<A>,
 }
@@ -44,7 +45,7 @@ pub struct ListedNode<A> {
     pub redis: Option<A>,
 }
 
-/// What a list has from version 14 on.
+/// The parts of a list that exist from wire version 14 on.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(bound(deserialize = "A: Deserialize<'de>"))]
 pub struct Remarks<A> {
@@ -79,12 +80,14 @@ fn short_list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result
 }
 
 impl Marks {
-    /// Whether a leader whose log has these marks has to note those that it has `heard` of.
+    /// Whether the marks that a leader has `heard` of are newer than these, which its log has. The leader
+    /// then has to note the newer marks in its log.
     pub fn is_behind(&self, heard: &Marks) -> bool {
         self.version < heard.version
     }
 
-    /// Whether that leader may begin a move to `node`. A new leader may have heard less than its log says.
+    /// Whether a leader may begin a move to `node`, by the newer of the marks in its log and those that it
+    /// has `heard` of. A new leader may have heard less than its log says.
     pub fn admit(&self, heard: &Marks, node: NodeId) -> bool {
         let latest = if self.is_behind(heard) { heard } else { self };
         !latest.nodes.contains(&node)
@@ -99,7 +102,8 @@ impl Marks {
     }
 }
 
-/// Each change may be repeated, and fails with the reason for an operator. Make it through [`NodeList::next`].
+/// Each change is idempotent, and its error is a text for the operator. Make changes through
+/// [`NodeList::next`], which counts the version.
 impl<A: Clone + PartialEq> NodeList<A> {
     /// The next version, if `change` changes anything.
     pub fn next(&self, change: impl FnOnce(&mut Self) -> Result<(), String>) -> Result<Option<Self>, String> {
@@ -109,7 +113,8 @@ impl<A: Clone + PartialEq> NodeList<A> {
         Ok((next != *self).then_some(NodeList { version, ..next }))
     }
 
-    /// Takes a copy that is later, or has the remarks that this one has lost on its way. Returns whether it has.
+    /// Replaces this list by `other` if `other` has a later version, or the same version with the remarks
+    /// that this copy lacks. Returns whether the list was replaced.
     pub fn merge(&mut self, other: &Self) -> bool {
         let rank = |list: &Self| (list.version, list.remarks != Remarks::default());
         let is_news = rank(other) > rank(self);
@@ -167,7 +172,8 @@ impl<A: Clone + PartialEq> NodeList<A> {
         self.correct(vec![(node, address)])
     }
 
-    /// These nodes were found at other addresses, perhaps at each other's. That never undoes what an operator has said.
+    /// Records the addresses at which nodes were `found`. Two nodes may have swapped addresses. An address
+    /// that an operator has replaced is never brought back.
     pub fn correct(&mut self, found: Vec<(NodeId, A)>) -> Result<(), String> {
         for (node, address) in &found {
             if !self.is_former(*node, address) {
@@ -205,7 +211,8 @@ impl<A: Clone + PartialEq> NodeList<A> {
         }
     }
 
-    /// Marks `node`, and removes it once all `partitions` have noted that. None of them may have it.
+    /// Marks `node` as leaving, and removes it once all `partitions` have noted the mark. Fails if `node` is
+    /// a member of a partition.
     pub fn remove(&mut self, node: NodeId, partitions: &[Noted]) -> Result<(), String> {
         holds_nothing(node, partitions)?;
         self.mark(node)?;
@@ -218,7 +225,8 @@ impl<A: Clone + PartialEq> NodeList<A> {
         }
     }
 
-    /// The rule before version 14, which has no marks: a move to `node` that `partitions` do not show yet strands a replica.
+    /// Removes `node` without waiting for marks, which do not exist before wire version 14. If a move to
+    /// `node` has begun that `partitions` do not show yet, a replica is then left on a removed node.
     pub fn remove_unmarked(&mut self, node: NodeId, partitions: &[Noted]) -> Result<(), String> {
         holds_nothing(node, partitions)?;
         if !self.is_removed(node) {

@@ -11,9 +11,9 @@ use std::fmt;
 /// The fate of an entry. The first two are final: no replica will ever say otherwise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Fate {
-    /// It is in the committed log, and in every later leader's.
+    /// The entry is in the committed log, and in the log of every later leader.
     Committed,
-    /// The committed log has an entry of another epoch in its place. It will never be committed.
+    /// The committed log has an entry of another epoch at that index. This entry will never be committed.
     Truncated,
     /// Not decided yet, or not known to this replica. Ask another one, or later.
     Unknown,
@@ -30,8 +30,8 @@ pub fn fate(log: &impl Log, applied: EntryId, at: EntryId) -> Fate {
             Fate::Unknown
         };
     }
-    // An entry of a lower epoch truncates, too: a leader may have skipped epochs whose entries got no quorum
-    // (Raft §5.3, figure 7).
+    // The applied entry at that index may also be of a lower epoch than `at`: a leader may have skipped
+    // epochs whose entries got no quorum (Raft §5.3, figure 7).
     if log.epoch_at(at.index) == Some(at.epoch) {
         Fate::Committed
     } else if log.has_forgotten(at) {

@@ -106,7 +106,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// The leader of this epoch asks whether it still leads. A replica in a later epoch ignores that.
     pub(crate) fn on_confirm(&mut self, from: NodeId, round: u64) {
         self.hear_leader(from);
-        // It may have voted for a later leader before it lost its disk.
+        // A replica that may have lost records must not confirm: it may have voted for a later leader, and
+        // forgotten that.
         if !self.may_promise() {
             return self.rules.reached(Branch::LearnerDoesNotConfirm);
         }
@@ -142,7 +143,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 });
             }
             if reads.waiting.is_empty() {
-                // The next read begins a later round than any of these answers.
+                // These confirmations are of no further use, because the next read begins a later round.
                 reads.confirmed_rounds = [0; REPLICAS - 1];
                 self.node
                     .moves

@@ -10,11 +10,11 @@ use crate::{EntryId, Fate, Index, Log, LostRange, fate};
 /// Whether a replica may answer a session's read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SessionRead {
-    /// It has applied what the session has seen, so every answer includes it.
+    /// The replica has applied the entry that the session has seen, so every answer includes that entry.
     Answer,
-    /// It has not applied it yet.
+    /// The replica has not applied that entry yet.
     NotCaughtUp,
-    /// No replica ever will: a failover has truncated it.
+    /// No replica will ever apply that entry: a failover has truncated it.
     Lost(LostRange),
 }
 

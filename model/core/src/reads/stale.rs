@@ -19,7 +19,8 @@ pub fn stale_read<L: Log, S: Store>(node: &Node<L, S>, key: &Bytes) -> Reply {
         value,
         version,
         at: applied,
-        // To the end of the log: the commit index of a replica that is cut off stands still.
+        // The lag counts up to the end of the log, because the commit index of a replica that is cut off
+        // stands still.
         lag: node.log().last().index.0 - applied.index.0,
         leader: node.leader(),
     }

@@ -52,7 +52,9 @@ impl<L: Log, S: Store> Node<L, S> {
     pub(crate) fn levels(&self) -> Option<Levels> {
         self.leadership()?;
         let mut copies = self.copies(self.members());
-        // The last entry of a move may still be replaced by the other way to end it, so it is open which replica is the third.
+        // While the last entry of a move is uncommitted, another leader may replace it: an undo by a finish,
+        // or the reverse. So it is not known which node is the third replica, and no write reaches level
+        // `all`.
         if self
             .group()
             .is_some_and(|group| group.members.moving.is_none() && group.at > self.commit)
@@ -60,7 +62,7 @@ impl<L: Log, S: Store> Node<L, S> {
             copies[REPLICAS - 1] = Index::ZERO;
         }
         let (durable, commit) = (self.durable(), self.commit);
-        // A leader that is about to leave is not in the new group. Its own copy is one all the same.
+        // The leader's own disk counts as one copy, even if the leader is not in the new group.
         copies[0] = copies[0].max(durable);
         // A failover truncates what only the leader has. This bounds how much of it is acknowledged (Redis
         // does it with `min-replicas-to-write`: it refuses writes once its replicas lag).

@@ -10,8 +10,8 @@ use std::sync::Arc;
 /// large to be read.
 const EPOCHS_MAX: usize = 1 << 18;
 
-/// Which entries each epoch has in a log. It answers whether the log still has the entry of a session token,
-/// without the entries themselves. So it outlives them.
+/// Which entries each epoch has in a log. The history is kept when entries are compacted, so a replica can
+/// still tell whether its log had the entry that a session token names.
 ///
 /// At the beginning of a log, in a snapshot and in a checkpoint it also has the last [`Group`] among these entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -21,8 +21,9 @@ pub struct EpochHistory {
     group: Option<Arc<Group>>,
 }
 
-/// An epoch history on a disk or a wire. The numbers of a group follow the runs, as runs of epoch 0. So a history without
-/// a group has the bytes of 0.1.0, and that program refuses one with a group.
+/// The encoding of an epoch history. The group, if any, is encoded as numbers, which follow the real runs as
+/// runs of epoch 0. So a history without a group has the same bytes as in release 0.1.0, and that release
+/// refuses a history with a group.
 #[derive(Serialize, Deserialize)]
 struct Stored {
     runs: Vec<Run>,
@@ -46,7 +47,7 @@ impl From<Stored> for EpochHistory {
             .rposition(|run| run.epoch != Epoch::ZERO)
             .map_or(0, |last| last + 1);
         let group = Group::from_words(&Vec::from_iter(runs[end..].iter().map(|run| run.last.0)));
-        // Numbers that are no group stay, and make the history invalid.
+        // If the trailing runs of epoch 0 encode no group, they stay, and `is_valid` refuses the history.
         if group.is_some() {
             runs.truncate(end);
         }
@@ -57,7 +58,8 @@ impl From<Stored> for EpochHistory {
     }
 }
 
-/// The checker orders messages by their hashes, and its traces stay the same where there is no group.
+/// A missing group adds nothing to the hash. The checker orders messages by their hashes, so this keeps the
+/// stored traces of scopes without moves as they are.
 impl Hash for EpochHistory {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.runs.hash(state);
@@ -110,7 +112,8 @@ impl EpochHistory {
         self.group.as_ref()
     }
 
-    /// The same with another group, or none. A backup has none: its data goes on with other members.
+    /// This history with another group, or none. A backup has no group, because it is restored into a cluster
+    /// with other members.
     #[must_use]
     pub fn with_group(self, group: Option<Arc<Group>>) -> EpochHistory {
         EpochHistory { group, ..self }
@@ -121,9 +124,9 @@ impl EpochHistory {
         self.runs.len()
     }
 
-    /// The same up to `to`. If there are too many epochs, it forgets the oldest, and their entries seem to be
-    /// of the first epoch that is left. No leader has ever appended an entry of that epoch there. So a
-    /// question about any older entry is not answered with yes.
+    /// This history up to the entry `to`. Beyond `EPOCHS_MAX` epochs the oldest are dropped, and their
+    /// indexes then seem to belong to the first epoch that is left. No leader has appended an entry of that
+    /// epoch at those indexes. So no real entry id is wrongly taken to be in the log.
     pub fn up_to(&self, to: Index) -> EpochHistory {
         let mut epoch_history = self.clone();
         epoch_history.truncate_after(to);

@@ -43,7 +43,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Tells the leader that this log is equal to its own up to `matched`.
     pub(crate) fn acknowledge(&mut self, leader: NodeId, epoch: Epoch, matched: Index) {
         if !self.has_recalled() {
-            // The next heartbeat asks again.
+            // This replica still checks for a disk rollback. The leader's next heartbeat gives it another
+            // chance to acknowledge.
             return self.rules.reached(Branch::AcknowledgedLater);
         }
         let acknowledgement = match self.node.membership() {

@@ -37,8 +37,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     pub(crate) fn send_heartbeats(&mut self) {
         for peer in self.node.peers() {
-            // The probe or its answer may be lost. To ask for the place alone is enough: if it matches, the
-            // entries follow. A follower that is down is not sent them again and again.
+            // A probe or its answer may be lost, so the heartbeat repeats the probe, but without entries. If
+            // the logs match there, the entries follow. So a follower that is down is not sent the same
+            // entries again and again.
             let progress = self.progress(peer);
             if progress.probing {
                 progress.in_flight.clear();
@@ -80,7 +81,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
         self.remember(from, false, matched);
         let progress = self.progress(from);
-        // Below its promotion, a rebuilt follower may have said this before it lost its disk.
+        // An acknowledgement below the promotion of a rebuilt follower may date from before that follower
+        // lost its disk, so it does not count.
         if matched >= progress.promoted_at {
             progress.matched = progress.matched.max(matched);
         }
@@ -106,11 +108,12 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
         self.heard(from);
         let progress = &*self.progress(from);
-        // It may be late: the entry is known to match by now, or the rejection answers an older probe.
+        // The rejection is stale if the entry is known to match by now, or if it answers an older probe.
         if prev <= progress.matched || (progress.probing && prev != progress.next.previous()) {
             return self.rules.reached(Branch::RejectionStale);
         }
-        // The follower has no entry of a later epoch than the hint before it, so the logs cannot agree there.
+        // Up to the hint, the follower has no entry of a later epoch than the hint's. So the logs cannot
+        // agree where the leader has such an entry.
         let agreement = last_up_to_epoch(&self.node.log, hint.epoch, hint.index.min(prev.previous()));
         let progress = self.progress(from);
         progress.probing = true;
@@ -119,7 +122,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.replicate(from);
     }
 
-    /// A follower has answered in this epoch. A learner does not count: leader and learner are no quorum.
+    /// Notes for check-quorum that a follower has answered in this epoch. A learner's answer does not count,
+    /// because a leader and a learner are no quorum.
     pub(crate) fn heard(&mut self, peer: NodeId) {
         let progress = self.progress(peer);
         if !progress.is_learner() {
@@ -225,7 +229,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 }
 
 impl Progress {
-    /// Of a follower of which the leader knows nothing: it begins with the entry `next`.
+    /// The progress of a follower about which the leader knows nothing yet. The leader probes, and begins
+    /// with the entry `next`.
     pub(crate) fn probing_at(next: Index) -> Progress {
         Progress {
             next,

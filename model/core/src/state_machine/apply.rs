@@ -72,7 +72,8 @@ impl<L: Log, S: Store> Node<L, S> {
 }
 
 impl<L, S> Node<L, S> {
-    /// Gives the outcome of the entry at `index` to the requests that wait for it, if there are any.
+    /// Gives the outcome of the entry at `index` to the requests that wait for it. Returns whether there are
+    /// any.
     fn decide(&mut self, index: Index, outcome: Outcome) -> bool {
         let Role::Leader(leadership) = &mut self.role else {
             return false;

@@ -64,7 +64,7 @@ pub struct WriteResult {
 /// What is kept of one client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientRecord {
-    /// Its last entry.
+    /// The index of the client's last entry.
     pub active: Index,
     /// The client is done with its writes up to this number.
     pub done: u64,

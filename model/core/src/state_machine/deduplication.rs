@@ -11,9 +11,9 @@
 //! (§6.3) decides it when an entry is applied. Here the leader decides it before it appends, which means that
 //! it must also know the entries that are not applied yet.
 //!
-//! `Unapplied` lists those that this leader has appended itself. It needs no others: the leader serves once
-//! its barrier is committed. Its whole log was synced before it asked for votes, so by then every earlier
-//! entry is applied.
+//! `Unapplied` lists the unapplied writes that this leader has appended itself. Those of earlier leaders need
+//! no list. The leader serves only once its barrier is committed, and its whole log was synced before it
+//! asked for votes. So by then every earlier entry is applied.
 //!
 //! The client table has room for [`Limits::clients_max`](crate::Limits::clients_max) clients. A new client
 //! replaces the one that was inactive for longest. The *leader* chooses it, and its entry names it. So
@@ -36,7 +36,7 @@ pub struct Unapplied {
     pub writes: BTreeMap<(EntryId, u64), Index>,
     /// How many registrations there are.
     pub registrations: u32,
-    /// The clients that they replace.
+    /// The clients that those registrations replace in the client table.
     pub forgotten: BTreeSet<EntryId>,
 }
 
@@ -55,7 +55,8 @@ impl Unapplied {
         }
     }
 
-    /// The entry is applied. It may be one of an earlier leader, which is not listed.
+    /// Removes an entry that has been applied. An entry of an earlier leader is not listed, so it changes
+    /// nothing.
     pub(crate) fn applied(&mut self, entry: &Entry) {
         match &entry.payload {
             Payload::Register { forgets } => {

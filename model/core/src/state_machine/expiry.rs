@@ -18,8 +18,9 @@
 //! whichever is later. So a slow clock does not let a key expire early. A *later* leader whose clock is fast
 //! does, by as much as it is fast. So a node uses the time of the cluster (`clocks.rs`), not that of its machine.
 //!
-//! **Unless that time was wrong.** If the log is more than [`LOG_TIME_AHEAD_MAX_MS`] ahead, the clock alone counts.
-//! Otherwise a clock that was once a day ahead would make every TTL a day long.
+//! **A time far in the future is ignored.** If the log is more than [`LOG_TIME_AHEAD_MAX_MS`] ahead of the
+//! clock, the clock alone counts. Otherwise a clock that was once a day ahead would make every TTL a day
+//! long.
 //!
 //! **A late expiry is safe.** Nothing expires without a leader, under a new leader that does not serve yet,
 //! during a leadership transfer, or while another expiry is in progress.
@@ -102,7 +103,7 @@ impl<L: Log, S: Store> Node<L, S> {
         self.store.clock_ms().max(appended_ms)
     }
 
-    /// The same, or 0 if that is too far ahead of a clock that shows `now_ms`.
+    /// The latest time in the log, or 0 if that time is too far ahead of a clock that shows `now_ms`.
     fn believed_ms(&self, now_ms: u64) -> u64 {
         let latest_ms = self.latest_ms();
         if latest_ms.saturating_sub(now_ms) <= LOG_TIME_AHEAD_MAX_MS {
@@ -116,7 +117,8 @@ impl<L: Log, S: Store> Node<L, S> {
     /// epoch. `None` while it would not: no key has a deadline, or this replica does not serve, transfers its
     /// leadership, or has an expiry in progress.
     ///
-    /// It believes the time in the log. [`Node::next_expiry_by`] does not if that is wrong.
+    /// This function trusts the time in the log. [`Node::next_expiry_by`] ignores that time if it is far
+    /// ahead of the clock.
     pub fn next_expiry(&self) -> Option<u64> {
         self.next_expiry_by(u64::MAX)
     }

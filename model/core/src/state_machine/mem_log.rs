@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// A log in memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct MemLog {
-    /// Of the dropped entries.
+    /// The epoch history of the dropped entries.
     base: EpochHistory,
     entries: Vec<Entry>,
 }
@@ -17,7 +17,8 @@ impl MemLog {
         &self.entries
     }
 
-    /// How many of its entries are up to `index`; `None` if that one is dropped.
+    /// How many of the kept entries have an index up to `index`. `None` if `index` lies before the beginning
+    /// of the log.
     fn place(&self, index: Index) -> Option<usize> {
         let place = index.0.checked_sub(self.base.last().index.0)?;
         // An index beyond the address space is beyond the end of any log.

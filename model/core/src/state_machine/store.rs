@@ -7,7 +7,7 @@ use crate::{
 
 /// The data that committed entries change. The protocol decides what they do.
 ///
-/// Its own disk may lag behind: recovery applies again what the log still holds, or installs a snapshot
+/// The store's disk may lag behind: recovery applies again what the log still holds, or installs a snapshot
 /// again. The store is never ahead of the durable log, because only durable entries are applied.
 pub trait Store {
     /// The last entry that was applied, or [`EntryId::ZERO`]. It is stored atomically with the data.

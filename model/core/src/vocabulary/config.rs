@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 pub struct Config {
     /// This replica.
     pub id: NodeId,
-    /// The other two with which the group has begun, in ascending order. [`Node::peers`](crate::Node::peers) has those of
-    /// today.
+    /// The other two initial members, in ascending order. [`Node::peers`](crate::Node::peers) returns the
+    /// current ones.
     pub peers: [NodeId; REPLICAS - 1],
     /// Its limits.
     pub limits: Limits,
@@ -80,8 +80,9 @@ pub struct Limits {
     pub clients_max: u32,
     /// How many keys one entry expires at most. Replicas may differ: the entry names the number.
     pub expired_max: u32,
-    /// For how many election timeouts a restarted replica waits to hear from the other peers what it had promised to
-    /// them, once a quorum has answered; 0 to never ask. Without it, a disk that has gone back to an earlier state is not noticed.
+    /// A restarted replica asks its peers what it had promised them. Once a quorum has answered, it waits so
+    /// many election timeouts for the remaining peers. With 0 it never asks, and does not detect a disk
+    /// rollback.
     pub recall_attempts: u32,
 }
 
@@ -107,7 +108,8 @@ impl Default for Limits {
             push_commit: true,
             leader_acks_max: 1024,
             pre_vote: true,
-            // At 50 ms each, the longest election timeout: by then the others have missed the leader, too.
+            // Eight heartbeats of 50 ms are the longest election timeout. By then the followers have missed
+            // the leader, too.
             quorum_heartbeats: 8,
             // As long as a failover takes. To wait longer would be worse than to stop without a transfer.
             transfer_heartbeats: 8,

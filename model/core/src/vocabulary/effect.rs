@@ -43,7 +43,7 @@ pub enum Input {
     /// If this replica leads, it stops at once: its disk hangs, so a transfer would wait for ever. The others elect a
     /// leader when their timers fire.
     StepDown,
-    /// Something about the members: above all, that a replica is to be replaced.
+    /// An input about the group, above all that a replica is to be replaced.
     Regroup(Regroup),
 }
 

@@ -1,4 +1,5 @@
-//! A field that text formats have, and binary ones do not: their layout stays that of earlier releases.
+//! For `#[serde(with)]`: a field that is serialized only in text formats. Binary formats omit the field, so
+//! that their layout stays that of earlier releases.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

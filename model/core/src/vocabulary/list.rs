@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer};
 use std::fmt;
 use std::marker::PhantomData;
 
-/// For how many elements there is memory before they are read.
+/// For how many elements memory is allocated before they are read.
 const PREALLOCATED_MAX: usize = 64;
 
 /// Reads a list of at most `count_max` elements.
@@ -35,7 +35,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Vec<T>, A::Error> {
-        // What it says about its length need not be true.
+        // The length comes from outside, and may be false.
         let expected = elements.size_hint().unwrap_or_default();
         let mut list = Vec::with_capacity(expected.min(PREALLOCATED_MAX));
         while let Some(element) = elements.next_element()? {

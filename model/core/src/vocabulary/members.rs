@@ -34,7 +34,8 @@ pub struct Group {
     pub at: Index,
     /// The members.
     pub members: Members,
-    /// The caller's own, at most [`Group::NOTE_BYTES_MAX`]. Later entries repeat it. A server keeps its list of nodes here.
+    /// Bytes that the caller keeps in the log, at most [`Group::NOTE_BYTES_MAX`]. Later groups repeat them. A
+    /// server keeps its list of nodes here.
     pub note: Bytes,
 }
 
@@ -85,8 +86,9 @@ impl Members {
         self.moving.is_some_and(|moving| moving.is_joint)
     }
 
-    /// Given how far each member is: how far one replica is at least, how far two are, and how far all three. If two groups
-    /// decide together, that holds in both (Raft §6).
+    /// Sorts the members' values, such as their match indexes, in descending order. So the result has the
+    /// value that one replica has reached, that two have, and that all three have. While two groups decide
+    /// together, each value must be reached in both (Raft §6).
     pub fn ranked<T: Copy + Ord>(self, of: impl Fn(NodeId) -> T) -> [T; REPLICAS] {
         let rank = |group: Members| {
             let mut values = group.replicas.map(&of);
@@ -101,7 +103,8 @@ impl Members {
         std::array::from_fn(|place| old[place].min(new[place]))
     }
 
-    /// How far a quorum is. With `bool`: whether those for which `of` holds are a quorum.
+    /// The highest value that a quorum has reached. For `bool` values: whether the members for which `of` is
+    /// true are a quorum.
     pub fn quorum<T: Copy + Ord>(self, of: impl Fn(NodeId) -> T) -> T {
         self.ranked(of)[QUORUM - 1]
     }
@@ -123,7 +126,7 @@ impl Group {
         self.at > Index::ZERO && self.members.is_valid() && self.note.len() <= Group::NOTE_BYTES_MAX
     }
 
-    /// As numbers: its index, its members with the length of its note, and the note.
+    /// Encodes the group as numbers: its index, its members with the length of its note, and the note.
     pub(crate) fn to_words(&self) -> Vec<u64> {
         let [first, second, third] = self.members.replicas.map(|node| node.0);
         let moving = self.members.moving;

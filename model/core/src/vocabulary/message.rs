@@ -125,8 +125,8 @@ pub enum Message {
         /// The last entry of the sender's log.
         last: EntryId,
     },
-    /// `Promised` from a replica whose log has a [`Group`](crate::Group). The receiver's disk may have gone back to before that,
-    /// so it asks these members, too.
+    /// `Promised` from a replica whose log has a [`Group`](crate::Group). The receiver's disk may have been
+    /// rolled back to before that group, so the receiver asks these members, too.
     PromisedAmong {
         /// The sender's epoch.
         epoch: Epoch,
@@ -180,8 +180,9 @@ impl Message {
         }
     }
 
-    /// Whether a receiver in the epoch `own` ignores it: a message of an earlier epoch means nothing any more
-    /// (Raft §5.1). Only a restarted replica may be behind, and asks all the same. A dismissed one may be ahead.
+    /// Whether a receiver in the epoch `own` ignores this message, because it is of an earlier epoch (Raft
+    /// §5.1). There are two exceptions. The questions and answers after a restart count in any epoch, because
+    /// a restarted replica may be behind. `Dismissed` does, too, because a dismissed replica may be ahead.
     pub fn is_stale(&self, own: Epoch) -> bool {
         let is_about_the_past = matches!(
             self,

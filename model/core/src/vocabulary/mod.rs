@@ -4,7 +4,7 @@
 //! - `entry.rs`, `transaction.rs`: what a log holds, and the changes of an entry
 //! - `message.rs`, `snapshot.rs`, `promise.rs`: what replicas send to each other
 //! - `record.rs`: what a replica makes durable
-//! - `request.rs`: what clients ask, and the replies
+//! - `request.rs`, `reply.rs`: what clients ask, and the replies
 //! - `effect.rs`: what goes into a step, and what comes out
 //! - `members.rs`: who belongs to a group, and what a quorum is
 //! - `config.rs`: a replica's place in its group, and its limits

@@ -4,19 +4,19 @@ use crate::{EntryId, Epoch};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The last promises of a replica to one peer. All of them were on its disk before it made them.
+/// The last promises of a replica to one peer. The replica had each of them on its disk before it sent it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Promise {
-    /// The epoch in which it made them.
+    /// The epoch in which the replica made the promises.
     pub epoch: Epoch,
-    /// Whether it voted in that epoch, as far as the peer knows.
+    /// Whether the replica voted in that epoch, as far as the peer knows.
     pub voted: bool,
-    /// The highest entry that its disk had, in that epoch or an earlier one.
+    /// The highest entry that the replica's disk had, in that epoch or an earlier one.
     pub durable: EntryId,
 }
 
 impl Promise {
-    /// Adds one of the same epoch or a later one.
+    /// Merges a promise of the same epoch or a later one into this one.
     pub(crate) fn add(&mut self, later: Promise) {
         *self = Promise {
             voted: later.voted || (self.voted && self.epoch == later.epoch),

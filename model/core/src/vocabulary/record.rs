@@ -3,8 +3,8 @@
 use crate::{Entries, Epoch, EpochHistory, Index, NodeId, Snapshot};
 use serde::{Deserialize, Serialize};
 
-/// A replica's epoch and its vote in it. It votes once in an epoch, and its vote is durable before it is
-/// sent. So an epoch never has two leaders (Raft §5.2).
+/// A replica's epoch, and its vote in that epoch. A replica votes once in an epoch, and sends the vote only
+/// once it is durable. So an epoch never has two leaders (Raft §5.2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HardState {
     /// The highest epoch seen.
@@ -21,13 +21,13 @@ pub enum Membership {
     /// A voter since the group began: its disk has everything that it has ever promised.
     #[default]
     Original,
-    /// It began with an empty disk in the place of a voter, and does not know what that one had promised. It
+    /// The replica may have forgotten what it had promised, for example because its disk was lost. A learner
     /// neither votes nor counts.
     Learner {
         /// The rebuild id.
         rebuild_id: u64,
     },
-    /// It was a learner, and the entry that promotes it is committed in its log: it is a voter again.
+    /// The replica was a learner, and is a voter again: the entry that promotes it is committed in its log.
     Rebuilt {
         /// The rebuild id.
         rebuild_id: u64,

@@ -81,7 +81,8 @@ pub enum Reply {
     Refused(Refusal),
 }
 
-/// Why nothing was done. Some reasons are the protocol's; the last three are the node's around it.
+/// Why a request was not executed. The last three reasons come from the server around the protocol, and the
+/// others from the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Refusal {
     /// Only the leader can answer. Ask it.

@@ -111,7 +111,7 @@ impl RequestBody {
         }
     }
 
-    /// The same, to be changed.
+    /// The changes that the request asks for, mutably.
     pub fn ops_mut(&mut self) -> &mut [Op] {
         match self {
             RequestBody::Write { op, .. } => slice::from_mut(op),

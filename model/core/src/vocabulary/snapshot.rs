@@ -20,15 +20,15 @@ pub struct StoreData {
 
 /// The data of a snapshot.
 ///
-/// It may be larger than a message, and than memory. The protocol only needs that it arrives whole or not at
-/// all. So production first copies the data from one store's disk to the other's, and the message has the
-/// number of the copy.
+/// The data may be larger than a message, and than memory. The protocol needs only that the data arrives
+/// whole or not at all. So a server first copies the data from one store's disk to the other's, and the
+/// message has the number of the copy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SnapshotData {
     /// The data itself.
     /// The box keeps every message and effect small, and they are moved often.
     Inline(Box<StoreData>),
-    /// The number by which this store finds it. It means nothing to any other store.
+    /// The number of a copy of the data on this store's disk. The number means nothing to any other store.
     Stored(u64),
 }
 

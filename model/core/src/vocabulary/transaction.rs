@@ -46,8 +46,9 @@ pub struct Transaction {
     pub ops: Vec<Op>,
 }
 
-/// How many conditions or changes are read. These are more than are allowed, so that the client learns the limit.
-/// Release 0.1.0 reads as many, so it can follow a leader that allows more than it does.
+/// How many conditions or changes are decoded at most. This is more than a request may have, so that a client
+/// that sends a few too many gets an error that names the limit. Release 0.1.0 decodes as many, so it can
+/// follow a leader that allows larger transactions than it does.
 const PARTS_READ_MAX: usize = 1024;
 const _: () = assert!(limits::TRANSACTION_PARTS_MAX < PARTS_READ_MAX);
 
@@ -113,36 +114,36 @@ impl fmt::Display for Transaction {
 /// What applying a write did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Outcome {
-    /// All of its changes.
+    /// The write made all its changes.
     Done,
-    /// Nothing: a condition did not hold.
+    /// The write changed nothing, because a condition did not hold.
     Conflict {
         /// The place of the first condition that did not hold.
         condition: u32,
         /// The version that its key has instead; `None` if the key does not exist.
         version: Option<EntryId>,
     },
-    /// All of its changes, with an increment as the last one that has a result.
+    /// The write made all its changes. The last of them that has a result is an increment.
     Incremented {
-        /// The number that it made.
+        /// The value after that increment.
         value: i64,
     },
-    /// All of its changes, with an extension as the last one that has a result.
+    /// The write made all its changes. The last of them that has a result is an extension.
     Extended {
         /// How many bytes the value has then.
         length: u64,
     },
-    /// Nothing: a key to increment holds no decimal number in the range of `i64`.
+    /// The write changed nothing, because a key to increment holds no decimal number in the range of `i64`.
     NotANumber {
         /// The place of the increment.
         op: u32,
     },
-    /// Nothing: the sum of an increment is out of the range of `i64`.
+    /// The write changed nothing, because the sum of an increment is out of the range of `i64`.
     Overflow {
         /// The place of the increment.
         op: u32,
     },
-    /// Nothing: the values that it extends would be longer than
+    /// The write changed nothing, because the extended values would be longer than
     /// [`EXTENDED_BYTES_MAX`](crate::limits::EXTENDED_BYTES_MAX).
     TooLong {
         /// The place of the extension.
