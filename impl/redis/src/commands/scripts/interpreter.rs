@@ -121,11 +121,11 @@ impl Interpreter {
         let bounds = Rc::new(Bounds::new());
         let host = host(&lua, &bounds)?;
         let cjson: Table = lua
-            .load(include_str!("cjson.lua"))
+            .load(include_str!("../../../lua/cjson.lua"))
             .set_name("@cjson")
             .call(Value::NULL)?;
         let sandbox = lua
-            .load(include_str!("sandbox.lua"))
+            .load(include_str!("../../../lua/sandbox.lua"))
             .set_name("@sandbox")
             .call((host, cjson))?;
         let (counted, every) = (
