@@ -194,8 +194,10 @@ async fn an_import_copies_every_primary_or_says_what_it_could_not_establish() {
         ))
     };
     let (low, high, cluster) = ("0-9", "10-16383", "cluster_enabled:1");
+    let databases = "cluster_enabled:1\r\ndb1:keys=900,expires=0";
     for (info, denied, [own, other], code, keys, why) in [
         (cluster, "", [high, low], 0, 6, "a primary of the Redis Cluster"),
+        (databases, "", [high, low], 0, 6, "left out: 900 in database 1"),
         (cluster, "", [low, high], 1, 6, "its slots have changed"),
         (cluster, "CLUSTER", [high, low], 1, 3, "+cluster|nodes"),
         (cluster, "INFO", [high, low], 1, 3, "+info"),

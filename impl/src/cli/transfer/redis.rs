@@ -63,16 +63,10 @@ pub(super) async fn copy(address: &str, writer: &mut Writer) -> Result<(), CliEr
         Err(doubt) => return source.copy(writer).await.and(Err(doubt)),
     };
     if info.is_cluster() {
-        return copy_cluster(source, &target, writer).await;
+        return copy_cluster(source, address, &target, writer).await;
     }
     info.check_current().map_err(|why| source.failed(why))?;
-    let own = target.redis_settings().db();
-    for (other, keys) in info.databases().filter(|(other, _)| *other != own) {
-        let advice = how_to_select(address, &target, other);
-        print::note(format_args!(
-            "left out: {keys} in database {other}. To copy it, {advice}"
-        ));
-    }
+    note_other_databases(&info, address, &target);
     source.copy(writer).await?;
     source
         .info()
@@ -83,6 +77,7 @@ pub(super) async fn copy(address: &str, writer: &mut Writer) -> Result<(), CliEr
 
 async fn copy_cluster(
     mut first: Source,
+    address: &str,
     target: &ConnectionInfo,
     writer: &mut Writer,
 ) -> Result<(), CliError> {
@@ -96,6 +91,8 @@ async fn copy_cluster(
             "copying {}, a primary of the Redis Cluster",
             source.server
         ));
+        // Since Valkey 9 a cluster may have several databases. Each primary counts only its own keys.
+        note_other_databases(&source.info().await?, address, target);
         source.copy(writer).await?;
         // Its keys may have moved to a primary that was copied before.
         let now = primaries(&source.nodes().await?).map_err(|why| source.failed(why))?;
@@ -107,6 +104,16 @@ async fn copy_cluster(
         }
     }
     Ok(())
+}
+
+fn note_other_databases(info: &Info, address: &str, target: &ConnectionInfo) {
+    let own = target.redis_settings().db();
+    for (other, keys) in info.databases().filter(|(other, _)| *other != own) {
+        let advice = how_to_select(address, target, other);
+        print::note(format_args!(
+            "left out: {keys} in database {other}. To copy it, {advice}"
+        ));
+    }
 }
 
 fn how_to_select(address: &str, target: &ConnectionInfo, database: i64) -> String {
