@@ -4,7 +4,7 @@
 //! not fit:
 //!
 //! ```text
-//!   a request, 1 MiB and a little   <=  a batch of requests, 2 MiB  ->  a leader's record
+//!   a request, 2 MiB and a little   <=  a batch of requests         ->  a leader's record
 //!   a batch                         <=  an append, 4 MiB            ->  a frame, a follower's record
 //!   a record                        <   8 MiB, the most that a record of the WAL and a frame can have
 //! ```
@@ -23,7 +23,7 @@ pub fn kib(bytes: usize) -> u32 {
 pub const BATCH_REQUESTS_MAX: usize = 1024;
 
 /// How many bytes of requests, by [`RequestBody::bytes`](katakv_core::RequestBody::bytes), become one batch.
-pub const BATCH_BYTES_MAX: usize = 2 << 20;
+pub const BATCH_BYTES_MAX: usize = limits::REQUEST_BYTES_MAX;
 
 /// How many rolled-back entries one reply has.
 pub const QUARANTINE_ENTRIES_MAX: usize = 256;
@@ -41,7 +41,6 @@ pub const RECORD_BYTES_MAX: usize = APPEND_BYTES_MAX + 128;
 pub const STORABLE_KEY_BYTES_MAX: usize = u16::MAX as usize - 11;
 
 const _: () = {
-    assert!(limits::REQUEST_BYTES_MAX <= BATCH_BYTES_MAX);
     assert!(limits::KEY_BYTES_MAX <= STORABLE_KEY_BYTES_MAX);
     assert!(BATCH_BYTES_MAX <= APPEND_BYTES_MAX);
     assert!(katakv_platform::Sizes::REAL.segment_bytes_min == 2 * RECORD_BYTES_MAX as u64);

@@ -1,6 +1,7 @@
 //! How large requests may be. Client, router and node check the same [`RequestBody::check`].
 
-use crate::{Bytes, Op, PARTITIONS, Partition, RequestBody};
+use crate::{Bytes, Op, PARTITIONS, Partition, RequestBody, Transaction};
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// How long a key may be.
@@ -16,8 +17,8 @@ pub const EXTENDED_BYTES_MAX: usize = 64 << 10;
 /// How many changes a transaction may have, and how many conditions.
 pub const TRANSACTION_PARTS_MAX: usize = 1000;
 
-/// How large a transaction may be, by [`Transaction::bytes`](crate::Transaction::bytes): any single change
-/// fits.
+/// How large a transaction may be, by [`Transaction::bytes`](crate::Transaction::bytes). One condition on each key that it
+/// changes does not count. So any single change fits, also under a condition.
 pub const TRANSACTION_BYTES_MAX: usize = KEY_BYTES_MAX + VALUE_BYTES_MAX + PART_OVERHEAD_BYTES;
 
 /// What a part of a transaction takes beside its key and value, at most.
@@ -30,7 +31,7 @@ pub fn transaction_bytes<'a>(parts: usize, words: impl IntoIterator<Item = &'a B
 }
 
 /// No valid request is larger, by [`RequestBody::bytes`].
-pub const REQUEST_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + REQUEST_OVERHEAD_BYTES;
+pub const REQUEST_BYTES_MAX: usize = 2 * TRANSACTION_BYTES_MAX + REQUEST_OVERHEAD_BYTES;
 
 /// Room for the ids, levels, tags and lengths of a request, and of the entry that it becomes.
 pub(crate) const REQUEST_OVERHEAD_BYTES: usize = 128;
@@ -94,9 +95,7 @@ impl RequestBody {
             if ops + conditions == 0 || ops.max(conditions) > TRANSACTION_PARTS_MAX {
                 return Err(InvalidRequest::Parts { ops, conditions });
             }
-            if transaction.bytes() > TRANSACTION_BYTES_MAX {
-                return Err(InvalidRequest::Transaction(transaction.bytes()));
-            }
+            check_bytes(transaction)?;
         }
         for key in self.keys() {
             check_key(key)?;
@@ -122,6 +121,23 @@ impl RequestBody {
         }
         self.ops().iter().try_for_each(check_op)
     }
+}
+
+fn check_bytes(transaction: &Transaction) -> Result<(), InvalidRequest> {
+    let mut bytes = transaction.bytes();
+    if bytes <= TRANSACTION_BYTES_MAX {
+        return Ok(());
+    }
+    let mut changed = BTreeSet::from_iter(transaction.ops.iter().map(Op::key));
+    for condition in &transaction.conditions {
+        if changed.remove(&condition.key) {
+            bytes -= transaction_bytes(1, [&condition.key]);
+        }
+    }
+    if bytes > TRANSACTION_BYTES_MAX {
+        return Err(InvalidRequest::Transaction(bytes));
+    }
+    Ok(())
 }
 
 fn check_key(key: &Bytes) -> Result<(), InvalidRequest> {
@@ -198,7 +214,7 @@ impl fmt::Display for InvalidRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AckLevel, Condition, EntryId, IdempotentWrite, Scan, Transaction, WriteId};
+    use crate::{AckLevel, Condition, EntryId, IdempotentWrite, Scan, WriteId};
 
     /// The partition of "a"; that of "b" is another one.
     fn partition() -> Partition {
@@ -320,6 +336,27 @@ mod tests {
         assert_eq!(check(vec![condition("b")], vec![put(0)]), other);
         let most = TRANSACTION_PARTS_MAX;
         assert_eq!(check(vec![condition("a"); most], vec![put(0); most]), Ok(()));
+    }
+
+    #[test]
+    fn one_condition_on_a_changed_key_does_not_count() {
+        let key = Bytes::from(format!("{{a}}{}", "k".repeat(KEY_BYTES_MAX - 3)));
+        let largest = Op::Put {
+            key: key.clone(),
+            value: vec![0; VALUE_BYTES_MAX].into(),
+        };
+        let other = Bytes::from("a");
+        for (keys, fits) in [
+            (vec![&key], true),
+            (vec![&key, &key], false),
+            (vec![&other], false),
+        ] {
+            let conditions = keys.iter().map(|key| Condition {
+                key: (*key).clone(),
+                version: None,
+            });
+            assert_eq!(check(conditions.collect(), vec![largest.clone()]).is_ok(), fits);
+        }
     }
 
     #[test]
