@@ -7,9 +7,12 @@ use crate::commands::Run;
 use crate::commands::scripts::Allowance;
 use crate::commands::state::Connection;
 use crate::failure::Failure;
-use katakv_client::client::Partition;
+use katakv_client::client::{Error, Partition};
 use katakv_core::Bytes;
-use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, transaction_bytes};
+use katakv_core::limits::{
+    InvalidRequest, KEY_BYTES_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX, VALUE_BYTES_MAX,
+    transaction_bytes,
+};
 use std::collections::BTreeMap;
 
 /// What the answers to the parts of a command are together.
@@ -38,6 +41,7 @@ const FORMER_PARTS_MAX: usize = 64;
 impl Connection {
     /// Executes a command with many keys: its parts in different partitions at the same time.
     pub(crate) async fn execute_split(&mut self, call: Call, combine: Combine) -> Result<Answer, Failure> {
+        check_lengths(&call)?;
         self.execute_parts(&call, combine, TRANSACTION_PARTS_MAX).await
     }
 
@@ -56,6 +60,7 @@ impl Connection {
         }
         let mut answers = Vec::new();
         for (mut answer, (_, part)) in self.execute_batches(batches).await.into_iter().zip(parts) {
+            // The part is within the limits of this release, so only an older leader refuses it.
             if part.places.len() > FORMER_PARTS_MAX
                 && matches!(&answer, Answer::Failed(failure) if failure.is_refused())
             {
@@ -82,6 +87,7 @@ impl Connection {
             };
             match call.command.run {
                 Run::EachKey(..) => {
+                    check_lengths(call)?;
                     for (partition, part) in
                         parts(&call.words, call.command.keys.step.into(), TRANSACTION_PARTS_MAX)
                     {
@@ -148,6 +154,19 @@ impl Combine {
             Combine::List => Answer::List(list.into_values().collect()),
         })
     }
+}
+
+/// Refuses a command before it is split, if a key or a value is too long. Otherwise its other parts would be executed.
+fn check_lengths(call: &Call) -> Result<(), Failure> {
+    let refusal = |group: &[Bytes]| match group {
+        [key, ..] if key.len() > KEY_BYTES_MAX => Some(InvalidRequest::Key(key.len())),
+        [_, value] if value.len() > VALUE_BYTES_MAX => Some(InvalidRequest::Value(value.len())),
+        _ => None,
+    };
+    let first = call.words[1..]
+        .chunks(call.command.keys.step.into())
+        .find_map(refusal);
+    first.map_or(Ok(()), |refusal| Err(Error::from(refusal).into()))
 }
 
 /// The parts of a command, by partition. Each key comes with the `step - 1` words after it.
