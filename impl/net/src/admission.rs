@@ -27,11 +27,22 @@ pub struct Admission {
 impl Default for Admission {
     fn default() -> Admission {
         let budget = |size| Arc::new(Semaphore::new(size));
+        let of_requests = |name| {
+            let budget = budget(bounds::REQUESTS_KIB_MAX);
+            let watched = Arc::downgrade(&budget);
+            let taken = move || {
+                watched
+                    .upgrade()
+                    .map_or(0, |left| bounds::REQUESTS_KIB_MAX - left.available_permits())
+            };
+            katakv_platform::current().watch_budget(name, Box::new(taken));
+            budget
+        };
         Admission {
             peers: budget(bounds::PEERS_MAX),
-            reads: budget(bounds::REQUESTS_KIB_MAX),
-            writes: budget(bounds::REQUESTS_KIB_MAX),
-            writes_at_all: budget(bounds::REQUESTS_KIB_MAX),
+            reads: of_requests("reads"),
+            writes: of_requests("writes"),
+            writes_at_all: of_requests("writes_at_all"),
             messages: budget(bounds::PEER_MESSAGES_KIB_MAX),
             upgrades: Mutex::default(),
         }

@@ -72,9 +72,27 @@ impl Budget {
     /// Takes a share for a connection. If there is no room, closes connections without progress. `None` if
     /// all others make progress, or if this one is closed.
     pub fn take(self: &Arc<Self>, connection: &Arc<ConnectionHandle>, amount: usize) -> Option<Share> {
+        self.take_sparing(connection, amount, None)
+    }
+
+    /// The same, but it never closes this connection itself.
+    pub fn take_from_others(
+        self: &Arc<Self>,
+        connection: &Arc<ConnectionHandle>,
+        amount: usize,
+    ) -> Option<Share> {
+        self.take_sparing(connection, amount, Some(connection.id))
+    }
+
+    fn take_sparing(
+        self: &Arc<Self>,
+        connection: &Arc<ConnectionHandle>,
+        amount: usize,
+        spared: Option<u64>,
+    ) -> Option<Share> {
         let address = network_of(connection.addr);
         let mut shares = self.shares.lock();
-        if !self.make_room(&mut shares, address, amount) || connection.is_closed() {
+        if !self.make_room(&mut shares, address, amount, spared) || connection.is_closed() {
             return None;
         }
         self.taken.fetch_add(amount, Ordering::Relaxed);
@@ -96,14 +114,19 @@ impl Budget {
         })
     }
 
+    /// What all connections have together.
+    pub fn taken(&self) -> usize {
+        self.taken.load(Ordering::Relaxed)
+    }
+
     /// Whether a connection could take a share now.
     pub fn has_room(&self, connection: &ConnectionHandle) -> bool {
         self.taken.load(Ordering::Relaxed) < self.per_address_max
-            || self.make_room(&mut self.shares.lock(), network_of(connection.addr), 1)
+            || self.make_room(&mut self.shares.lock(), network_of(connection.addr), 1, None)
     }
 
     /// Closes connections without progress until there is room. `false` if the others all make progress.
-    fn make_room(&self, shares: &mut Shares, address: IpAddr, amount: usize) -> bool {
+    fn make_room(&self, shares: &mut Shares, address: IpAddr, amount: usize, spared: Option<u64>) -> bool {
         loop {
             let of_address = shares.by_address.get(&address).copied().unwrap_or(0);
             let among = if of_address + amount > self.per_address_max {
@@ -114,7 +137,7 @@ impl Budget {
                 return true;
             };
             self.counters.reached(self.bound);
-            let Some(stalled) = shares.longest_without_progress(among, self.kept_for) else {
+            let Some(stalled) = shares.longest_without_progress(among, self.kept_for, spared) else {
                 return false;
             };
             stalled.close(match self.bound {
@@ -152,8 +175,12 @@ impl Shares {
         &self,
         address: Option<IpAddr>,
         than: Duration,
+        spared: Option<u64>,
     ) -> Option<Arc<ConnectionHandle>> {
-        let holders = self.by_connection.values();
+        let holders = self
+            .by_connection
+            .values()
+            .filter(|holder| Some(holder.connection.id) != spared);
         let of_address = holders
             .filter(|holder| address.is_none_or(|address| address == network_of(holder.connection.addr)));
         let stalled = of_address.filter_map(|holder| Some((holder.progress?, &holder.connection)));
@@ -265,6 +292,18 @@ mod tests {
             let closed = idle.closing().await;
             assert_eq!(matches!(closed, ConnectionError::Idle), may_finish, "{closed}");
         }
+    }
+
+    #[test]
+    fn a_connection_that_takes_from_others_is_not_closed_for_it() {
+        let budget = budget(Duration::ZERO);
+        let [own, other] = ["10.0.0.1:1", "10.0.0.1:2"].map(connection);
+        let _shares = [&own, &other].map(|connection| budget.take(connection, 3));
+        assert!(budget.take_from_others(&own, 4).is_none());
+        assert_eq!(
+            (own.is_closed(), other.is_closed(), budget.taken()),
+            (false, true, 3)
+        );
     }
 
     #[test]

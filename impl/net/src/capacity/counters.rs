@@ -36,7 +36,7 @@ impl Bound {
         Bound::Memtable,
     ];
 
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Bound::Connections => "connections",
             Bound::HttpConnections => "http_connections",

@@ -168,9 +168,13 @@ pub struct Capacity {
 impl Capacity {
     pub fn new(config: ConnectionBounds, counters: BoundCounters) -> Capacity {
         let places = (config.max, config.per_address_max.min(config.max.div_ceil(2)));
-        let memory = |bound, max: usize| {
+        let memory = |bound: Bound, max: usize| {
             let kept_for = bounds::MEMORY_KEPT_FOR;
-            Budget::new(bound, (max, max / 2), kept_for, counters.clone())
+            let budget = Budget::new(bound, (max, max / 2), kept_for, counters.clone());
+            let watched = Arc::downgrade(&budget);
+            let taken = move || watched.upgrade().map_or(0, |budget| budget.taken());
+            katakv_platform::current().watch_budget(bound.name(), Box::new(taken));
+            budget
         };
         Capacity {
             places: Places::new(

@@ -100,13 +100,15 @@ fn sections(connection: &Connection) -> Vec<(&'static str, String)> {
         gateway.started.elapsed().as_secs(),
     );
     let memory = resident_bytes().map(|bytes| format!("used_memory:{bytes}\nused_memory_rss:{bytes}\n"));
+    let buffers = gateway.capacity.incomplete_requests.taken() + gateway.capacity.unread_replies.taken();
+    let memory = format!("{}mem_clients_normal:{buffers}\n", memory.unwrap_or_default());
     vec![
         ("Server", server),
         (
             "Clients",
             format!("connected_clients:{clients}\nblocked_clients:{waiting}\n"),
         ),
-        ("Memory", memory.unwrap_or_default()),
+        ("Memory", memory),
         // It does not listen while it loads, and every write goes to a log.
         ("Persistence", "loading:0\naof_enabled:1\n".into()),
         (
