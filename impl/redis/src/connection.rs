@@ -148,8 +148,6 @@ impl Connection {
             let is_last = self.quits || end.is_some();
             // The replies to requests that have come together leave together.
             if is_last || is_large || reader.buffer().is_empty() {
-                // The output has copies of the values. The list itself may be long.
-                self.reply_memory = Vec::new();
                 self.flush(&mut outbox, &mut output, &mut reader).await;
             }
             if is_last {
@@ -198,6 +196,8 @@ impl Connection {
                     }
                 }
             }
+            // The output has copies of the values. The list itself may be long.
+            self.reply_memory = Vec::new();
         }
         is_large
     }
@@ -247,24 +247,45 @@ impl Connection {
     }
 
     /// Sends the output, and waits if the client has much to read.
+    ///
+    /// It never depends on the budget, which this connection may hold itself. Without memory, the output goes in small parts,
+    /// each when the one before it is written. So only the client can hold it up, until `WRITE_TIMEOUT`.
     async fn flush(&self, outbox: &mut Outbox, output: &mut Vec<u8>, requests: &mut Reader) {
         if output.is_empty() {
             return;
         }
-        // One small part is free, so that a client that reads never waits for others.
-        let mut memory = None;
-        while memory.is_none() && (outbox.unread() > 0 || output.len() > FRAME_PART_BYTES) {
-            let unread = &self.gateway.capacity.unread_replies;
-            memory = unread.take(&self.handle, PART_OVERHEAD_BYTES + output.len());
-            if memory.is_none() {
-                sleep(ROOM_CHECK_INTERVAL).await;
+        let mut sent = 0;
+        while sent < output.len() {
+            let (rest, is_idle) = (&output[sent..], outbox.unread() == 0);
+            let is_free = is_idle && rest.len() <= FRAME_PART_BYTES;
+            let budget = &self.gateway.capacity.unread_replies;
+            let memory =
+                (!is_free).then(|| budget.take_from_others(&self.handle, PART_OVERHEAD_BYTES + rest.len()));
+            let memory = memory.flatten();
+            if is_idle {
+                // From here on the client has to do its part.
+                memory
+                    .iter()
+                    .chain(self.reply_memory.first())
+                    .for_each(Share::progress);
+            } else if memory.is_none() {
+                outbox.wait_for_progress(ROOM_CHECK_INTERVAL).await;
+                continue;
             }
+            let length = if memory.is_some() {
+                rest.len()
+            } else {
+                rest.len().min(FRAME_PART_BYTES)
+            };
+            let part = if length == output.len() {
+                mem::take(output)
+            } else {
+                rest[..length].to_vec()
+            };
+            outbox.put(part, memory);
+            sent += length;
         }
-        if outbox.unread() == 0 {
-            // From here on the client has to do its part.
-            memory.iter().chain(&self.reply_memory).for_each(Share::progress);
-        }
-        outbox.put(mem::take(output), memory);
+        *output = Vec::new();
         outbox.wait_for_client(requests).await;
     }
 }

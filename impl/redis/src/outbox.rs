@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 use tokio::sync::{mpsc, watch};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// With more than this, the connection waits for a client that reads.
 const UNREAD_BYTES_MAX: usize = 1 << 20;
@@ -67,6 +67,14 @@ impl Outbox {
     /// How many bytes are not written.
     pub(super) fn unread(&self) -> usize {
         self.taken - *self.written.borrow()
+    }
+
+    /// Waits until more is written, but no longer than this.
+    pub(super) async fn wait_for_progress(&mut self, most: Duration) {
+        if let Ok(Err(_)) = timeout(most, self.written.changed()).await {
+            // The writer has ended, and the connection ends with it.
+            sleep(most).await;
+        }
     }
 
     /// Waits while there is much to read, unless the client is still sending.
@@ -138,7 +146,6 @@ async fn write(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::time::sleep;
 
     #[tokio::test(start_paused = true)]
     async fn a_client_that_reads_nothing_has_time_for_as_long_as_it_sends() {

@@ -194,6 +194,31 @@ async fn only_one_small_part_of_the_output_needs_no_memory() {
     }
 }
 
+/// The client reads so slowly that the connection counts as stalled in between.
+#[tokio::test(start_paused = true)]
+async fn a_connection_that_holds_all_the_memory_itself_sends_its_reply_and_returns_the_memory() {
+    let (mut connection, capacity) = connect(None);
+    while connection.take_reply_memory(1 << 20).is_ok() {}
+    let (mut client, writer) = io::duplex(FRAME_PART_BYTES);
+    let (mut outbox, writing) = outbox::open(Box::new(writer));
+    let reply = Vec::from_iter((0..1_000_000_u32).map(|number| (number % 251) as u8));
+    let mut output = reply.clone();
+    let sending = async move {
+        let mut reader = Reader::new(Box::new(io::empty()));
+        connection.flush(&mut outbox, &mut output, &mut reader).await;
+        connection.handle.is_closed()
+    };
+    let mut received = Vec::new();
+    let reading = async {
+        sleep(4 * MEMORY_KEPT_FOR).await;
+        client.read_to_end(&mut received).await
+    };
+    let all = timeout(WRITE_TIMEOUT, async { tokio::join!(sending, writing, reading) });
+    let (is_closed, ..) = all.await.unwrap();
+    assert!(!is_closed && received == reply);
+    assert_eq!(capacity.unread_replies.taken(), 0);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_client_has_to_read_from_the_moment_at_which_a_reply_is_sent() {
     let (mut connection, capacity) = connect(None);
