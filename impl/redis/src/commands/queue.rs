@@ -4,12 +4,16 @@ use crate::answer::Answer;
 use crate::commands::keyspace::Call;
 use crate::failure::Failure;
 use crate::request::bytes_of;
+use katakv_core::Bytes;
 use katakv_net::capacity::budget::Share;
+use std::collections::BTreeSet;
 
-/// How many commands a transaction may have, and how many bytes they may have together. They fit into a
-/// transaction of the store if each changes one key.
+/// How many commands a transaction may have, and how many bytes their arguments, without the sources of scripts. `EXEC` finds
+/// out whether their changes fit into a transaction of the store.
 const CALLS_MAX: usize = katakv_core::limits::TRANSACTION_PARTS_MAX;
-const CALLS_BYTES_MAX: usize = katakv_core::limits::TRANSACTION_BYTES_MAX;
+const ARGUMENT_BYTES_MAX: usize = katakv_core::limits::TRANSACTION_BYTES_MAX;
+/// How much memory they may take, with the sources.
+const MEMORY_BYTES_MAX: usize = 4 << 20;
 
 /// The commands of a transaction.
 #[derive(Debug, Default)]
@@ -19,29 +23,44 @@ pub(crate) struct Queue {
     pub(crate) is_invalid: bool,
     /// What they take.
     memory: Vec<Share>,
-    bytes: usize,
+    memory_bytes: usize,
+    argument_bytes: usize,
+    /// The sources of its scripts. Calls of the same one share it.
+    sources: BTreeSet<Bytes>,
 }
 
 impl Queue {
-    /// Adds a command, and the memory that it takes until the transaction ends. The commands may be for so many
+    /// Adds a command, which has the memory that it `takes` until the transaction ends. The commands may be for so many
     /// `partitions`.
     pub(crate) fn push(
         &mut self,
-        call: Call,
-        memory: Option<Share>,
+        mut call: Call,
+        takes: impl FnOnce(usize) -> Option<Share>,
         partitions: usize,
     ) -> Result<Answer, Failure> {
-        let bytes = self.bytes + bytes_of(&call.words);
-        let is_too_large = self.calls.len() >= partitions * CALLS_MAX || bytes > partitions * CALLS_BYTES_MAX;
-        let why = match memory {
-            _ if is_too_large => "the transaction is too large. Split it",
-            None => "no memory for the transaction: too many are open. Try again",
-            Some(memory) => {
-                self.bytes = bytes;
-                self.calls.push(call);
-                self.memory.push(memory);
-                return Ok(Answer::Status("QUEUED"));
+        let is_script = call.command.is_script();
+        let mut own = bytes_of(&call.words);
+        if is_script && let Some(source) = self.sources.get(&call.words[1]) {
+            own -= source.len();
+            call.words[1] = source.clone();
+        }
+        let arguments = &call.words[if is_script { 2 } else { 1 }..];
+        self.argument_bytes += arguments.iter().map(|word| word.len()).sum::<usize>();
+        self.memory_bytes += own;
+        let is_too_large = self.calls.len() >= partitions * CALLS_MAX
+            || self.argument_bytes > partitions * ARGUMENT_BYTES_MAX
+            || self.memory_bytes > partitions * MEMORY_BYTES_MAX;
+        let why = if is_too_large {
+            "the transaction is too large. Split it"
+        } else if let Some(memory) = takes(own) {
+            if is_script {
+                self.sources.insert(call.words[1].clone());
             }
+            self.calls.push(call);
+            self.memory.push(memory);
+            return Ok(Answer::Status("QUEUED"));
+        } else {
+            "no memory for the transaction: too many are open. Try again"
         };
         self.is_invalid = true;
         Err(Failure::error(why))

@@ -5,7 +5,7 @@ use crate::answer::Answer;
 use crate::commands::keyspace::{Call, one_partition};
 use crate::commands::{self, Access, Command, Run};
 use crate::failure::Failure;
-use crate::request::{Request, bytes_of};
+use crate::request::Request;
 use katakv_core::{Bytes, PARTITIONS};
 use std::collections::VecDeque;
 
@@ -75,7 +75,7 @@ impl Connection {
         if let Some(queue) = &mut self.queue {
             if let Run::Keys(run) | Run::EachKey(run, _) = command.run {
                 let requests = &self.gateway.capacity.incomplete_requests;
-                let memory = requests.take(&self.handle, bytes_of(&words));
+                let memory = |bytes| requests.take(&self.handle, bytes);
                 let partitions = if self.gateway.settings.split_transactions {
                     PARTITIONS
                 } else {
