@@ -1,6 +1,5 @@
--- The library `cjson`, with the default settings that it has in Redis. It is Lua, so the bounds of a script count its work.
--- No pattern here backtracks.
-local null = ...
+-- The library `cjson`, with the default settings that it has in Redis. No pattern here backtracks.
+local null = (...).null
 local char, format, gsub, match, sub = string.char, string.format, string.gsub, string.match, string.sub
 local concat, floor, huge = table.concat, math.floor, math.huge
 local DEPTH_MAX = 1000

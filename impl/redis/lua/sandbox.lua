@@ -1,12 +1,14 @@
--- Returns the function that runs a script with what it may use. No function here reads a file, loads code, or can go on for
--- long without being counted. No script can reach a table that outlives its run.
-local host, cjson = ...
-local error, next, pcall, rawget, select, type, unpack = error, next, pcall, rawget, select, type, unpack
+-- Returns the function that runs a script with what it may use. No function here reads a file or loads code. No script can
+-- reach a table that outlives its run.
+local host = ...
+local error, next, pcall, rawget, select, type, unpack, xpcall = error, next, pcall, rawget, select, type, unpack, xpcall
 local math, string, table = math, string, table
-local find, format, gsub, match, rep, sub = string.find, string.format, string.gsub, string.match, string.rep, string.sub
+local find, gsub, match, rep = string.find, string.gsub, string.match, string.rep
+local flush, read, receive, send = host.flush, host.values.read, host.receive, host.send
 
--- The state of the present run.
-local call, is_resp3, random_state
+-- The state of the present run. Its phase is "running", "asking" the server, or "abandoned" because the server has to read a
+-- key first.
+local phase, is_resp3, random_state
 
 local function as_text(value)
   if type(value) == "string" then return value end
@@ -16,47 +18,6 @@ end
 local function as_whole(value)
   local number = tonumber(value) or error("bad argument (number expected, got " .. type(value) .. ")", 3)
   return number == number and math.modf(number) or 0
-end
-
--- How many bytes a search skips.
-local function offset(text, first)
-  if first == nil then return 0 end
-  first = as_whole(first)
-  return math.max(0, math.min(#text, first < 0 and #text + first or first - 1))
-end
-
--- The host counts the steps of each search before Lua makes it.
-function string.find(text, pattern, first, is_plain)
-  text, pattern = as_text(text), as_text(pattern)
-  local from = offset(text, first)
-  host.find(text, pattern, from, not not is_plain)
-  return find(text, pattern, from + 1, is_plain)
-end
-
-function string.match(text, pattern, first)
-  text, pattern = as_text(text), as_text(pattern)
-  local from = offset(text, first)
-  host.find(text, pattern, from)
-  return match(text, pattern, from + 1)
-end
-
-local gmatch = string.gmatch
-function string.gmatch(text, pattern)
-  text, pattern = as_text(text), as_text(pattern)
-  local next_match, from = gmatch(text, pattern), 0
-  -- Here it is no anchor.
-  if sub(pattern, 1, 1) == "^" then pattern = "%" .. pattern end
-  return function()
-    from = host.find(text, pattern, from) or from
-    return next_match()
-  end
-end
-
-function string.gsub(text, pattern, replacement, most)
-  text, pattern = as_text(text), as_text(pattern)
-  most = most == nil and #text + 1 or math.max(0, math.min(#text + 1, as_whole(most)))
-  host.replace(text, pattern, type(replacement) == "string" and #replacement or 32, most)
-  return gsub(text, pattern, replacement, most)
 end
 
 string.dump, string.gfind = nil, nil
@@ -79,52 +40,61 @@ function math.random(least, most)
   return math.floor(share * (most - least + 1)) + least
 end
 
--- A table with holes can have any length.
-local function list(items, place)
-  if type(items) == "table" and #items > 2 ^ 21 or (tonumber(place) or 0) < 0 or (tonumber(place) or 0) > 2 ^ 21 then
-    host.too_large()
-  end
-  return items
-end
-
--- Lua counts the results in a C `int`, and writes beyond its stack if that overflows (CVE-2025-46817).
+-- Lua counts the results in a C `int`, and writes beyond its stack if that overflows (CVE-2025-46817). It never
+-- returns more than 8,000.
 local function bounded_unpack(items, first, last)
   if type(items) ~= "table" then return unpack(items) end
   first, last = as_whole(first or 1), as_whole(last or #items)
   if first > last then return end
-  if first < -2 ^ 30 or last >= 2 ^ 30 then error("too many results to unpack", 2) end
+  if last - first >= 8000 then error("too many results to unpack", 2) end
   return unpack(items, first, last)
 end
 
+-- Only a run that is "running" can catch an error, or ask.
+local function if_running(...)
+  if phase ~= "running" then error(phase) end
+  return ...
+end
+
+-- As in Redis, `pcall` gives the text of a command's error, and the handler of `xpcall` gets its table.
 local function caught(is_ok, ...)
-  if is_ok then
-    return true, ...
-  end
-  local why = ...
-  if type(why) == "userdata" and why ~= cjson.null then
-    why = host.message(why)
-  end
-  if why == "not enough memory" then
-    host.too_large()
-  end
-  host.check()
+  if is_ok then return true, ... end
+  local why = if_running(...)
   return false, type(why) == "table" and rawget(why, "err") or why
 end
 
-local function protected(...)
-  return caught(pcall(...))
+local function begin_question(tag, content)
+  if_running()
+  phase = "asking"
+  send(tag, content)
+end
+
+local function await_answer()
+  flush()
+  local tag, content = receive()
+  local null = false
+  if is_resp3 then null = nil end
+  local answer = read(null, tag, content)
+  phase = tag == "a" and "abandoned" or "running"
+  return if_running(answer)
 end
 
 local function try(...)
-  local words = { ... }
-  for place = 1, select("#", ...) do
-    if type(words[place]) == "number" then
-      words[place] = format("%.17g", words[place])
-    elseif type(words[place]) ~= "string" then
+  local words, count = { ... }, select("#", ...)
+  for place = 1, count do
+    local kind = type(words[place])
+    if kind ~= "string" and kind ~= "number" then
       return { err = "ERR Lua redis lib command arguments must be strings or integers" }
     end
   end
-  return call(words, is_resp3)
+  begin_question("c", count)
+  for place = 1, count do send(type(words[place]) == "string" and "S" or "n", words[place]) end
+  return await_answer()
+end
+
+local function sha1hex(text)
+  begin_question("H", as_text(text))
+  return await_answer()
 end
 
 local major, minor, patch = match(host.version, "(%d+)%.(%d+)%.(%d+)")
@@ -142,7 +112,7 @@ local redis = {
     return { err = find(text, " ", 1, true) and text or "ERR " .. text }
   end,
   status_reply = function(text) return { ok = text } end,
-  sha1hex = host.sha1,
+  sha1hex = sha1hex,
   setresp = function(version)
     version = tonumber(version)
     if version ~= 2 and version ~= 3 then error({ err = "ERR RESP version must be 2 or 3." }) end
@@ -155,28 +125,14 @@ local redis = {
 }
 
 local globals = {
-  redis = redis, cjson = cjson, bit = host.bit, string = string, math = math, _VERSION = _VERSION,
+  redis = redis, cjson = host.cjson, bit = host.bit, string = string, math = math, _VERSION = _VERSION,
   table = {
-    concat = table.concat,
-    getn = table.getn,
-    maxn = table.maxn,
-    insert = function(items, ...) return table.insert(list(items, select("#", ...) > 1 and ...), ...) end,
-    remove = function(items, ...) return table.remove(list(items), ...) end,
-    sort = function(items, is_before)
-      table.sort(items, function(one, other)
-        if is_before then return (is_before(one, other)) end
-        return one < other
-      end)
-    end,
+    concat = table.concat, getn = table.getn, insert = table.insert, maxn = table.maxn, remove = table.remove,
+    sort = table.sort,
   },
   unpack = bounded_unpack,
-  pcall = protected,
-  -- Lua would call the handler at a moment at which nothing is counted.
-  xpcall = function(work, handler)
-    local results = { protected(work) }
-    if results[1] then return unpack(results) end
-    return false, handler(results[2])
-  end,
+  pcall = function(...) return caught(pcall(...)) end,
+  xpcall = function(work, handler) return if_running(xpcall(work, handler)) end,
 }
 for _, name in ipairs {
   "assert", "error", "getmetatable", "ipairs", "next", "pairs", "rawequal", "rawget", "rawset", "select", "setmetatable",
@@ -207,9 +163,12 @@ local on_demand = {
 
 -- Returns what `pcall` does, and whether the script has chosen RESP3.
 local nothing = {}
-return function(script, KEYS, ARGV, host_call)
-  call, is_resp3, random_state, of_strings.__index = host_call, false, nil, string
+return function(script, KEYS, ARGV, seed)
+  phase, is_resp3, random_state = "running", false, seed
   local is_ok, result = pcall(setfenv(script, setmetatable({ KEYS = KEYS, ARGV = ARGV }, on_demand)))
+  -- The stack has overflowed in the middle of a message. That ends the process.
+  assert(phase ~= "asking")
   setfenv(script, nothing)
+  of_strings.__index = string
   return is_ok, result, is_resp3
 end

@@ -29,7 +29,7 @@ pub use settings::{Reads, RedisSettings};
 
 use commands::info::Statistics;
 use commands::keyspace::Lanes;
-use commands::scripts::Scripts;
+use commands::scripts::{Scripts, Threads};
 use cursors::Cursors;
 use katakv_client::client::{Client, Cluster};
 use katakv_common::clock::Clock;
@@ -55,6 +55,7 @@ pub struct Gateway {
     settings: RedisSettings,
     cursors: Cursors,
     scripts: Scripts,
+    script_threads: Threads,
     lanes: Lanes,
     statistics: Statistics,
     clock: Arc<Clock>,
@@ -84,6 +85,7 @@ impl Gateway {
             settings: RedisSettings::default(),
             cursors: Cursors::default(),
             scripts: Scripts::default(),
+            script_threads: Threads::default(),
             lanes: Lanes::default(),
             statistics: Statistics::default(),
             clock,

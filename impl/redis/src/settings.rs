@@ -18,6 +18,8 @@ pub struct RedisSettings {
     pub split_transactions: bool,
     /// The commands of a pipeline keep their order only within each partition.
     pub split_pipelines: bool,
+    /// Clients may run scripts. Without them, the server starts no other process.
+    pub scripts: bool,
 }
 
 /// What a read includes.
@@ -38,6 +40,7 @@ impl Default for RedisSettings {
             level: AckLevel::Quorum,
             split_transactions: false,
             split_pipelines: false,
+            scripts: true,
         }
     }
 }

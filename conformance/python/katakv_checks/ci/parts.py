@@ -109,7 +109,7 @@ PARTS = (
         "waiting",
         ("conformance/redis/run", "conformance/redis/programs"),
         needs=("install", "release"),
-        paths=rf"impl/(redis|net|client)/src/|conformance/(python/tests/)?redis/|{PYTHON}",
+        paths=rf"impl/redis/|impl/(net|client)/src/|conformance/(python/tests/)?redis/|{PYTHON}",
     ),
     Part(
         "golden",

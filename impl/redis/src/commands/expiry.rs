@@ -178,11 +178,10 @@ fn persist(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 
 fn show(view: &mut View<'_>, words: &[Bytes], shown: fn(u64, u64) -> u64) -> Result<Answer, Stop> {
     let now_ms = view.now_ms;
-    Ok(Answer::Integer(match view.get(&words[1])? {
+    let expires_ms = view.outline(&words[1])?.map(|value| value.expires_ms);
+    Ok(Answer::Integer(match expires_ms {
         None => -2,
-        Some(Value { expires_ms: None, .. }) => -1,
-        Some(Value {
-            expires_ms: Some(at), ..
-        }) => i64::try_from(shown(at, now_ms)).unwrap_or(i64::MAX),
+        Some(None) => -1,
+        Some(Some(at)) => i64::try_from(shown(at, now_ms)).unwrap_or(i64::MAX),
     }))
 }

@@ -2,7 +2,7 @@
 
 use super::{Command, Keys, Run, capitals, check_database, unknown_subcommand};
 use crate::answer::Answer;
-use crate::commands::keyspace::{Combine, Stop, View};
+use crate::commands::keyspace::{Combine, Detail, Stop, View};
 use crate::failure::Failure;
 use katakv_core::{Bytes, decimal};
 
@@ -122,10 +122,10 @@ fn delete_if(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn delete(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    view.need(&words[1..])?;
+    view.need(&words[1..], Detail::Outline)?;
     let mut count = 0;
     for key in &words[1..] {
-        if view.get(key)?.is_some() {
+        if view.outline(key)?.is_some() {
             view.delete(key);
             count += 1;
         }
@@ -134,16 +134,16 @@ fn delete(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn count_existing(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    view.need(&words[1..])?;
+    view.need(&words[1..], Detail::Outline)?;
     let mut count = 0;
     for key in &words[1..] {
-        count += i64::from(view.get(key)?.is_some());
+        count += i64::from(view.outline(key)?.is_some());
     }
     Ok(Answer::Integer(count))
 }
 
 fn show_type(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    let exists = view.get(&words[1])?.is_some();
+    let exists = view.outline(&words[1])?.is_some();
     Ok(Answer::Status(if exists { "string" } else { "none" }))
 }
 
@@ -158,8 +158,8 @@ fn show_size(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
         _ => return Err(Failure::syntax().into()),
     }
     let bytes = view
-        .get(&words[2])?
-        .map(|value| words[2].len() + value.bytes.len());
+        .outline(&words[2])?
+        .map(|value| words[2].len() + value.length);
     Ok(bytes.map_or(Answer::Null, |bytes| Answer::Integer(bytes as i64)))
 }
 
@@ -172,7 +172,7 @@ fn rename(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn rename_if_absent(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    view.need(&words[1..])?;
+    view.need(&words[1..], Detail::Value)?;
     let is_absent = view.get(&words[2])?.is_none();
     if is_absent || view.get(&words[1])?.is_none() {
         rename(view, words)?;

@@ -43,6 +43,8 @@ pub(crate) struct Connection {
     pub(crate) reads: Reads,
     /// How many reads of a pipeline are tried at the same time: fewer after they had to be repeated.
     pub(crate) reads_together: usize,
+    /// How many writes are tried as one entry: fewer after large values were read for some that did not fit.
+    pub(crate) writes_together: usize,
     /// A pipeline keeps its order only within each partition.
     pub(crate) splits_pipelines: bool,
     /// How many of the next writes get an entry each, because they have failed together.
@@ -81,6 +83,7 @@ impl Connection {
             level: gateway.settings.level,
             reads: gateway.settings.reads,
             reads_together: READS_MAX,
+            writes_together: usize::MAX,
             splits_pipelines: gateway.settings.split_pipelines,
             one_by_one: 0,
             has_stalled: false,
@@ -118,6 +121,7 @@ impl Connection {
             level: self.level,
             reads: self.reads,
             has_unread: self.has_unread,
+            writes_together: self.writes_together,
             ..self.fresh()
         }
     }
@@ -150,20 +154,30 @@ impl Connection {
             || !self.watched.is_empty()
     }
 
-    /// Takes memory for a part of the reply, until the client has read it.
+    /// Takes memory for a part of the reply, until that is in the output.
     pub(crate) fn take_reply_memory(&mut self, bytes: usize) -> Result<(), Failure> {
-        if bytes > 0 {
-            let capacity = &self.gateway.capacity;
-            let memory = capacity.unread_replies.take(&self.handle, bytes);
-            let none = || Failure::error("no memory for the reply: too many wait to be read. Try again");
-            let memory = memory.ok_or_else(none)?;
-            if !self.has_unread {
-                // It waits for this process, and not the other way round.
-                memory.keep();
-            }
-            self.reply_memory.push(memory);
-        }
+        let memory = self.memory_for(bytes)?;
+        self.reply_memory.extend(memory);
         Ok(())
+    }
+
+    /// A share of the budget for replies, unless it would be empty. It never waits.
+    pub(crate) fn memory_for(&self, bytes: usize) -> Result<Option<Share>, Failure> {
+        if bytes == 0 {
+            return Ok(None);
+        }
+        let memory = self.gateway.capacity.unread_replies.take(&self.handle, bytes);
+        let none = || {
+            Failure::error(
+                "no memory for the reply: it is too large, or too many wait to be read. Ask for less, or try again",
+            )
+        };
+        let memory = memory.ok_or_else(none)?;
+        if !self.has_unread {
+            // It waits for this process, and not the other way round.
+            memory.keep();
+        }
+        Ok(Some(memory))
     }
 
     /// Whether the client has to show an access token before it may do anything else.

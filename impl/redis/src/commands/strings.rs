@@ -2,7 +2,7 @@
 
 use super::{Command, Keys, Run, capitals, expiry};
 use crate::answer::Answer;
-use crate::commands::keyspace::{Combine, Stop, Value, View};
+use crate::commands::keyspace::{Combine, Detail, Stop, Value, View};
 use crate::failure::Failure;
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{Bytes, decimal};
@@ -145,7 +145,7 @@ fn get(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn get_all(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    view.need(&words[1..])?;
+    view.need(&words[1..], Detail::Value)?;
     let mut value = |key| Ok(view.get(key)?.map(|value| value.bytes).into());
     words[1..]
         .iter()
@@ -155,8 +155,8 @@ fn get_all(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn length(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    let value = view.get(&words[1])?;
-    Ok(Answer::Integer(value.map_or(0, |value| value.bytes.len() as i64)))
+    let value = view.outline(&words[1])?;
+    Ok(Answer::Integer(value.map_or(0, |value| value.length as i64)))
 }
 
 /// What SET does to the time to live.
@@ -199,7 +199,7 @@ fn set(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
         (None, None) => true,
         (_, Some((is_equal, other))) => view.get(key)?.is_some_and(|found| found.bytes == *other) == is_equal,
         (Some(false), _) => view.are_absent(&words[1..2])?,
-        (Some(true), _) => view.get(key)?.is_some(),
+        (Some(true), _) => view.outline(key)?.is_some(),
     };
     if may_set {
         let bytes = value.clone();

@@ -60,6 +60,7 @@ impl Connection {
         if self.must_authenticate() && command.access != Access::Anybody {
             return Err(Failure::new("NOAUTH", "Authentication required."));
         }
+        self.check_scripts_allowed(command)?;
         if self.has_timed_out && matches!(command.access, Access::Reads | Access::Writes) {
             return Err(Failure::not_begun());
         }

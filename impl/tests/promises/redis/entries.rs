@@ -9,6 +9,7 @@ use rustls::pki_types::{CertificateDer, pem::PemObject};
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio_rustls::client::TlsStream;
 
 fn decided(outcome: Outcome) -> Reply {
     let (at, copies) = (EntryId::new(Epoch(1), Index(5)), 2);
@@ -28,7 +29,6 @@ async fn commands_that_share_an_entry_are_answered_as_if_each_had_its_own() {
     let mut foreign = Session::default();
     foreign.bind_cluster(ClusterId(7)).unwrap();
     let both = "EVAL_RO \"return redis.call('mget', KEYS[1], KEYS[2])\" 2 {a}1 {a}2";
-    let apart = || [value(1, 4), read()];
     for (pipeline, replies, answers) in [
         (
             "INCR a;INCR a;DECR a",
@@ -58,6 +58,12 @@ async fn commands_that_share_an_entry_are_answered_as_if_each_had_its_own() {
             vec![read(), read(), done()],
             "OK;OK;QUEUED;[ERR",
         ),
+        // The watched key has changed when it is read for the command, so no entry is needed to find that out.
+        (
+            "WATCH a;MULTI;DEL a;EXEC",
+            vec![value(1, 4), read()],
+            "OK;OK;QUEUED;nil",
+        ),
         (
             "SET a 1;PING;DEL a",
             vec![done(), value(2, 9), value(2, 9), Reply::Lost(lost(1, 7, 7))],
@@ -69,7 +75,7 @@ async fn commands_that_share_an_entry_are_answered_as_if_each_had_its_own() {
             "OK;PONG;OK;PONG;LOST",
         ),
         (&format!("KATAKV SESSION {foreign};SET a 1"), vec![], "OK;ERR"),
-        (both, [apart(), [read(), read()]].concat(), "[v v]"),
+        (both, vec![value(1, 4), read(), read()], "[v v]"),
         (
             "KATAKV PIPELINES split;SET a 1;SET b 1;SET a 2",
             vec![done(), done()],
@@ -156,10 +162,7 @@ async fn a_stalled_pipeline_goes_on_only_for_a_client_that_still_reads() {
     }
 }
 
-#[tokio::test]
-async fn the_role_read_runs_scripts_and_leaves_the_known_ones_alone() {
-    let (mut nodes, address) = (Nodes::start_secure().await, unused_address());
-    nodes.restart_with(NodeId(0), &format!("--redis {address}"));
+async fn connect_securely(nodes: &Nodes, address: SocketAddr) -> RedisClient<TlsStream<TcpStream>> {
     drop(RedisClient::connect(address).await);
     let mut roots = rustls::RootCertStore::empty();
     roots
@@ -177,13 +180,91 @@ async fn the_role_read_runs_scripts_and_leaves_the_known_ones_alone() {
         "localhost".try_into().unwrap(),
         TcpStream::connect(address).await.unwrap(),
     );
-    let mut client = RedisClient::on(stream.await.unwrap());
-    let [reader, writer] = ["read/token", "write/token"].map(|file| {
-        format!(
-            "AUTH {}",
-            std::fs::read_to_string(nodes.credentials(file)).unwrap().trim()
-        )
-    });
+    RedisClient::on(stream.await.unwrap())
+}
+
+fn authentication(nodes: &Nodes, role: &str) -> String {
+    let token = std::fs::read_to_string(nodes.credentials(&format!("{role}/token"))).unwrap();
+    format!("AUTH {}", token.trim())
+}
+
+/// A mark moves between the first and the last key, so exactly one of them exists at each moment.
+#[tokio::test]
+async fn the_role_read_sees_many_keys_at_one_moment_while_others_write() {
+    let (nodes, address) = (Nodes::start_secure().await, unused_address());
+    let options = format!(
+        "--listen {} --redis {address} --timeout-ms 60000",
+        unused_address()
+    );
+    let (file, credentials) = (nodes.file(), nodes.credentials("router"));
+    let _router = Process::start(&format!(
+        "router --config {} --credentials {} {options}",
+        file.display(),
+        credentials.display()
+    ));
+    let mut writer = connect_securely(&nodes, address).await;
+    until("the nodes serve", async || {
+        writer.ask(&authentication(&nodes, "write")).await == "OK" && writer.ask("SET {a}100 1").await == "OK"
+    })
+    .await;
+    let present = String::from_iter((101..300).map(|number| format!(" {{a}}{number} 0")));
+    assert_eq!(writer.ask(&format!("MSET{present}")).await, "OK");
+    let mut reader = connect_securely(&nodes, address).await;
+    assert_eq!(reader.ask(&authentication(&nodes, "read")).await, "OK");
+    let writing = async {
+        for command in ["RENAME {a}100 {a}999", "INCR {a}visits", "RENAME {a}999 {a}100"]
+            .iter()
+            .cycle()
+        {
+            assert!(!writer.ask(command).await.starts_with("ERR"));
+        }
+    };
+    let script = "local sum = 0 for _, key in ipairs(KEYS) do sum = sum + (redis.call('get', key) or 0) end return sum";
+    let reading = async {
+        // Few keys are absent, or more than are read together.
+        for end in [330, 500].repeat(3) {
+            let keys = String::from_iter((100..end).map(|number| format!(" {{a}}{number}")));
+            let command = format!("EVAL_RO \"{script}\" {}{keys} {{a}}999", end - 99);
+            assert_eq!(reader.ask(&command).await, "1", "{end}");
+        }
+    };
+    tokio::select! {
+        () = writing => {}
+        () = reading => {}
+    }
+}
+
+#[tokio::test]
+async fn a_pipeline_of_changes_to_large_values_reads_each_of_them_only_a_few_times() {
+    let node = FakeNode::start(0, |request, _| {
+        let at = EntryId::new(Epoch(1), Index(5));
+        Reaction::Reply(match request.write_level() {
+            Some(_) => written(1, 5),
+            None => Reply::Value {
+                value: Some(vec![0; 600_000].into()),
+                version: Some(at),
+                expires_ms: None,
+                at,
+            },
+        })
+    })
+    .await;
+    let commands = Vec::from_iter((0..100).map(|number| format!("EXPIRE {{a}}{number} 9")));
+    assert_eq!(ask_through_router(&node, &commands).await, ["1"; 100]);
+    let reads = node
+        .requests()
+        .iter()
+        .filter(|request| request.write_level().is_none())
+        .count();
+    assert!(reads <= 3 * commands.len(), "{reads}");
+}
+
+#[tokio::test]
+async fn the_role_read_runs_scripts_and_leaves_the_known_ones_alone() {
+    let (mut nodes, address) = (Nodes::start_secure().await, unused_address());
+    nodes.restart_with(NodeId(0), &format!("--redis {address}"));
+    let mut client = connect_securely(&nodes, address).await;
+    let [reader, writer] = ["read", "write"].map(|role| authentication(&nodes, role));
     until("the nodes serve", async || {
         client.ask(&writer).await == "OK" && client.ask("SET a 1").await == "OK"
     })

@@ -2,26 +2,50 @@
 //! that nothing has changed which they have seen.
 
 use super::jobs::{self, Job, Plan};
-use super::{Connection, Known, Stop, one_partition};
+use super::moment::{Found, Moment};
+use super::{Connection, Detail, Known, Stop, one_partition};
 use crate::answer::Answer;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{Error, Partition};
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
-use katakv_core::{Bytes, Transaction};
+use katakv_core::{Bytes, Condition, Transaction};
 use std::collections::BTreeMap;
+use std::mem;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// How often a script that only reads tries to get its keys as of one moment. Then an entry has to confirm them.
-const REREADS_MAX: usize = 8;
+/// How many keys are read for a script. It may see as many as a transaction, and looks ahead for some that it does not need.
+const SCRIPT_KEYS_MAX: usize = 2 * TRANSACTION_PARTS_MAX;
 
 /// An attempt that has changed nothing so far.
-#[derive(Default)]
 pub(super) struct Prepared {
     /// Its transaction is empty if the answers are true without an entry.
     pub(super) plan: Plan,
+    /// Without the bytes of the values, which were so many.
     pub(super) known: BTreeMap<Bytes, Known>,
+    pub(super) read_bytes: usize,
+}
+
+impl Prepared {
+    pub(super) fn new(plan: Plan, mut known: BTreeMap<Bytes, Known>) -> Prepared {
+        let read_bytes = known.values_mut().map(Known::forget_bytes).sum();
+        Prepared {
+            plan,
+            known,
+            read_bytes,
+        }
+    }
+
+    /// The memory that these of its answers keep. They share the values that were read.
+    pub(super) fn memory_of(&self, answers: &[(Answer, usize)]) -> usize {
+        let whole: usize = answers
+            .iter()
+            .map(|(answer, _)| answer.bytes() - size_of::<Answer>())
+            .sum();
+        let held: usize = answers.iter().map(|(_, held)| held).sum();
+        whole.min(held + self.read_bytes)
+    }
 }
 
 /// How an attempt has ended. Only the first one can have changed anything.
@@ -42,7 +66,7 @@ impl Connection {
     pub(super) async fn prepare(&mut self, jobs: &[Arc<Job>], must_read: bool) -> Result<Prepared, Failure> {
         let mut known = BTreeMap::new();
         if !must_read && let Some(plan) = jobs::add_up(jobs) {
-            return Ok(Prepared { plan, known });
+            return Ok(Prepared::new(plan, known));
         }
         let deadline = Instant::now() + self.client.timeout();
         let calls = || jobs.iter().flat_map(|job| &job.calls);
@@ -54,30 +78,37 @@ impl Connection {
         let reads = if may_write { Reads::Leader } else { self.reads };
         // A script does not begin before it has its keys.
         let scripts = calls().filter(|call| call.command.is_script());
-        let mut missing = Vec::from_iter(scripts.flat_map(|call| call.keys().cloned()));
-        let mut rereads = 0..REREADS_MAX;
+        let keys = scripts.flat_map(|call| call.keys());
+        let mut missing = Vec::from_iter(keys.map(|key| (key.clone(), Detail::Value)));
+        // Without changes or watched keys, reads can show that what a script has seen was true at one moment.
+        let mut moment = (has_script && !may_write && watched.is_empty()).then(|| Moment::until(deadline));
         let mut plan = loop {
             if !missing.is_empty() {
-                if has_script && (known.len() > TRANSACTION_PARTS_MAX || Instant::now() >= deadline) {
+                if has_script && (known.len() > SCRIPT_KEYS_MAX || Instant::now() >= deadline) {
                     let why = "the script keeps needing other keys. Name them in KEYS";
                     return Err(Failure::new("TRYAGAIN", why));
                 }
-                Box::pin(self.load(missing, reads, &mut known)).await?;
-            }
-            if has_script && !may_write && !are_of_one_moment(&known) && rereads.next().is_some() {
-                missing = known.keys().cloned().collect();
-                continue;
+                Box::pin(self.load(mem::take(&mut missing), reads, &mut known)).await?;
             }
             let now_ms = self.gateway.now_ms();
             let ran = if has_script {
                 let (jobs, known) = (jobs.to_vec(), known.clone());
                 let run = move || jobs::run(&jobs, &known, is_alone, now_ms);
-                self.gateway.scripts.apart(run).await?
+                self.gateway.script_threads.run(self.token, run).await?
             } else {
                 jobs::run(jobs, &known, is_alone, now_ms)
             };
             match ran {
-                Ok(plan) => break plan,
+                Ok(mut plan) => {
+                    let Some(moment) = &mut moment else { break plan };
+                    let seen = &mut plan.transaction.conditions;
+                    match Box::pin(moment.find(self, seen, reads, &mut known)).await? {
+                        Found::AsSeen => seen.clear(),
+                        Found::Changed => continue,
+                        Found::NeedsEntry => {}
+                    }
+                    break plan;
+                }
                 Err(Stop::Missing(keys)) => missing = keys,
                 Err(Stop::Failed(failure)) => return Err(failure),
             }
@@ -85,18 +116,26 @@ impl Connection {
         // One command that only reads says of each key what it was at a moment of its own. Anything else must have been
         // true at one moment.
         let Transaction { conditions, ops } = &mut plan.transaction;
-        let is_true = conditions.len() <= 1
-            || !may_write && (is_one_command || has_script && are_of_one_moment(&known));
+        let is_true = conditions.len() <= 1 || !may_write && is_one_command;
         if ops.is_empty() && watched.is_empty() && is_true {
             conditions.clear();
         }
-        conditions.splice(..0, watched.iter().cloned());
+        if !add_watched(conditions, watched) {
+            plan = Plan {
+                answers: vec![(Answer::NullList, 0)],
+                transaction: Transaction::default(),
+            };
+        }
         one_partition(plan.transaction.keys().chain(known.keys().take(1)))?;
-        Ok(Prepared { plan, known })
+        Ok(Prepared::new(plan, known))
     }
 
     /// Makes the changes that were prepared for these jobs.
-    pub(super) async fn commit(&mut self, jobs: &[Arc<Job>], Prepared { plan, known }: Prepared) -> Outcome {
+    pub(super) async fn commit(
+        &mut self,
+        jobs: &[Arc<Job>],
+        Prepared { plan, known, .. }: Prepared,
+    ) -> Outcome {
         let Plan { answers, transaction } = plan;
         let answers = Vec::from_iter(answers.into_iter().map(|(answer, _)| answer));
         let Some(partition) = transaction.keys().next().map(|key| Partition::of_key(key)) else {
@@ -144,8 +183,12 @@ impl Connection {
     }
 }
 
-/// Whether one state of the partition had all of this. A value was there from its version until it was read.
-pub(super) fn are_of_one_moment(known: &BTreeMap<Bytes, Known>) -> bool {
-    let since = known.values().map(|known| known.version().unwrap_or(known.at));
-    since.max() <= known.values().map(|known| known.at).min()
+/// Puts the watched keys before the other conditions, so that each key has one. `false` if one has been seen to have changed.
+fn add_watched(conditions: &mut Vec<Condition>, watched: &[Condition]) -> bool {
+    let versions = BTreeMap::from_iter(watched.iter().map(|watched| (&watched.key, watched.version)));
+    let is_unchanged = conditions
+        .extract_if(.., |seen| versions.contains_key(&seen.key))
+        .all(|seen| versions[&seen.key] == seen.version);
+    conditions.splice(..0, watched.iter().cloned());
+    is_unchanged
 }

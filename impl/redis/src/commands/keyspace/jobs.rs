@@ -7,6 +7,7 @@ use crate::commands::Access;
 use crate::commands::scripts::Allowance;
 use crate::failure::Failure;
 use katakv_core::{Bytes, Condition, Op, Transaction};
+use rand::Rng;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,6 +28,8 @@ pub(super) struct Job {
     /// Its answer is a list.
     is_transaction: bool,
     allowance: Allowance,
+    /// For each of its scripts. However often that runs, it draws the same numbers, and so needs the same keys.
+    seeds: Vec<u64>,
     /// Its scripts have taken all the time of an entry. Jobs before it would share its many conflicts.
     pub(super) is_slow: AtomicBool,
 }
@@ -64,8 +67,11 @@ impl Job {
         allowance: Allowance,
         now_ms: u64,
     ) -> Job {
+        let scripts = calls.iter().filter(|call| call.command.is_script());
+        let seeds = scripts.map(|_| katakv_platform::rng().random()).collect();
         let mut job = Job {
             calls,
+            seeds,
             watched,
             kind: Kind::Conditional,
             is_transaction: true,
@@ -87,7 +93,7 @@ impl Job {
     }
 
     pub(super) fn has_script(&self) -> bool {
-        self.calls.iter().any(|call| call.command.is_script())
+        !self.seeds.is_empty()
     }
 
     pub(super) fn may_write(&self) -> bool {
@@ -113,6 +119,7 @@ impl Job {
         view.allowance = self.allowance;
         let (mut answers, mut missing) = (Vec::with_capacity(self.calls.len()), Vec::new());
         let (mut held, mut counted) = (0, view.made_bytes);
+        let mut seeds = self.seeds.iter();
         for call in &self.calls {
             if !view.fits() || held > HELD_BYTES_MAX {
                 if !missing.is_empty() {
@@ -120,6 +127,9 @@ impl Job {
                 }
                 let why = "refused: the transaction changes, reads or returns more than it may. Split it";
                 return Err(Failure::error(why).into());
+            }
+            if call.command.is_script() {
+                view.seed = *seeds.next().expect("each script has one");
             }
             let answer = match (call.run)(view, &call.words) {
                 Ok(answer) => answer,

@@ -4,17 +4,17 @@
 //! script holds up only its own slot. A lane exists while it has work. It has a task of its own, because any of its
 //! clients may leave.
 
-use super::Connection;
 use super::attempt::{Outcome, Prepared};
 use super::jobs::{Job, Kind};
 use super::patience::Patience;
 use super::turns::{Traffic, Turn};
+use super::{Connection, Known};
 use crate::Gateway;
 use crate::answer::Answer;
 use crate::failure::Failure;
 use katakv_client::client::{AckLevel, EntryId, Partition, Session};
 use katakv_common::wire::AccessToken;
-use katakv_core::limits::TRANSACTION_PARTS_MAX;
+use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX};
 use katakv_core::{Bytes, PARTITIONS, slot_of_key};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
@@ -143,6 +143,7 @@ impl Connection {
         };
         *patience = left;
         self.take_over(partition, &fork);
+        self.writes_together = fork.writes_together;
         self.reply_memory.extend(fork.reply_memory);
         served
     }
@@ -217,6 +218,9 @@ impl Lane {
         let (jobs, began_ms) = (self.first_jobs(), self.gateway.now_ms());
         let prepared = executor.prepare(&jobs, mem::take(&mut self.must_read)).await;
         let read_at = executor.session.seen(self.partition);
+        if let Ok(prepared) = &prepared {
+            self.adapt(jobs.len(), prepared);
+        }
         let outcome = match prepared {
             Ok(prepared) if !self.admit(&prepared) => return false,
             Ok(prepared) => {
@@ -253,7 +257,11 @@ impl Lane {
     /// As many as name no more keys than a transaction can have, and at least one.
     fn first_jobs(&self) -> Vec<Arc<Job>> {
         let (mut first, mut keys) = (Vec::new(), 0);
-        for job in self.tickets.iter().flat_map(|ticket| &ticket.jobs) {
+        let most = self
+            .tickets
+            .first()
+            .map_or(0, |ticket| ticket.fork.writes_together);
+        for job in self.tickets.iter().flat_map(|ticket| &ticket.jobs).take(most) {
             keys += job.keys().count();
             if keys > TRANSACTION_PARTS_MAX && !first.is_empty() {
                 break;
@@ -263,25 +271,35 @@ impl Lane {
         first
     }
 
+    /// The values of jobs that did not fit are read again for the next entry. If they are large, that entry tries only as many
+    /// jobs as did fit, and the ones after it twice as many each. So all that is read stays proportional to what is needed.
+    fn adapt(&mut self, tried: usize, prepared: &Prepared) {
+        let fitted = prepared.plan.answers.len();
+        let outlines = prepared.known.values().filter_map(Known::outline);
+        let bytes: usize = outlines.map(|outline| outline.length).sum();
+        for ticket in &mut self.tickets {
+            let together = &mut ticket.fork.writes_together;
+            if fitted < tried && bytes > TRANSACTION_BYTES_MAX {
+                *together = fitted;
+            } else {
+                *together = together.saturating_mul(2);
+            }
+        }
+    }
+
     /// Whether each connection that has a part in the plan still waits, has seen nothing that the reads may lack, and has
     /// memory for its answers. The others are dismissed.
-    fn admit(&mut self, Prepared { plan, known }: &Prepared) -> bool {
+    fn admit(&mut self, prepared: &Prepared) -> bool {
+        let Prepared { plan, known, .. } = prepared;
         let (partition, oldest) = (self.partition, known.values().map(|known| known.at).min());
-        let values = known.values().filter_map(|known| known.found.as_ref());
-        let shared_bytes = values.map(|(value, _)| value.bytes.len()).sum::<usize>();
         let mut answers = &plan.answers[..];
         !self.dismiss(|ticket| {
             let own;
             (own, answers) = answers.split_at(ticket.jobs.len().min(answers.len()));
-            let whole: usize = own
-                .iter()
-                .map(|(answer, _)| answer.bytes() - size_of::<Answer>())
-                .sum();
-            let bytes = whole.min(own.iter().map(|(_, held)| held).sum::<usize>() + shared_bytes);
             ticket.fork.reply_memory.clear();
             let is_admitted = !ticket.is_over()
                 && oldest.is_none_or(|at| includes(at, &ticket.fork.session, partition))
-                && ticket.fork.take_reply_memory(bytes).is_ok();
+                && ticket.fork.take_reply_memory(prepared.memory_of(own)).is_ok();
             !own.is_empty() && !is_admitted
         })
     }

@@ -1,7 +1,7 @@
 //! Executes commands on keys: reads what they need, and makes their changes as one transaction. If another
 //! client has changed one of the keys in between, they run again.
 //!
-//! - `view.rs`: what a command sees; `reads.rs` gets that
+//! - `view.rs`: what a command sees; `reads.rs` gets that as `known.rs`, and `moment.rs` as of one moment
 //! - `jobs.rs`: what several commands do together; `attempt.rs` makes one entry of it, for as long as `patience.rs` allows
 //! - `lanes.rs`: connections share entries; `turns.rs`: servers share a hot slot
 //! - `batches.rs`: pipelines; `split.rs`: commands whose keys are in several partitions
@@ -9,7 +9,9 @@
 mod attempt;
 mod batches;
 mod jobs;
+mod known;
 mod lanes;
+mod moment;
 pub(crate) mod patience;
 mod reads;
 mod split;
@@ -17,10 +19,11 @@ mod turns;
 mod view;
 
 pub(crate) use batches::SILENCE_MAX;
+pub(crate) use known::{Detail, Known, Value};
 pub(crate) use lanes::Lanes;
 pub(crate) use reads::READS_MAX;
 pub(crate) use split::Combine;
-pub(crate) use view::{Known, Stop, Value, View};
+pub(crate) use view::{Stop, View};
 
 use super::scripts::Allowance;
 use super::{Access, Command, OnKeys};
@@ -71,7 +74,7 @@ impl Connection {
         let mut known = BTreeMap::new();
         loop {
             match (call.run)(&mut View::new(&known, false, self.gateway.now_ms()), &call.words) {
-                Ok(answer) => return Ok(answer),
+                Ok(answer) => return self.keep_answer(answer, known),
                 Err(Stop::Failed(failure)) => return Err(failure),
                 Err(Stop::Missing(keys)) => self.load(keys, self.reads, &mut known).await?,
             }
@@ -132,7 +135,7 @@ impl Connection {
         let client = mem::replace(&mut self.client, hurried);
         let outcome = async {
             let prepared = self.prepare(jobs, must_read).await?;
-            self.take_reply_memory(prepared.plan.answers.iter().map(|(_, held)| held).sum())?;
+            self.take_reply_memory(prepared.memory_of(&prepared.plan.answers))?;
             if !prepared.plan.transaction.ops.is_empty() {
                 patience.check(self)?;
             }

@@ -1,6 +1,6 @@
 //! Reads keys, many at the same time, and gives what reading them one by one could have given.
 
-use super::{Call, Connection, Known, Stop, View, one_partition};
+use super::{Call, Connection, Detail, Known, Stop, View, one_partition};
 use crate::answer::Answer;
 use crate::failure::Failure;
 use crate::settings::Reads;
@@ -13,11 +13,12 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) const READS_MAX: usize = 64;
 
 /// The inner error says that too little memory is left for the value.
-type Found = Result<Result<GetResponse, Failure>, Error>;
+type Found = Result<Result<Known, Failure>, Error>;
 
 /// A read that a copy of the connection has made, with the session after it.
 struct Read {
     key: Bytes,
+    detail: Detail,
     found: Found,
     session: Session,
 }
@@ -26,24 +27,28 @@ impl Connection {
     /// Reads these keys, which must be in one partition.
     pub(super) async fn load(
         &mut self,
-        mut keys: Vec<Bytes>,
+        mut keys: Vec<(Bytes, Detail)>,
         reads: Reads,
         known: &mut BTreeMap<Bytes, Known>,
     ) -> Result<(), Failure> {
-        one_partition(keys.iter().chain(known.keys()))?;
-        if let [key] = &keys[..] {
+        one_partition(keys.iter().map(|(key, _)| key).chain(known.keys()))?;
+        if let [(key, detail)] = &keys[..] {
             let found = self
-                .read(key, reads)
+                .read(key, *detail, reads)
                 .await
                 .map_err(|error| self.failed(error))??;
-            known.insert(key.clone(), found.into());
+            known.insert(key.clone(), found);
             return Ok(());
         }
+        let with_values = keys.iter().filter(|(_, detail)| *detail == Detail::Value);
+        let with_values = BTreeSet::from_iter(with_values.map(|(key, _)| key.clone()));
         let mut distinct = BTreeSet::new();
-        keys.retain(|key| distinct.insert(key.clone()));
+        keys.retain(|(key, detail)| {
+            with_values.contains(key) == (*detail == Detail::Value) && distinct.insert(key.clone())
+        });
         for keys in keys.chunks(READS_MAX) {
             for read in Box::pin(self.read_apart(keys.iter().cloned(), reads)).await {
-                known.insert(read.key.clone(), self.accept(read, reads).await?.into());
+                known.insert(read.key.clone(), self.accept(read, reads).await?);
             }
         }
         Ok(())
@@ -51,10 +56,7 @@ impl Connection {
 
     /// Answers the first of these commands, and as many more as it can. Each only reads, and has one key.
     pub(super) async fn read_several(&mut self, calls: &[Call]) -> Vec<Answer> {
-        let keys = calls
-            .iter()
-            .take(self.reads_together)
-            .filter_map(|call| call.keys().next().cloned());
+        let keys = calls.iter().take(self.reads_together).filter_map(needed);
         let (keys, mut found) = (Vec::from_iter(keys), Vec::new());
         for read in self.read_apart(keys.into_iter(), self.reads).await {
             // The client learns of a loss once. The commands after that are executed without what is lost.
@@ -77,12 +79,13 @@ impl Connection {
             self.reads_together = most.clamp(2, READS_MAX);
         }
         let now_ms = self.gateway.now_ms();
-        let answer = |((key, found), call): ((Bytes, Result<GetResponse, Failure>), &Call)| {
-            let known = BTreeMap::from([(key, found?.into())]);
-            (call.run)(&mut View::new(&known, true, now_ms), &call.words).map_err(|stop| match stop {
-                Stop::Failed(failure) => failure,
-                Stop::Missing(_) => unreachable!("its one key was read"),
-            })
+        let answer = |((key, found), call): ((Bytes, Result<Known, Failure>), &Call)| {
+            let known = BTreeMap::from([(key, found?)]);
+            match (call.run)(&mut View::new(&known, true, now_ms), &call.words) {
+                Ok(answer) => self.keep_answer(answer, known),
+                Err(Stop::Failed(failure)) => Err(failure),
+                Err(Stop::Missing(_)) => unreachable!("its one key was read"),
+            }
         };
         found
             .into_iter()
@@ -92,11 +95,22 @@ impl Connection {
             .collect()
     }
 
+    /// Returns the memory of what was read for an answer, except for what the answer holds of it.
+    pub(super) fn keep_answer(
+        &mut self,
+        answer: Answer,
+        known: BTreeMap<Bytes, Known>,
+    ) -> Result<Answer, Failure> {
+        let read_bytes: usize = known.into_values().map(|mut known| known.forget_bytes()).sum();
+        self.take_reply_memory(read_bytes.min(answer.bytes() - size_of::<Answer>()))?;
+        Ok(answer)
+    }
+
     /// How many of the first answers can have been given one by one.
     ///
     /// Those of one partition are in the order of its log. Several partitions have no common order, so they are asked
     /// again: what has not changed since was true at one moment, between the two rounds. The first answer may be older.
-    async fn still_true(&mut self, found: &[(Bytes, Result<GetResponse, Failure>)]) -> usize {
+    async fn still_true(&mut self, found: &[(Bytes, Result<Known, Failure>)]) -> usize {
         let answered = found.iter().enumerate();
         let answered: Vec<_> = answered
             .filter_map(|(place, (key, found))| Some((place, key, found.as_ref().ok()?)))
@@ -111,13 +125,14 @@ impl Connection {
         let mut in_doubt = answered[1..].to_vec();
         in_doubt.retain(|(_, key, found)| place_of(key) != Some(found.at));
         // A key without a version may have been there in between.
-        let is_hopeless = |(_, key, found): &(usize, &Bytes, &GetResponse)| {
-            found.version.is_none() || place_of(key).is_none()
-        };
+        let is_hopeless =
+            |(_, key, found): &(usize, &Bytes, &Known)| found.version().is_none() || place_of(key).is_none();
         let hopeless = in_doubt.iter().position(is_hopeless).unwrap_or(in_doubt.len());
-        let again = in_doubt[..hopeless].iter().map(|(_, key, _)| (*key).clone());
+        let again = in_doubt[..hopeless]
+            .iter()
+            .map(|(_, key, _)| ((*key).clone(), Detail::Outline));
         let again = self.read_apart(again, Reads::Leader).await;
-        let is_same = |(read, (.., found)): &(&Read, &(usize, &Bytes, &GetResponse))| matches!(&read.found, Ok(Ok(again)) if again.version == found.version);
+        let is_same = |(read, (.., found)): &(&Read, &(usize, &Bytes, &Known))| matches!(&read.found, Ok(Ok(again)) if again.version() == found.version());
         let same = again.iter().zip(&in_doubt).take_while(is_same).count();
         in_doubt.get(same).map_or(found.len(), |(place, ..)| *place)
     }
@@ -143,33 +158,29 @@ impl Connection {
     }
 
     /// Reads the keys at the same time, each under a copy of the session.
-    async fn read_apart(&mut self, keys: impl Iterator<Item = Bytes>, reads: Reads) -> Vec<Read> {
+    async fn read_apart(&mut self, keys: impl Iterator<Item = (Bytes, Detail)>, reads: Reads) -> Vec<Read> {
         let mut started = Vec::new();
-        for key in keys {
+        for (key, detail) in keys {
             let mut fork = self.fork();
-            started.push(async move { (fork.read(&key, reads).await, key, fork) });
+            started.push(async move {
+                let found = fork.read(&key, detail, reads).await;
+                let session = fork.session;
+                Read {
+                    key,
+                    detail,
+                    found,
+                    session,
+                }
+            });
         }
-        let mut all = Vec::new();
-        for (
-            found,
-            key,
-            Connection {
-                session,
-                reply_memory,
-                ..
-            },
-        ) in join_all(started).await
-        {
-            self.reply_memory.extend(reply_memory);
-            all.push(Read { key, found, session });
-        }
-        all
+        join_all(started).await
     }
 
     /// Makes such a read the next one of the session.
-    async fn accept(&mut self, read: Read, reads: Reads) -> Result<GetResponse, Failure> {
+    async fn accept(&mut self, read: Read, reads: Reads) -> Result<Known, Failure> {
         let Read {
             key,
+            detail,
             mut found,
             session,
         } = read;
@@ -177,7 +188,8 @@ impl Connection {
         match &found {
             // It has overtaken an earlier one, and the session does not go back in time.
             Ok(Ok(older)) if older.at < self.session.seen(partition) => {
-                found = Box::pin(self.read(&key, reads)).await
+                drop(found);
+                found = Box::pin(self.read(&key, detail, reads)).await;
             }
             Ok(Ok(_)) => self.session.take_over(partition, &session),
             _ => {}
@@ -185,14 +197,27 @@ impl Connection {
         found.map_err(|error| self.failed(error))?
     }
 
-    /// Reads a key. Its value takes memory as soon as it is there.
-    async fn read(&mut self, key: &Bytes, reads: Reads) -> Found {
+    /// Reads a key. A value that is kept takes memory as soon as it is there.
+    async fn read(&mut self, key: &Bytes, detail: Detail, reads: Reads) -> Found {
         let (client, session) = (&self.client, &mut self.session);
         let found = match reads {
             Reads::Leader => client.get_newest(session, key.clone()).await?,
             Reads::Session => client.get(session, key.clone()).await?,
         };
+        if detail == Detail::Outline {
+            let mut known = Known::new(found, None);
+            known.forget_bytes();
+            return Ok(Ok(known));
+        }
         let bytes = found.value.as_ref().map_or(0, |value| value.len());
-        Ok(self.take_reply_memory(bytes).map(|()| found))
+        Ok(self.memory_for(bytes).map(|memory| Known::new(found, memory)))
+    }
+}
+
+/// The one key of a command that only reads, and how much it needs of that.
+fn needed(call: &Call) -> Option<(Bytes, Detail)> {
+    match (call.run)(&mut View::new(&BTreeMap::new(), true, 0), &call.words) {
+        Err(Stop::Missing(mut keys)) => keys.pop(),
+        _ => Some((call.keys().next()?.clone(), Detail::Outline)),
     }
 }

@@ -1,10 +1,11 @@
-use super::attempt::are_of_one_moment;
 use super::batches::first_jobs;
 use super::jobs::{self, Kind, Plan};
+use super::moment::are_of_one_moment;
 use super::*;
 use crate::commands::{self, Run};
 use crate::connection::tests::connect;
-use katakv_core::{AckLevel, EntryId, Epoch, Index};
+use katakv_client::client::GetResponse;
+use katakv_core::{AckLevel, EntryId, Epoch, Index, NodeId, Op};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -38,9 +39,18 @@ pub(super) fn jobs(text: &str) -> Vec<Arc<Job>> {
 
 /// As read `at`, `a` is 5 since e1:3 and has a deadline. There is no `b`.
 pub(super) fn known(at: EntryId) -> BTreeMap<Bytes, Known> {
-    let (bytes, expires_ms) = ("5".into(), Some(9000));
-    let found = [("a", Some((Value { bytes, expires_ms }, id(1, 3)))), ("b", None)];
-    found.map(|(key, found)| (key.into(), Known { found, at })).into()
+    [("a".into(), read(Some("5"), at)), ("b".into(), read(None, at))].into()
+}
+
+pub(super) fn read(value: Option<&str>, at: EntryId) -> Known {
+    let response = GetResponse {
+        value: value.map(Bytes::from),
+        version: value.map(|_| id(1, 3)),
+        expires_ms: value.map(|_| 9000),
+        at,
+        node: NodeId(0),
+    };
+    Known::new(response, None)
 }
 
 fn run(text: &str) -> Result<Plan, Stop> {
@@ -84,7 +94,7 @@ fn each_job_has_its_own_answer_and_each_key_one_change() {
     ));
     assert_eq!(
         run("SETNX c 1;GET d").unwrap_err(),
-        Stop::Missing(vec!["c".into(), "d".into()])
+        Stop::Missing(vec![("c".into(), Detail::Outline), ("d".into(), Detail::Value)])
     );
 }
 
@@ -131,6 +141,79 @@ async fn the_bounds_are_for_a_whole_transaction() {
         (format!("{large}SETRANGE a 999999 x&PING"), None),
     ] {
         assert_eq!(run(&text).ok().map(|plan| plan.answers[0].1), held, "{text:.60}");
+    }
+}
+
+/// The script sets a key that exists, one that does not and one that an earlier command has set, and removes one.
+#[tokio::test(start_paused = true)]
+async fn nobody_sees_the_changes_of_a_script_that_ends_at_a_bound() {
+    let changes = "redis.call('mset','a',1,'b',1,'c',1)redis.call('del','d')";
+    let before = ["SET c 7", "SET d 8"];
+    let after = [
+        "MGET a b c d",
+        "EXISTS b",
+        "STRLEN d",
+        "PTTL a",
+        "INCR a",
+        "SETNX b 2",
+        "APPEND c 0",
+        "EVAL return(redis.call('incr','d')) 0",
+    ];
+    for ending in [
+        "repeat\tuntil(false)",
+        "return('x'):rep(2^30)",
+        "return('x'):rep(5e6)",
+        "redis.call('time',('x'):rep(3e6))",
+        "return('a'):rep(1e6):match(('a?'):rep(1e6))",
+    ] {
+        let script = format!("EVAL {changes}{ending} 0");
+        // A transaction, and jobs that share an entry. In the first, no instructions may be left for the last script.
+        for (separator, after) in [("&", &after[..7]), (";", &after[..])] {
+            let outcome = |script: &[&str]| {
+                let plan = run(&[&before, script, after].concat().join(separator)).unwrap();
+                let mut answers = Vec::from_iter(plan.answers.into_iter().map(|(answer, _)| answer));
+                if let [Answer::List(items)] = &answers[..] {
+                    answers = items.clone();
+                }
+                (answers, plan.transaction.ops)
+            };
+            let (mut answers, ops) = outcome(&[&script]);
+            let ended = answers.remove(before.len()).as_sent();
+            assert!(
+                ended.contains("was ended, and has changed nothing"),
+                "{ending}: {ended}"
+            );
+            assert_eq!((answers, ops), outcome(&[]), "{ending} {separator}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_run_of_a_script_draws_the_same_numbers_and_each_script_others() {
+    let draw = "EVAL return{math.random(1e9),math.random(1e9)} 0";
+    let both = jobs(&format!("{draw}&{draw};{draw}"));
+    let answers = || jobs::run(&both, &known(id(1, 5)), false, 0).unwrap().answers;
+    let [(Answer::List(together), _), (alone, _)] = &answers()[..] else {
+        panic!("{:?}", answers());
+    };
+    assert!(together[0] != together[1] && !together.contains(alone));
+    assert_eq!(answers(), answers());
+}
+
+#[test]
+fn only_a_command_that_looks_at_the_bytes_of_a_value_needs_them() {
+    let mut known = known(id(1, 5));
+    known.values_mut().map(Known::forget_bytes).for_each(drop);
+    let without_bytes = |text| jobs::run(&jobs(text), &known, false, 1000);
+    let text = "EXISTS a b;TYPE a;STRLEN a;TTL a;MEMORY USAGE a;SETNX a 1;GET b;SET a 1 XX KEEPTTL;DEL a";
+    assert_eq!(without_bytes(text).unwrap().answers, run(text).unwrap().answers);
+    assert_eq!(
+        without_bytes("DEL a").unwrap().transaction.ops,
+        [Op::Delete { key: "a".into() }]
+    );
+    for text in ["GET a", "MGET b a", "EXPIRE a 1", "EXISTS a&INCR a"] {
+        let needed = Stop::Missing(vec![("a".into(), Detail::Value)]);
+        assert_eq!(without_bytes(text).unwrap_err(), needed, "{text}");
     }
 }
 
@@ -185,7 +268,11 @@ fn reads_are_of_one_moment_if_one_state_had_all_their_values() {
     for (absent_at, is_one) in [(2, false), (3, true), (5, true), (6, false)] {
         let mut known = known(id(1, 5));
         known.get_mut(&"b".into()).unwrap().at = id(1, absent_at);
-        assert_eq!(are_of_one_moment(&known), is_one, "{absent_at}");
+        assert_eq!(
+            are_of_one_moment(&Vec::from_iter(known.keys()), &known),
+            is_one,
+            "{absent_at}"
+        );
     }
 }
 

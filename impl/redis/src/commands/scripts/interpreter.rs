@@ -1,44 +1,51 @@
-//! Runs a script. A thread keeps its interpreter, because a new one takes longer than most scripts. `sandbox.lua` gives
-//! each run its own globals and libraries, so no script can leave anything for another.
+//! Runs a script in the child process, and executes its commands here. A thread keeps its child until a script meets a bound.
+//! `sandbox.lua` gives each run its own globals and libraries, so no script can leave anything for another.
 
-use super::bounds::{Bounds, CHECKED_AFTER, MEMORY_BYTES_MAX, TOO_MUCH_MEMORY};
+use super::bounds::{Allowance, BROKEN, Ended, TOO_LARGE_TRANSACTION, TOO_LONG, TOO_MUCH_MEMORY};
 use super::cache::sha1;
-use super::values::{to_answer, to_lua};
-use super::{numbers, search};
-use crate::answer::{Answer, Protocol};
-use crate::commands::keyspace::{Stop, View};
-use crate::commands::server::REDIS_VERSION;
+use super::channel::Channel;
+use super::process::Process;
+use crate::answer::Answer;
+use crate::commands::keyspace::{Detail, Known, Stop, View};
 use crate::commands::{self, Access, Run};
 use crate::failure::Failure;
-use katakv_core::Bytes;
-use katakv_net::bounds::CLIENT_FRAME_BYTES_MAX;
-use mlua::chunk::ChunkMode;
-use mlua::{Function, HookTriggers, Lua, LuaOptions, LuaString, StdLib, Table, Value, VmState};
+use katakv_core::limits::KEY_BYTES_MAX;
+use katakv_core::{Bytes, Partition};
 use std::cell::Cell;
-use std::rc::Rc;
+use std::collections::BTreeMap;
+use std::time::Duration;
 
-/// An interpreter with more compiled scripts and garbage than this is not used again.
-const KEPT_BYTES_MAX: usize = 2 << 20;
-
-struct Interpreter {
-    /// What `sandbox.lua` returns.
-    sandbox: Function,
-    /// Functions by their source.
-    compiled: Table,
-    bounds: Rc<Bounds>,
-    lua: Lua,
-}
+/// What a script that ends its interpreter is charged for the next one.
+const RESTART_TIME: Duration = Duration::from_millis(5);
+/// No text is longer than the memory of the interpreter.
+const TEXT_BYTES_MAX: usize = 32 << 20;
+/// Once a script has needed so many keys beside its `KEYS`, each run looks ahead for more of them, but not for more than this.
+const LOOKS_AHEAD_AFTER: usize = 8;
+const LOOK_AHEAD_MAX: usize = 128;
 
 thread_local! {
-    static KEPT: Cell<Option<Interpreter>> = const { Cell::new(None) };
+    pub(super) static KEPT: Cell<Option<Process>> = const { Cell::new(None) };
+}
+
+/// A run of a script.
+struct Running<'a, 'b> {
+    view: &'a mut View<'b>,
+    may_write: bool,
+    /// The keys that have to be read before it runs again.
+    missing: Vec<(Bytes, Detail)>,
+    /// For so many of them it goes on as if they did not exist, only to find out which others it needs.
+    look_ahead: usize,
 }
 
 /// Whether a script can be compiled.
 pub(super) fn check(source: &[u8]) -> Result<(), Failure> {
-    let interpreter = Interpreter::take()?;
-    let compiled = interpreter.compile(source).map(drop);
-    interpreter.keep();
-    compiled.map_err(failure)
+    let request = |channel: &mut Channel| channel.put_text(b'C', source);
+    let mut time = Allowance::WHOLE.time;
+    converse(&mut time, request, |channel| match channel.take()? {
+        (b'r', _) => Ok(Ok(())),
+        (b'X', length) => syntax_error(channel, length).map(Err),
+        _ => Err(BROKEN),
+    })?
 }
 
 /// Runs a script with its keys and arguments. As in Redis, one that fails keeps what it has changed until then. One that
@@ -46,39 +53,144 @@ pub(super) fn check(source: &[u8]) -> Result<(), Failure> {
 pub(super) fn run(
     view: &mut View<'_>,
     source: &[u8],
-    lists: [&[Bytes]; 2],
+    [keys, arguments]: [&[Bytes]; 2],
     may_write: bool,
 ) -> Result<Answer, Stop> {
-    let (interpreter, mut missing) = (Interpreter::take()?, None);
-    let bounds = Rc::clone(&interpreter.bounds);
-    bounds.begin(view.allowance);
+    let Allowance {
+        mut time,
+        instructions,
+        ..
+    } = view.allowance;
+    if time.is_zero() || instructions == 0 {
+        return Err(Failure::from(TOO_LONG).into());
+    }
+    // The generator has 48 bits.
+    let seed = view.seed >> 16;
+    let request = |channel: &mut Channel| {
+        channel.put_text(b'R', source);
+        channel.put(b'n', instructions as f64);
+        channel.put(b'n', seed as f64);
+        channel.put_words(keys);
+        channel.put_words(arguments);
+    };
+    let unnamed = view.known_keys().saturating_sub(keys.len());
     view.save();
-    let call = |words: &[Bytes]| match call(view, words, may_write) {
-        Ok(_) if !view.fits() => Err(bounds.end("it changes or reads more than a transaction can")),
-        Ok(answer) => Ok(answer),
-        Err(Stop::Failed(failure)) => Ok(Answer::Failed(failure)),
-        Err(Stop::Missing(keys)) => {
-            missing = Some(keys);
-            Err(bounds.end("it begins again"))
+    let mut running = Running {
+        view,
+        may_write,
+        missing: Vec::new(),
+        look_ahead: unnamed.saturating_sub(LOOKS_AHEAD_AFTER).min(LOOK_AHEAD_MAX),
+    };
+    let outcome = converse(&mut time, request, |channel| running.serve(channel));
+    let missing = running.missing;
+    view.allowance.time = time;
+    if !missing.is_empty() {
+        return Err(Stop::Missing(missing));
+    }
+    if outcome == Err(TOO_LONG) {
+        view.allowance.instructions = 0;
+    }
+    let outcome = outcome.inspect_err(|_| view.go_back());
+    Ok(outcome.map_err(Failure::from)??)
+}
+
+/// Sends a request to the interpreter of this thread, and has the `rest` of the conversation, which uses up `time`. If that
+/// fails, it ends the process.
+fn converse<T>(
+    time: &mut Duration,
+    request: impl Fn(&mut Channel),
+    rest: impl FnOnce(&mut Channel) -> Result<T, Ended>,
+) -> Result<T, Ended> {
+    let send = |mut process: Process| {
+        process.channel.timer.set(*time);
+        request(&mut process.channel);
+        match process.channel.flush() {
+            Ok(()) => Ok(process),
+            Err(why) => Err(process.end(why)),
         }
     };
-    let answer = interpreter.execute(source, lists, call);
-    interpreter.keep();
-    view.allowance = bounds.left();
-    if let Some(keys) = missing {
-        return Err(Stop::Missing(keys));
+    let sent = match KEPT.take().map(send) {
+        // Somebody may have ended it while it was idle.
+        None | Some(Err(BROKEN)) => Process::start().and_then(send),
+        Some(sent) => sent,
+    };
+    let mut process = sent.inspect_err(|_| *time = Duration::ZERO)?;
+    let outcome = rest(&mut process.channel);
+    *time = process.channel.timer.left();
+    match outcome {
+        Ok(result) => {
+            KEPT.set(Some(process));
+            Ok(result)
+        }
+        Err(why) => {
+            *time = time.saturating_sub(RESTART_TIME);
+            Err(process.end(why))
+        }
     }
-    let has_no_memory = answer
-        .as_ref()
-        .is_err_and(|error| matches!(cause(error), mlua::Error::MemoryError(_)));
-    if let Some(why) = bounds.ended.get().or(has_no_memory.then_some(TOO_MUCH_MEMORY)) {
-        view.go_back();
-        return Err(Failure::error(format_args!(
-            "the script was ended, and has changed nothing: {why}"
-        ))
-        .into());
+}
+
+impl Running<'_, '_> {
+    /// Answers the questions of the script until it has ended. The inner error is one of the script itself.
+    fn serve(&mut self, channel: &mut Channel) -> Result<Result<Answer, Failure>, Ended> {
+        loop {
+            let answer = match channel.take()? {
+                (b'c', count) => self.execute(&channel.take_words(count as usize)?)?,
+                (b'H', length) => Some(Answer::text(sha1(&text(channel, length)?))),
+                (b'X', length) => return syntax_error(channel, length).map(Err),
+                (tag @ (b'r' | b'f'), instructions) => {
+                    let left = &mut self.view.allowance;
+                    left.instructions = left.instructions.min(instructions as u64);
+                    let value = channel.take_answer(0, &mut left.answer_bytes)?;
+                    return Ok(if tag == b'r' {
+                        Ok(value)
+                    } else {
+                        Err(thrown(value))
+                    });
+                }
+                _ => return Err(BROKEN),
+            };
+            match answer {
+                // One `MGET` can name a large value thousands of times.
+                Some(answer @ Answer::List(_)) if answer.bytes() > TEXT_BYTES_MAX => {
+                    return Err(TOO_MUCH_MEMORY);
+                }
+                Some(answer) => channel.put_answer(&answer),
+                None => channel.put(b'a', 0.0),
+            }
+            channel.flush()?;
+        }
     }
-    Ok(answer.map_err(failure)?)
+
+    /// The answer to a command. `None` if the run has to be abandoned.
+    fn execute(&mut self, words: &[Bytes]) -> Result<Option<Answer>, Ended> {
+        match call(self.view, words, self.may_write) {
+            Ok(_) if !self.view.fits() => Err(TOO_LARGE_TRANSACTION),
+            Ok(answer) => Ok(Some(answer)),
+            Err(Stop::Failed(failure)) => Ok(Some(Answer::Failed(failure))),
+            Err(Stop::Missing(keys)) => Ok(self.guess(words, keys)),
+        }
+    }
+
+    /// Notes that a command needs these keys. While the run looks ahead, returns the answer that it would have without them.
+    fn guess(&mut self, words: &[Bytes], keys: Vec<(Bytes, Detail)>) -> Option<Answer> {
+        if let Some((first, _)) = self.missing.first() {
+            // The name may come from a wrong guess, so it must not make the request fail.
+            let is_valid = |key: &Bytes| {
+                key.len() <= KEY_BYTES_MAX && Partition::of_key(key) == Partition::of_key(first)
+            };
+            if self.missing.len() + keys.len() > self.look_ahead || !keys.iter().all(|(key, _)| is_valid(key))
+            {
+                return None;
+            }
+        }
+        let absent = BTreeMap::from_iter(keys.iter().map(|(key, _)| (key.clone(), Known::default())));
+        self.missing.extend(keys);
+        if self.missing.len() >= self.look_ahead {
+            return None;
+        }
+        let mut view = View::new(&absent, false, self.view.now_ms);
+        call(&mut view, words, self.may_write).ok()
+    }
 }
 
 /// A command of a script.
@@ -102,175 +214,26 @@ fn call(view: &mut View<'_>, words: &[Bytes], may_write: bool) -> Result<Answer,
     }
 }
 
-impl Interpreter {
-    fn take() -> Result<Interpreter, Failure> {
-        KEPT.take().map_or_else(Interpreter::new, Ok).map_err(failure)
-    }
-
-    fn keep(self) {
-        if self.lua.used_memory() <= KEPT_BYTES_MAX {
-            KEPT.set(Some(self));
-        }
-    }
-
-    fn new() -> mlua::Result<Interpreter> {
-        let lua = Lua::new_with(
-            StdLib::STRING | StdLib::TABLE | StdLib::MATH,
-            LuaOptions::default(),
-        )?;
-        let bounds = Rc::new(Bounds::new());
-        let host = host(&lua, &bounds)?;
-        let cjson: Table = lua
-            .load(include_str!("../../../lua/cjson.lua"))
-            .set_name("@cjson")
-            .call(Value::NULL)?;
-        let sandbox = lua
-            .load(include_str!("../../../lua/sandbox.lua"))
-            .set_name("@sandbox")
-            .call((host, cjson))?;
-        let (counted, every) = (
-            Rc::clone(&bounds),
-            HookTriggers::new().every_nth_instruction(CHECKED_AFTER),
-        );
-        lua.set_hook(every, move |_, _| {
-            counted.check(CHECKED_AFTER.into()).map(|()| VmState::Continue)
-        })?;
-        lua.set_memory_limit(MEMORY_BYTES_MAX)?;
-        let compiled = lua.create_table()?;
-        Ok(Interpreter {
-            sandbox,
-            compiled,
-            bounds,
-            lua,
-        })
-    }
-
-    /// Lua does not check compiled code, so only text is taken.
-    fn compile(&self, source: &[u8]) -> mlua::Result<Function> {
-        let text = self.lua.create_string(source)?;
-        if let Some(script) = self.compiled.raw_get(&text)? {
-            return Ok(script);
-        }
-        let chunk = self.lua.load(source).set_name("@user_script");
-        let script = chunk.set_mode(ChunkMode::Text).into_function()?;
-        self.compiled.raw_set(text, &script)?;
-        Ok(script)
-    }
-
-    fn execute(
-        &self,
-        source: &[u8],
-        lists: [&[Bytes]; 2],
-        mut call: impl FnMut(&[Bytes]) -> mlua::Result<Answer>,
-    ) -> mlua::Result<Answer> {
-        let Interpreter { lua, bounds, .. } = self;
-        bounds.check(0)?;
-        let script = self.compile(source)?;
-        let [keys, arguments] =
-            lists.map(|words| lua.create_sequence_from(words.iter().map(|word| LuaString::wrap(&word[..]))));
-        let protocol = |is_new| if is_new { Protocol::Resp3 } else { Protocol::Resp2 };
-        let (is_ok, value, is_new): (bool, Value, bool) = lua.scope(|scope| {
-            let call = scope.create_function_mut(|lua, (words, is_new): (Table, bool)| {
-                bounds.check(0)?;
-                let value = to_lua(lua, call(&words_of(&words, bounds)?)?, protocol(is_new));
-                value.map_err(|_| bounds.end(TOO_MUCH_MEMORY))
-            })?;
-            self.sandbox.call((script, keys?, arguments?, call))
-        })?;
-        if let (false, Value::Error(error)) = (is_ok, &value) {
-            return Err((**error).clone());
-        }
-        match (is_ok, to_answer(value, 0, protocol(is_new), bounds)?) {
-            (true, answer) | (false, answer @ Answer::Failed(_)) => Ok(answer),
-            (false, Answer::Bytes(why)) if *why == *b"not enough memory" => Err(bounds.end(TOO_MUCH_MEMORY)),
-            (false, Answer::Bytes(why)) => Err(mlua::Error::runtime(String::from_utf8_lossy(&why))),
-            (false, _) => Err(mlua::Error::runtime(
-                "the script has failed, and does not say why",
-            )),
-        }
+fn text(channel: &mut Channel, length: f64) -> Result<Bytes, Ended> {
+    match length as usize {
+        length @ ..=TEXT_BYTES_MAX => channel.take_text(length),
+        _ => Err(BROKEN),
     }
 }
 
-/// What the sandbox needs of this program.
-fn host(lua: &Lua, bounds: &Rc<Bounds>) -> mlua::Result<Table> {
-    let [checked, ended, hashed, found, replaced] = [(); 5].map(|()| Rc::clone(bounds));
-    let find =
-        move |_: &Lua, (text, pattern, from, is_plain): (LuaString, LuaString, usize, Option<bool>)| {
-            search::find(&text.as_bytes(), &pattern.as_bytes(), from, is_plain, &found)
-        };
-    let replace = move |_: &Lua, (text, pattern, bytes, most): (LuaString, LuaString, usize, usize)| {
-        search::replace(&text.as_bytes(), &pattern.as_bytes(), bytes, most, &replaced)
-    };
-    let hash = move |_: &Lua, text: LuaString| hashed.check(0).map(|()| sha1(&text.as_bytes()));
-    let host = lua.create_table_from([
-        ("check", lua.create_function(move |_, ()| checked.check(0))?),
-        (
-            "too_large",
-            lua.create_function(move |_, ()| Err::<(), _>(ended.end(TOO_MUCH_MEMORY)))?,
-        ),
-        (
-            "message",
-            lua.create_function(|_, error: mlua::Error| Ok(message(&error)))?,
-        ),
-        ("sha1", lua.create_function(hash)?),
-        ("find", lua.create_function(find)?),
-        ("replace", lua.create_function(replace)?),
-        (
-            "random",
-            lua.create_function(|_, state| Ok(numbers::next_random(state)))?,
-        ),
-    ])?;
-    host.raw_set("bit", numbers::bit(lua)?)?;
-    host.raw_set("version", REDIS_VERSION)?;
-    Ok(host)
+fn syntax_error(channel: &mut Channel, length: f64) -> Result<Failure, Ended> {
+    let why = text(channel, length)?;
+    Ok(Failure::error(format_args!(
+        "Error compiling script (new function): {:.1000}",
+        String::from_utf8_lossy(&why)
+    )))
 }
 
-/// The words of a command, which is no larger than one of a client.
-fn words_of(table: &Table, bounds: &Bounds) -> mlua::Result<Vec<Bytes>> {
-    let mut bytes = 0;
-    let word = |word: mlua::Result<LuaString>| {
-        let word = word?;
-        bytes += word.as_bytes().len();
-        match bytes > CLIENT_FRAME_BYTES_MAX {
-            true => Err(bounds.end("a command is too large")),
-            false => Ok(word.as_bytes()[..].into()),
-        }
-    };
-    table.sequence_values().map(word).collect()
-}
-
-fn cause(error: &mlua::Error) -> &mlua::Error {
-    match error {
-        mlua::Error::CallbackError { cause: inner, .. } => cause(inner),
-        error => error,
-    }
-}
-
-fn message(error: &mlua::Error) -> String {
-    match cause(error) {
-        mlua::Error::SyntaxError { message, .. } => {
-            format!("Error compiling script (new function): {message:.1000}")
-        }
-        mlua::Error::RuntimeError(message) | mlua::Error::MemoryError(message) => message.clone(),
-        error => error.to_string().lines().next().unwrap_or_default().to_owned(),
-    }
-}
-
-fn failure(error: mlua::Error) -> Failure {
-    Failure::error(message(&error))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_small_interpreter_is_kept_for_the_next_script() {
-        for (bytes, is_kept) in [(1, true), (KEPT_BYTES_MAX, false)] {
-            let interpreter = Interpreter::new().unwrap();
-            drop(interpreter.lua.create_string(vec![0; bytes]).unwrap());
-            interpreter.keep();
-            assert_eq!(KEPT.take().is_some(), is_kept);
-        }
+/// The error of a script that has failed with this value.
+fn thrown(value: Answer) -> Failure {
+    match value {
+        Answer::Failed(failure) => failure,
+        Answer::Bytes(why) => Failure::error(String::from_utf8_lossy(&why)),
+        _ => Failure::error("the script has failed, and does not say why"),
     }
 }

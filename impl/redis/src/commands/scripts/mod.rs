@@ -1,25 +1,31 @@
 //! Scripts in Lua. A script is a function of what it sees of the keys, as every command is: see `keyspace`. So it may
 //! run several times, and what it changes is one conditional transaction.
 //!
-//! - `interpreter.rs` runs a script, `sandbox.lua` says what it may use, and `bounds.rs` how much
-//! - `search.rs` counts the steps of a pattern; `cjson.lua` and `numbers.rs` are libraries; `shebang.rs` reads `#!lua`
-//! - `values.rs`: answers as values of Lua, and back
+//! Lua runs in a child process, so a script or a bug of Lua can end only that. The folder `lua/` of the crate has its program.
+//!
+//! - `interpreter.rs` runs a script there and executes its commands, within `bounds.rs`; `shebang.rs` reads `#!lua`
+//! - `process.rs` starts and ends the child; `threads.rs` waits for it, as long as `timer.rs` allows
+//! - `channel.rs`: what the two say; `values.rs`: answers in those terms; `numbers.rs`: how Redis writes a number
 //! - `cache.rs`: the scripts that this process knows
 
 mod bounds;
 mod cache;
+mod channel;
 mod interpreter;
 mod numbers;
-mod search;
+mod process;
 mod shebang;
+mod threads;
+mod timer;
 mod values;
 
 pub(crate) use bounds::Allowance;
 pub(crate) use cache::Scripts;
+pub(crate) use threads::Threads;
 
 use super::{Access, AnswerFuture, Command, Keys, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
-use crate::commands::keyspace::{Stop, View};
+use crate::commands::keyspace::{Detail, Stop, View};
 use crate::commands::state::Connection;
 use crate::failure::Failure;
 use katakv_client::client::Error;
@@ -72,6 +78,16 @@ fn is(command: &Command, name: &[u8]) -> bool {
 }
 
 impl Connection {
+    /// Fails if this is a command on scripts, and the configuration switches them off.
+    pub(crate) fn check_scripts_allowed(&self, command: &Command) -> Result<(), Failure> {
+        if !self.gateway.settings.scripts && COMMANDS.iter().any(|own| own.name == command.name) {
+            return Err(Failure::error(
+                "scripts are switched off. `redis.scripts = true` in the server's configuration allows them",
+            ));
+        }
+        Ok(())
+    }
+
     /// Makes an `EVAL` or an `EVAL_RO` of a call whose script is known. Keeps a new script, if the client may write.
     pub(crate) async fn resolve_script(&mut self, words: &mut [Bytes]) -> Result<(), Failure> {
         if is(&EVAL, &words[0]) || is(&EVAL_RO, &words[0]) {
@@ -114,7 +130,7 @@ fn evaluate(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
         return Err(Failure::error("Can not execute a script with write flag using *_ro command.").into());
     }
     // Otherwise it would begin again for each of them.
-    view.need(keys)?;
+    view.need(keys, Detail::Value)?;
     interpreter::run(view, source, [keys, arguments], may_write)
 }
 
@@ -125,9 +141,8 @@ fn manage<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutur
         match (capitals(&words[1]).as_str(), &words[2..]) {
             ("LOAD", [source]) => {
                 let compiled = source.clone();
-                scripts
-                    .apart(move || interpreter::check(shebang::read(&compiled)?.1))
-                    .await??;
+                let check = move || interpreter::check(shebang::read(&compiled)?.1);
+                gateway.script_threads.run(connection.token, check).await??;
                 if !scripts.has(source) {
                     connection.check_writer().await?;
                 }

@@ -1,54 +1,69 @@
-//! The library `bit`, and random numbers.
+//! How Redis 7.4 writes a number of Lua: with the fewest digits that give the same number again.
 
-use mlua::{Lua, Table, Variadic};
-use rand::Rng;
+/// Up to here, a whole number is written with all its digits.
+const WHOLE_MAX: f64 = (1_u64 << 62) as f64;
 
-/// The next state of `drand48`, which Redis uses. Lua's own generator has one state for the whole process.
-pub(super) fn next_random(state: Option<u64>) -> u64 {
-    let state = state.unwrap_or_else(|| katakv_platform::rng().random());
-    state.wrapping_mul(0x5_DEEC_E66D).wrapping_add(11) % (1 << 48)
+/// As the word of a command.
+pub(super) fn as_word(number: f64) -> String {
+    if number.fract() == 0.0 && number.abs() <= WHOLE_MAX {
+        return (number as i64).to_string();
+    }
+    let sign = if number.is_sign_negative() { "-" } else { "" };
+    let scientific = format!("{:e}", number.abs());
+    let Some((mantissa, exponent)) = scientific.split_once('e') else {
+        return format!("{sign}{}", scientific.to_lowercase());
+    };
+    let exponent: i32 = exponent.parse().expect("it was written as a number");
+    let digits = mantissa.bytes().filter(u8::is_ascii_digit).count() as i32;
+    // The power of ten of the last digit.
+    let last = exponent + 1 - digits;
+    let is_plain = if last >= 0 {
+        last <= 7
+    } else {
+        last >= -6 || exponent.abs() <= 3
+    };
+    if is_plain {
+        number.to_string()
+    } else {
+        format!("{sign}{mantissa}e{exponent:+}")
+    }
 }
 
-/// The lowest 32 bits of the nearest whole number.
-fn bits(number: f64) -> i32 {
-    number.round_ties_even() as i64 as i32
+/// As an answer of the type "double".
+pub(super) fn as_double(number: f64) -> String {
+    if number.is_nan() || number == 0.0 {
+        return number.to_string().to_lowercase();
+    }
+    as_word(number)
 }
 
-/// The functions of LuaBitOp.
-pub(super) fn bit(lua: &Lua) -> mlua::Result<Table> {
-    let of_one = |work: fn(i32) -> i32| lua.create_function(move |_, number| Ok(work(bits(number))));
-    let of_all = |work: fn(i32, i32) -> i32| {
-        lua.create_function(move |_, (first, rest): (f64, Variadic<f64>)| {
-            Ok(rest.iter().copied().map(bits).fold(bits(first), work))
-        })
-    };
-    let shift = |work: fn(i32, u32) -> i32| {
-        lua.create_function(move |_, (number, by)| Ok(work(bits(number), bits(by).cast_unsigned())))
-    };
-    let to_hex = |_: &Lua, (number, digits): (f64, Option<f64>)| {
-        let (all, digits) = (format!("{:08x}", bits(number)), digits.map_or(8, bits));
-        let last = &all[8 - digits.unsigned_abs().min(8) as usize..];
-        Ok(if digits.is_negative() {
-            last.to_uppercase()
-        } else {
-            last.to_owned()
-        })
-    };
-    lua.create_table_from([
-        ("tobit", of_one(|number| number)?),
-        ("bnot", of_one(|number| !number)?),
-        ("bswap", of_one(i32::swap_bytes)?),
-        ("band", of_all(|one, other| one & other)?),
-        ("bor", of_all(|one, other| one | other)?),
-        ("bxor", of_all(|one, other| one ^ other)?),
-        ("lshift", shift(i32::wrapping_shl)?),
-        (
-            "rshift",
-            shift(|number, by| number.cast_unsigned().wrapping_shr(by).cast_signed())?,
-        ),
-        ("arshift", shift(i32::wrapping_shr)?),
-        ("rol", shift(i32::rotate_left)?),
-        ("ror", shift(i32::rotate_right)?),
-        ("tohex", lua.create_function(to_hex)?),
-    ])
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_are_written_as_redis_writes_them() {
+        for (number, word) in [
+            (19.99, "19.99"),
+            (0.1 + 0.2, "0.30000000000000004"),
+            (-0.0, "0"),
+            (1e18, "1000000000000000000"),
+            (WHOLE_MAX, "4611686018427387904"),
+            (2.0 * WHOLE_MAX, "9223372036854776000"),
+            (1e19, "1e+19"),
+            (123456789012e7 * 10.0, "1.23456789012e+19"),
+            (1234567890123e7, "12345678901230000000"),
+            (-1e-6, "-0.000001"),
+            (1.5e-6, "1.5e-6"),
+            (0.001234567, "0.001234567"),
+            (0.0001234567, "1.234567e-4"),
+            (9999.1234567, "9999.1234567"),
+            (10000.1234567, "1.00001234567e+4"),
+            (f64::NEG_INFINITY, "-inf"),
+            (-f64::NAN, "-nan"),
+        ] {
+            assert_eq!(as_word(number), word);
+        }
+        assert_eq!([-0.0, -f64::NAN, 1e21].map(as_double), ["-0", "nan", "1e+21"]);
+    }
 }

@@ -1,4 +1,6 @@
+mod faults;
 mod libraries;
+mod process;
 
 use super::*;
 use crate::commands::keyspace::Known;
@@ -13,12 +15,12 @@ fn run(source: &str) -> (String, Transaction) {
         let mut view = View::new(&known, false, 1_500);
         let answer = evaluate(&mut view, &words).unwrap_or_else(|stop| match stop {
             Stop::Failed(failure) => Answer::Failed(failure),
-            Stop::Missing(keys) => Answer::Line(format!("needs {}", keys[0])),
+            Stop::Missing(keys) => Answer::Line(format!("needs {}", keys[0].0)),
         });
         (answer.as_sent(), view.into_transaction())
     };
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    runtime.block_on(Scripts::default().apart(run)).unwrap()
+    runtime.block_on(Threads::default().run(None, run)).unwrap()
 }
 
 #[test]
@@ -66,6 +68,18 @@ fn values_are_converted_as_in_redis() {
         ("return {xpcall(error, function() return 5 end)}", "*2 $-1 :5"),
         ("pcall(redis.call, 'get', 'other') return 1", "+needs other"),
         ("return #('a'):rep(600):match(('a?'):rep(512))", ":512"),
+        (
+            "redis.call('set', 'k', 19.99) return redis.call('get', 'k')",
+            "$5 19.99",
+        ),
+        (
+            "return {xpcall(function() redis.call('incrby', 'k', 'x') end, function(why) return why.err:sub(1, 9) end)}",
+            "*2 $-1 $9 ERR value",
+        ),
+        (
+            "repeat until xpcall(function() redis.call('get', 'other') end, type)",
+            "+needs other",
+        ),
         ("error('no')", "-ERR user_script:1: no"),
     ] {
         assert_eq!(run(source).0, answer, "{source}");
@@ -113,8 +127,8 @@ fn past_a_bound_a_script_changes_nothing_and_cannot_go_on() {
         "while true do string.rep('', 2^30) end",
         "return ('a'):rep(99):find(('a*'):rep(20) .. 'b')",
         "return ('a'):rep(2^20):find(('a'):rep(2^19) .. 'b', 1, true)",
-        "return ('a'):rep(1e5):match(('a?'):rep(1e5))",
-        "return ('a'):match(('a?'):rep(513))",
+        "return ('a'):rep(1e6):match(('a?'):rep(1e6))",
+        "redis.call('set', 'k', ('x'):rep(2^20)) redis.call('mget', 'k', ('k'):rep(32):match(('(.)'):rep(32)))",
         "for _ in ('^' .. ('a'):rep(99)):gmatch('^' .. ('a*'):rep(20) .. 'b') do end",
         "return ('a'):rep(2^20):gsub('', ('%0'):rep(2^19))",
         "local t = {1} for _ = 1, 40 do t = {t, t} end return cjson.encode(t)",
@@ -130,6 +144,40 @@ fn past_a_bound_a_script_changes_nothing_and_cannot_go_on() {
             "{source}: {answer:.200}"
         );
         assert_eq!(transaction.ops, [], "{source}");
+    }
+}
+
+/// The clock stands still, so only instructions end them.
+#[tokio::test(start_paused = true)]
+async fn a_request_gets_twenty_million_instructions() {
+    let known = BTreeMap::new();
+    for (parts, most) in [(0, 20_000_000), (4, 5_000_000)] {
+        let fits = |instructions: u64| {
+            let mut view = View::new(&known, false, 0);
+            view.allowance = Allowance::one_of(parts);
+            let source = format!("for _ = 1, {instructions} do end");
+            interpreter::run(&mut view, source.as_bytes(), [&[], &[]], true).is_ok()
+        };
+        assert_eq!([fits(most - 200), fits(most + 200)], [true, false]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_script_that_keeps_needing_keys_looks_ahead_but_only_in_its_partition() {
+    for names in ["'{a}' .. n", "n % 20 == 0 and 'b' or '{a}' .. n"] {
+        let source = format!("for n = 1, 1000 do redis.call('incr', {names}) end");
+        let (mut known, mut runs) = (BTreeMap::new(), 1);
+        while let Err(Stop::Missing(keys)) = interpreter::run(
+            &mut View::new(&known, false, 0),
+            source.as_bytes(),
+            [&[], &[]],
+            true,
+        ) {
+            assert!(keys.len() == 1 || keys.iter().all(|(key, _)| key.starts_with(b"{a}")));
+            known.extend(keys.into_iter().map(|(key, _)| (key, Known::default())));
+            runs += 1;
+        }
+        assert!(runs < 30, "{runs}");
     }
 }
 
@@ -223,7 +271,7 @@ async fn each_bound_of_a_size_is_where_it_is_said_to_be() {
     let known = BTreeMap::from([("k".into(), Known::default())]);
     let command = katakv_net::bounds::CLIENT_FRAME_BYTES_MAX - "time".len();
     for (source, most) in [
-        ("redis.call('time', ('x'):rep(N))", command),
+        ("redis.pcall('time', ('x'):rep(N))", command),
         ("return ('x'):rep(N)", (4 << 20) - size_of::<Answer>()),
         ("local t = 1 for _ = 1, N do t = {t} end return t", 32),
         ("for n = 1, N do redis.call('set', n, 1) end", 1000),
@@ -245,19 +293,4 @@ async fn each_bound_of_a_size_is_where_it_is_said_to_be() {
         };
         assert_eq!([fits(most), fits(most + 1)], [true, false], "{source}");
     }
-}
-
-#[tokio::test]
-async fn a_script_does_not_hold_up_the_thread_of_its_server() {
-    let own = || std::thread::current().id();
-    assert_ne!(Scripts::default().apart(own).await.unwrap(), own());
-}
-
-#[test]
-fn unpack_refuses_a_range_whose_length_overflows() {
-    for range in ["0, 2147483647", "-2147483648, 2147483647", "0, 2^32 + 2147483647"] {
-        let (answer, _) = run(&format!("return {{unpack({{1, 2, 3}}, {range})}}"));
-        assert!(answer.contains("too many results to unpack"), "{range}: {answer}");
-    }
-    assert_eq!(run("return {unpack({1, 2, 3}, 2)}").0, "*2 :2 :3");
 }

@@ -1,103 +1,94 @@
-//! Answers as values of Lua, and back, as Redis converts them. The protocol is the one that the script has chosen.
+//! Commands and answers as items of the channel. `values.lua` is the other end.
+//!
+//! | tag | value |
+//! |---|---|
+//! | `S`, `n`, `b`, `z` | a string, a number, a boolean, nothing |
+//! | `O`, `E` | a status, an error |
+//! | `d`, `B`, `V` | a double, a big number, a verbatim string after the three letters of its format |
+//! | `l`, `s`, `m` | a list, a set or a map, with the number of items or pairs that follow |
 
-use super::bounds::{Bounds, TOO_LARGE_ANSWER};
-use crate::answer::{Answer, Protocol};
+use super::bounds::{BROKEN, Ended, TOO_LARGE_ANSWER, TOO_LARGE_COMMAND};
+use super::channel::Channel;
+use super::numbers;
+use crate::answer::Answer;
 use crate::failure::Failure;
-use mlua::{Lua, LuaString, Table, Value};
+use katakv_core::Bytes;
+use katakv_net::bounds::CLIENT_FRAME_BYTES_MAX;
 
 /// A table may contain itself.
 const DEPTH_MAX: usize = 32;
+/// Lua passes no more to a function.
+const WORDS_MAX: usize = 1 << 16;
 
-pub(super) fn to_lua(lua: &Lua, answer: Answer, protocol: Protocol) -> mlua::Result<Value> {
-    let field = |name: &str, text: &str| lua.create_table_from([(name, text)]).map(Value::Table);
-    match answer {
-        Answer::Status(word) => field("ok", word),
-        Answer::Failed(Failure(why)) => field("err", &why),
-        Answer::Bytes(bytes) => lua.create_string(&*bytes).map(Value::String),
-        Answer::Part(bytes, part) => lua.create_string(&bytes[part]).map(Value::String),
-        Answer::Integer(number) => Ok(Value::Number(number as f64)),
-        Answer::List(items) => {
-            let list = lua.create_table()?;
-            for (place, item) in (1..).zip(items) {
-                list.raw_set(place, to_lua(lua, item, protocol)?)?;
+impl Channel {
+    pub(super) fn put_words(&mut self, words: &[Bytes]) {
+        self.put(b'l', words.len() as f64);
+        words.iter().for_each(|word| self.put_text(b'S', word));
+    }
+
+    pub(super) fn put_answer(&mut self, answer: &Answer) {
+        match answer {
+            Answer::Status(word) => self.put_text(b'O', word.as_bytes()),
+            Answer::Failed(Failure(why)) => self.put_text(b'E', why.as_bytes()),
+            Answer::Bytes(bytes) => self.put_text(b'S', bytes),
+            Answer::Part(bytes, part) => self.put_text(b'S', &bytes[part.clone()]),
+            Answer::Integer(number) => self.put(b'n', *number as f64),
+            Answer::List(items) => {
+                self.put(b'l', items.len() as f64);
+                items.iter().for_each(|item| self.put_answer(item));
             }
-            Ok(Value::Table(list))
+            // Of the others, commands on keys have only the null.
+            _ => self.put(b'z', 0.0),
         }
-        // Of the others, commands on keys have only the null.
-        _ if protocol == Protocol::Resp3 => Ok(Value::Nil),
-        _ => Ok(Value::Boolean(false)),
     }
-}
 
-pub(super) fn to_answer(
-    value: Value,
-    depth: usize,
-    protocol: Protocol,
-    bounds: &Bounds,
-) -> mlua::Result<Answer> {
-    if depth > DEPTH_MAX {
-        return Err(bounds.end(TOO_LARGE_ANSWER));
-    }
-    bounds.answer_with(size_of::<Answer>() + value.as_string().map_or(0, |text| text.as_bytes().len()))?;
-    Ok(match value {
-        Value::String(text) => Answer::Bytes(text.as_bytes()[..].into()),
-        Value::Integer(number) => Answer::Integer(number),
-        Value::Number(number) => Answer::Integer(number as i64),
-        Value::Boolean(flag) if protocol == Protocol::Resp3 => Answer::Boolean(flag),
-        Value::Boolean(true) => Answer::Integer(1),
-        Value::Table(table) => of_table(&table, bounds, &|item| {
-            to_answer(item, depth + 1, protocol, bounds)
-        })?,
-        _ => Answer::Null,
-    })
-}
-
-/// A table is a list, unless it has a field that names another type.
-fn of_table(
-    table: &Table,
-    bounds: &Bounds,
-    inner: &dyn Fn(Value) -> mlua::Result<Answer>,
-) -> mlua::Result<Answer> {
-    // To walk a table that was emptied takes time, and adds nothing to the answer.
-    bounds.check(0)?;
-    let text = |table: &Table, name: &str| -> mlua::Result<Option<LuaString>> {
-        match table.raw_get(name)? {
-            Value::String(text) => bounds.answer_with(text.as_bytes().len()).map(|()| Some(text)),
-            _ => Ok(None),
+    /// The words of a command, which is no larger than one of a client.
+    pub(super) fn take_words(&mut self, count: usize) -> Result<Vec<Bytes>, Ended> {
+        if count > WORDS_MAX {
+            return Err(TOO_LARGE_COMMAND);
         }
-    };
-    if let Some(why) = text(table, "err")? {
-        return Ok(Answer::Failed(Failure(why.to_string_lossy())));
+        let mut room = CLIENT_FRAME_BYTES_MAX;
+        let word = |_| match self.take()? {
+            (b'n', number) => Ok(numbers::as_word(number).into()),
+            (b'S', length) => {
+                room = room.checked_sub(length as usize).ok_or(TOO_LARGE_COMMAND)?;
+                self.take_text(length as usize)
+            }
+            _ => Err(BROKEN),
+        };
+        (0..count).map(word).collect()
     }
-    if let Some(line) = text(table, "ok")? {
-        return Ok(Answer::Line(line.to_string_lossy()));
+
+    /// What a script returns. Its memory is taken from `room`.
+    pub(super) fn take_answer(&mut self, depth: usize, room: &mut usize) -> Result<Answer, Ended> {
+        let (tag, number) = self.take()?;
+        let size = number as usize;
+        let length = if tag.is_ascii_uppercase() { size } else { 0 };
+        let left = room.checked_sub(length.saturating_add(size_of::<Answer>()));
+        *room = left.filter(|_| depth <= DEPTH_MAX).ok_or(TOO_LARGE_ANSWER)?;
+        let bytes = self.take_text(length)?;
+        let text = || String::from_utf8_lossy(&bytes).into_owned();
+        let mut inner = || self.take_answer(depth + 1, room);
+        Ok(match tag {
+            b'S' => Answer::Bytes(bytes),
+            b'n' => Answer::Integer(number as i64),
+            b'b' => Answer::Boolean(number != 0.0),
+            b'z' => Answer::Null,
+            b'O' => Answer::Line(text()),
+            b'E' => Answer::Failed(Failure(text())),
+            b'd' => Answer::Double(numbers::as_double(number)),
+            b'B' => Answer::BigNumber(text().replace(['\r', '\n'], " ")),
+            b'V' => {
+                let (format, content) = bytes.split_first_chunk().ok_or(BROKEN)?;
+                Answer::Verbatim(*format, content.into())
+            }
+            b'l' => Answer::List((0..size).map(|_| inner()).collect::<Result<_, _>>()?),
+            b's' => Answer::Set((0..size).map(|_| inner()).collect::<Result<_, _>>()?),
+            b'm' => {
+                let pairs = (0..size).map(|_| Ok((inner()?, inner()?)));
+                Answer::Map(pairs.collect::<Result<_, Ended>>()?)
+            }
+            _ => return Err(BROKEN),
+        })
     }
-    match table.raw_get("double")? {
-        Value::Integer(number) => return Ok(Answer::Double(number.to_string())),
-        Value::Number(number) => return Ok(Answer::Double(format!("{number:?}").to_lowercase())),
-        _ => {}
-    }
-    if let Some(number) = text(table, "big_number")? {
-        return Ok(Answer::BigNumber(
-            number.to_string_lossy().replace(['\r', '\n'], " "),
-        ));
-    }
-    if let Value::Table(verbatim) = table.raw_get("verbatim_string")?
-        && let Some((format, content)) = text(&verbatim, "format")?.zip(text(&verbatim, "string")?)
-    {
-        let format = [0, 1, 2].map(|place| *format.as_bytes().get(place).unwrap_or(&b' '));
-        return Ok(Answer::Verbatim(format, content.as_bytes()[..].into()));
-    }
-    if let Value::Table(map) = table.raw_get("map")? {
-        let pairs = map
-            .pairs()
-            .map(|pair| pair.and_then(|(key, value)| Ok((inner(key)?, inner(value)?))));
-        return pairs.collect::<mlua::Result<_>>().map(Answer::Map);
-    }
-    if let Value::Table(set) = table.raw_get("set")? {
-        let members = set.pairs::<Value, Value>().map(|pair| inner(pair?.0));
-        return members.collect::<mlua::Result<_>>().map(Answer::Set);
-    }
-    let items = table.sequence_values().map(|item| inner(item?));
-    items.collect::<mlua::Result<_>>().map(Answer::List)
 }

@@ -267,3 +267,22 @@ async fn only_a_script_stops_reading_when_its_time_is_up() {
     assert!(connection.ask("EVAL return 1 k").await.starts_with("-TRYAGAIN"));
     assert!(connection.ask("GET k").await.starts_with("-CLUSTERDOWN"));
 }
+
+#[tokio::test]
+async fn a_setting_switches_off_every_command_on_scripts() {
+    let (mut connection, _) = connect(None);
+    Arc::get_mut(&mut connection.gateway).unwrap().settings.scripts = false;
+    for command in [
+        "EVAL return 0",
+        "EVAL_RO return 0",
+        "EVALSHA 0 0",
+        "EVALSHA_RO 0 0",
+        "SCRIPT LOAD return",
+    ] {
+        assert!(
+            connection.ask(command).await.contains("`redis.scripts = true`"),
+            "{command}"
+        );
+    }
+    assert_eq!(connection.ask("PING").await, "+PONG");
+}

@@ -1,6 +1,6 @@
 use super::*;
 use crate::commands::keyspace::jobs::run;
-use crate::commands::keyspace::tests::{id, jobs, known};
+use crate::commands::keyspace::tests::{id, jobs, known, read};
 use crate::connection::tests::connect;
 
 type Waiting = oneshot::Receiver<(Served, Box<Connection>, Patience)>;
@@ -47,7 +47,7 @@ fn lane(texts: &[&str]) -> (Lane, Vec<Waiting>) {
 fn prepare(jobs: &[Arc<Job>]) -> Prepared {
     let known = known(id(2, 5));
     let plan = run(jobs, &known, false, 0).unwrap();
-    Prepared { plan, known }
+    Prepared::new(plan, known)
 }
 
 #[tokio::test]
@@ -213,4 +213,26 @@ async fn an_answer_without_a_value_takes_no_memory() {
     let (mut lane, _waiting) = lane(&["INCR a"]);
     assert!(lane.admit(&prepare(&lane.first_jobs())));
     assert!(lane.tickets[0].fork.reply_memory.is_empty());
+}
+
+#[tokio::test]
+async fn after_large_values_were_read_in_vain_an_attempt_tries_as_many_jobs_as_did_fit() {
+    let text = String::from_iter((0..8).map(|key| format!("EXPIRE {{a}}{key} 9;")));
+    for (bytes, tried) in [
+        (1, [8, 8, 8, 8]),
+        (300_000, [8, 3, 6, 3]),
+        (600_000, [8, 1, 2, 1]),
+    ] {
+        let (mut lane, _waiting) = lane(&[&text]);
+        let value = read(Some(&"x".repeat(bytes)), id(1, 5));
+        let attempt = |_| {
+            let jobs = lane.first_jobs();
+            let keys = jobs.iter().flat_map(|job| job.keys());
+            let known = BTreeMap::from_iter(keys.map(|key| (key.clone(), value.clone())));
+            let plan = run(&jobs, &known, false, 0).unwrap();
+            lane.adapt(jobs.len(), &Prepared::new(plan, known));
+            jobs.len()
+        };
+        assert_eq!(tried.map(attempt), tried, "{bytes}");
+    }
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::answer::Protocol;
 
 /// On this thread, so that all runs of a test have the same interpreter.
-fn answer(source: &str) -> Answer {
+pub(super) fn answer(source: &str) -> Answer {
     let known = BTreeMap::from([("k".into(), Known::default())]);
     match interpreter::run(
         &mut View::new(&known, false, 0),

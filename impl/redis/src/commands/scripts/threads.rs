@@ -1,0 +1,107 @@
+//! The threads that wait for interpreters. This process may be a node, whose peers must not wait for a script.
+//!
+//! Each thread keeps one interpreter, and works for one access token. So a script that takes over its interpreter never
+//! sees the scripts of another token, and cannot send commands in their name.
+
+use crate::failure::Failure;
+use katakv_common::wire::AccessToken;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::mpsc::{Sender, channel};
+use std::thread;
+use tokio::sync::{Semaphore, oneshot};
+
+/// How many scripts run at the same time.
+const RUNNING_MAX: usize = 4;
+/// How many threads wait for work. Starting an interpreter takes longer than most scripts.
+const IDLE_MAX: usize = 8;
+
+pub(crate) struct Threads {
+    running: Arc<Semaphore>,
+    /// The one that has worked last comes last.
+    idle: Arc<Mutex<Vec<Thread>>>,
+}
+
+/// The thread and its interpreter end when this is dropped.
+#[derive(Clone)]
+struct Thread {
+    token: Option<AccessToken>,
+    work: Sender<Box<dyn FnOnce() + Send>>,
+}
+
+impl Default for Threads {
+    fn default() -> Threads {
+        Threads {
+            running: Arc::new(Semaphore::new(RUNNING_MAX)),
+            idle: Arc::default(),
+        }
+    }
+}
+
+impl Threads {
+    /// Does `work` on a thread of this access token.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        token: Option<AccessToken>,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Failure> {
+        if !katakv_platform::current().has_threads() {
+            return Ok(work());
+        }
+        let permit = Arc::clone(&self.running).acquire_owned().await;
+        let thread = self.take_idle(token).unwrap_or_else(|| Thread::start(token));
+        let (done, result) = oneshot::channel();
+        let idle = Arc::clone(&self.idle);
+        let again = thread.clone();
+        let _ = thread.work.send(Box::new(move || {
+            let result = work();
+            let mut idle = idle.lock();
+            if idle.len() == IDLE_MAX {
+                idle.remove(0);
+            }
+            idle.push(again);
+            drop((idle, permit));
+            drop(done.send(result));
+        }));
+        let why = "the system has no thread for the script. Nothing was changed";
+        result.await.map_err(|_| Failure::new("TRYAGAIN", why))
+    }
+
+    fn take_idle(&self, token: Option<AccessToken>) -> Option<Thread> {
+        let mut idle = self.idle.lock();
+        let place = idle.iter().rposition(|thread| thread.token == token)?;
+        Some(idle.remove(place))
+    }
+}
+
+impl Thread {
+    /// If the thread does not start, the work that is sent to it is dropped.
+    fn start(token: Option<AccessToken>) -> Thread {
+        let (work, arrivals) = channel::<Box<dyn FnOnce() + Send>>();
+        let thread = thread::Builder::new().name("script".into());
+        drop(thread.spawn(move || arrivals.into_iter().for_each(|work| work())));
+        Thread { token, work }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn each_access_token_has_threads_of_its_own_and_the_longest_idle_one_ends() {
+        let threads = Threads::default();
+        let thread_of = async |number: usize| {
+            let token = format!("{number:064}").parse().ok();
+            threads.run(token, || thread::current().id()).await.unwrap()
+        };
+        let first = thread_of(0).await;
+        assert_ne!(first, thread::current().id());
+        for (others, is_kept) in [(IDLE_MAX - 1, true), (IDLE_MAX, false)] {
+            for other in 1..=others {
+                assert_ne!(thread_of(other).await, first);
+            }
+            assert_eq!(thread_of(0).await == first, is_kept);
+        }
+    }
+}
