@@ -1,6 +1,7 @@
 //! Pipelines, scripts and settings of the Redis port.
 
 mod entries;
+mod limits;
 
 use crate::{key_in, settled, until, unused_address};
 use katakv::client::ClientOptions;
@@ -159,6 +160,10 @@ async fn locks_and_scripts_take_effect_once_and_in_one_partition() {
         ("SCRIPT FLUSH", "OK"),
         (&format!("EVALSHA {name} 0"), "NOSCRIPT"),
         ("SCRIPT LOAD (", "ERR"),
+        (
+            "EVAL \"return redis.call('incr', '{s}' .. math.random(1e9))\" 0",
+            "1",
+        ),
         ("MULTI", "OK"),
         ("SET foo 1", "QUEUED"),
         ("SET bar 1", ""),
