@@ -13,7 +13,9 @@ static void limit(int resource, rlim_t most) {
 static void limit_resources(void) {
   /* Room for Lua's 32 MiB with the overhead of `malloc`, and for the stack. */
   limit(RLIMIT_AS, 256 << 20);
-  limit(RLIMIT_CORE, 0);
+  limit(RLIMIT_STACK, 8 << 20);
+  /* No core dump fits. With 0, Linux would still start the program that collects them. */
+  limit(RLIMIT_CORE, 1);
   limit(RLIMIT_FSIZE, 0);
   limit(RLIMIT_NOFILE, 0);
   limit(RLIMIT_NPROC, 0);

@@ -94,7 +94,10 @@ impl Connection {
             let ran = if has_script {
                 let (jobs, known) = (jobs.to_vec(), known.clone());
                 let run = move || jobs::run(&jobs, &known, is_alone, now_ms);
-                self.gateway.script_threads.run(self.token, run).await?
+                self.gateway
+                    .script_threads
+                    .run(self.token, self.client.timeout(), run)
+                    .await?
             } else {
                 jobs::run(jobs, &known, is_alone, now_ms)
             };

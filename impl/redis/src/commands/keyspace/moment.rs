@@ -128,7 +128,12 @@ impl Moment {
             again.push(((*key).clone(), detail));
             versions.push((*key, before.version()));
         }
-        connection.load(again, reads, known).await?;
+        let absent = versions.iter().filter(|(_, version)| version.is_none()).count();
+        // The leader answers only so many reads from one state. The session has read there, so any replica is new enough.
+        let reads = if absent > READS_MAX { Reads::Session } else { reads };
+        connection
+            .load_together(again, READS_MAX + absent, reads, known)
+            .await?;
         let changed = versions
             .into_iter()
             .filter(|(key, version)| known[*key].version() != *version);
@@ -144,6 +149,7 @@ impl Moment {
         known: &mut BTreeMap<Bytes, Known>,
     ) -> Result<(), Failure> {
         let ([first, .., last], Some(cluster)) = (keys, connection.session.cluster()) else {
+            self.fits_a_page = false;
             return Ok(());
         };
         let common = first

@@ -27,7 +27,18 @@ impl Connection {
     /// Reads these keys, which must be in one partition.
     pub(super) async fn load(
         &mut self,
+        keys: Vec<(Bytes, Detail)>,
+        reads: Reads,
+        known: &mut BTreeMap<Bytes, Known>,
+    ) -> Result<(), Failure> {
+        self.load_together(keys, READS_MAX, reads, known).await
+    }
+
+    /// The same, with so many reads at a time.
+    pub(super) async fn load_together(
+        &mut self,
         mut keys: Vec<(Bytes, Detail)>,
+        together: usize,
         reads: Reads,
         known: &mut BTreeMap<Bytes, Known>,
     ) -> Result<(), Failure> {
@@ -46,7 +57,7 @@ impl Connection {
         keys.retain(|(key, detail)| {
             with_values.contains(key) == (*detail == Detail::Value) && distinct.insert(key.clone())
         });
-        for keys in keys.chunks(READS_MAX) {
+        for keys in keys.chunks(together) {
             for read in Box::pin(self.read_apart(keys.iter().cloned(), reads)).await {
                 known.insert(read.key.clone(), self.accept(read, reads).await?);
             }

@@ -142,7 +142,10 @@ fn manage<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutur
             ("LOAD", [source]) => {
                 let compiled = source.clone();
                 let check = move || interpreter::check(shebang::read(&compiled)?.1);
-                gateway.script_threads.run(connection.token, check).await??;
+                gateway
+                    .script_threads
+                    .run(connection.token, connection.client.timeout(), check)
+                    .await??;
                 if !scripts.has(source) {
                     connection.check_writer().await?;
                 }

@@ -10,8 +10,9 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Once;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 const NAME: &str = "katakv-lua";
@@ -111,11 +112,21 @@ impl Process {
             Some(11) => TOO_MUCH_MEMORY,
             _ => {
                 if why == BROKEN {
-                    tracing::debug!(?status, "the interpreter of a script has crashed");
+                    note_crash(status);
                 }
                 why
             }
         }
+    }
+}
+
+/// The log has a line after 1, 2, 4, 8, ... crashes: clients must not fill it.
+fn note_crash(status: Option<ExitStatus>) {
+    static CRASHES: AtomicU64 = AtomicU64::new(0);
+    let times = CRASHES.fetch_add(1, Ordering::Relaxed) + 1;
+    if times.is_power_of_two() {
+        let status = status.map(|status| status.to_string());
+        tracing::warn!(status, times, "the interpreter of a script has crashed");
     }
 }
 

@@ -6,6 +6,7 @@ use super::*;
 use crate::commands::keyspace::Known;
 use katakv_core::Transaction;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// Runs a script with the key `k`, which does not exist. Returns its answer as it is sent, and what it changes.
 fn run(source: &str) -> (String, Transaction) {
@@ -19,8 +20,13 @@ fn run(source: &str) -> (String, Transaction) {
         });
         (answer.as_sent(), view.into_transaction())
     };
-    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    runtime.block_on(Threads::default().run(None, run)).unwrap()
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .build()
+        .unwrap();
+    runtime
+        .block_on(Threads::default().run(None, Duration::MAX, run))
+        .unwrap()
 }
 
 #[test]

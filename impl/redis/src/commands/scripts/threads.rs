@@ -9,7 +9,9 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::thread;
+use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
+use tokio::time::timeout;
 
 /// How many scripts run at the same time.
 const RUNNING_MAX: usize = 4;
@@ -39,16 +41,19 @@ impl Default for Threads {
 }
 
 impl Threads {
-    /// Does `work` on a thread of this access token.
+    /// Does `work` on a thread of this access token. Fails if it cannot begin `within` this time.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         token: Option<AccessToken>,
+        within: Duration,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Failure> {
         if !katakv_platform::current().has_threads() {
             return Ok(work());
         }
-        let permit = Arc::clone(&self.running).acquire_owned().await;
+        let permit = timeout(within, Arc::clone(&self.running).acquire_owned()).await;
+        let permit = permit
+            .map_err(|_| Failure::new("TRYAGAIN", "too many scripts are running. Nothing was changed"))?;
         let thread = self.take_idle(token).unwrap_or_else(|| Thread::start(token));
         let (done, result) = oneshot::channel();
         let idle = Arc::clone(&self.idle);
@@ -88,12 +93,23 @@ impl Thread {
 mod tests {
     use super::*;
 
+    #[tokio::test(start_paused = true)]
+    async fn a_script_waits_for_others_only_for_its_time() {
+        let threads = Threads::default();
+        let _all = threads.running.acquire_many(RUNNING_MAX as u32).await;
+        let waited = threads.run(None, Duration::from_secs(5), || ()).await;
+        assert!(waited.unwrap_err().0.starts_with("TRYAGAIN"));
+    }
+
     #[tokio::test]
     async fn each_access_token_has_threads_of_its_own_and_the_longest_idle_one_ends() {
         let threads = Threads::default();
         let thread_of = async |number: usize| {
             let token = format!("{number:064}").parse().ok();
-            threads.run(token, || thread::current().id()).await.unwrap()
+            threads
+                .run(token, Duration::MAX, || thread::current().id())
+                .await
+                .unwrap()
         };
         let first = thread_of(0).await;
         assert_ne!(first, thread::current().id());

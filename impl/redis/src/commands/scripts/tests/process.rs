@@ -8,7 +8,6 @@ use super::libraries::answer;
 use super::*;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::Write;
-use std::time::Duration;
 
 /// That of this thread's interpreter.
 fn pid() -> Pid {
