@@ -10,7 +10,7 @@ use katakv::security::SecuritySettings;
 use katakv_core::{EntryId, Epoch, Index, NodeId, Reply, RequestBody};
 use katakv_test_support::TEST_TIMEOUT;
 use katakv_test_support::fake_node::{FakeNode, Reaction, value, written};
-use katakv_test_support::nodes::{Nodes, Process};
+use katakv_test_support::nodes::{Nodes, Process, signal};
 use katakv_test_support::redis_client::RedisClient;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -179,6 +179,38 @@ async fn locks_and_scripts_take_effect_once_and_in_one_partition() {
     };
     tokio::join!(count(), count(), count());
     assert_eq!(client.ask("GET counter").await, "60");
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_node_serves_on_while_its_interpreter_crashes_or_hangs() {
+    let (mut nodes, address) = (settled().await, unused_address());
+    nodes.restart_with(NodeId(0), &format!("--redis {address}"));
+    let mut client = RedisClient::connect(address).await;
+    let mut other = RedisClient::connect(address).await;
+    let info = client.ask("INFO server").await;
+    let pid = info.lines().find_map(|line| line.strip_prefix("process_id:"));
+    let interpreter = || {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", pid.unwrap())).unwrap();
+        let children =
+            threads.filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("children")).ok());
+        String::from_iter(children).trim().parse().unwrap()
+    };
+    let write = "EVAL \"redis.call('set', 'k', 'wrong') return ('a'):rep(1e6):match(ARGV[1]:rep(1e6))\" 0";
+    for (stops, pattern) in [(true, "b"), (false, "a?")] {
+        until("a script runs", async || {
+            client.ask("EVAL return(1) 0").await == "1"
+        })
+        .await;
+        if stops {
+            signal("-STOP", interpreter());
+        }
+        let write = format!("{write} {pattern}");
+        let (ended, written) = tokio::join!(client.ask(&write), other.ask("SET k right"));
+        assert!(ended.starts_with("ERR the script was ended"), "{ended}");
+        assert_eq!([written, client.ask("GET k").await], ["OK", "right"]);
+    }
+    assert_eq!(client.ask("EVAL return(1) 0").await, "1");
 }
 
 #[tokio::test]
