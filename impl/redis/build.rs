@@ -1,5 +1,6 @@
-//! Builds the interpreter of scripts: Lua 5.1 and the C in `lua/`, as a program of its own. The crate carries that
-//! program as bytes, so scripts run apart in every executable that links the crate, and none of them links Lua.
+//! Builds the interpreter of scripts: Lua 5.1 and the C in `lua/`, as a program of its own. The crate carries
+//! that program as bytes, so scripts run apart in every executable that links the crate, and none of them
+//! links Lua.
 
 #![allow(clippy::print_stdout, reason = "Cargo reads it")]
 

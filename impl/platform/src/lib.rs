@@ -67,7 +67,8 @@ pub trait Platform: Sync {
     /// See [`Mechanism`].
     fn reached(&self, _: Mechanism) {}
 
-    /// The process has made a budget. A simulation checks that nothing of it is `taken` once the clients have left.
+    /// The process has made a budget. A simulation checks that nothing of it is `taken` once the clients have
+    /// left.
     fn watch_budget(&self, _name: &'static str, _taken: Box<dyn Fn() -> usize + Send>) {}
 
     fn sizes(&self) -> &'static Sizes;

@@ -248,8 +248,9 @@ impl Connection {
 
     /// Sends the output, and waits if the client has much to read.
     ///
-    /// It never depends on the budget, which this connection may hold itself. Without memory, the output goes in small parts,
-    /// each when the one before it is written. So only the client can hold it up, until `WRITE_TIMEOUT`.
+    /// It never depends on the budget, which this connection may hold itself. Without memory, the output goes
+    /// in small parts, each when the one before it is written. So only the client can hold it up, until
+    /// `WRITE_TIMEOUT`.
     async fn flush(&self, outbox: &mut Outbox, output: &mut Vec<u8>, requests: &mut Reader) {
         if output.is_empty() {
             return;

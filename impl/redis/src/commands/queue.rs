@@ -8,8 +8,8 @@ use katakv_core::Bytes;
 use katakv_net::capacity::budget::Share;
 use std::collections::BTreeSet;
 
-/// How many commands a transaction may have, and how many bytes their arguments, without the sources of scripts. `EXEC` finds
-/// out whether their changes fit into a transaction of the store.
+/// How many commands a transaction may have, and how many bytes their arguments, without the sources of
+/// scripts. `EXEC` finds out whether their changes fit into a transaction of the store.
 const CALLS_MAX: usize = katakv_core::limits::TRANSACTION_PARTS_MAX;
 const ARGUMENT_BYTES_MAX: usize = katakv_core::limits::TRANSACTION_BYTES_MAX;
 /// How much memory they may take, with the sources.
@@ -30,8 +30,8 @@ pub(crate) struct Queue {
 }
 
 impl Queue {
-    /// Adds a command, which has the memory that it `takes` until the transaction ends. The commands may be for so many
-    /// `partitions`.
+    /// Adds a command, which has the memory that it `takes` until the transaction ends. The commands may be
+    /// for so many `partitions`.
     pub(crate) fn push(
         &mut self,
         mut call: Call,

@@ -169,7 +169,8 @@ impl Connection {
         let memory = self.gateway.capacity.unread_replies.take(&self.handle, bytes);
         let none = || {
             Failure::error(
-                "no memory for the reply: it is too large, or too many wait to be read. Ask for less, or try again",
+                "no memory for the reply: it is too large, or too many wait to be read. \
+                 Ask for less, or try again",
             )
         };
         let memory = memory.ok_or_else(none)?;

@@ -58,7 +58,8 @@ async fn commands_that_share_an_entry_are_answered_as_if_each_had_its_own() {
             vec![read(), read(), done()],
             "OK;OK;QUEUED;[ERR",
         ),
-        // The watched key has changed when it is read for the command, so no entry is needed to find that out.
+        // The watched key has changed when it is read for the command, so no entry is needed to find that
+        // out.
         (
             "WATCH a;MULTI;DEL a;EXEC",
             vec![value(1, 4), read()],
@@ -219,7 +220,7 @@ async fn the_role_read_sees_many_keys_at_one_moment_while_others_write() {
             assert!(!writer.ask(command).await.starts_with("ERR"));
         }
     };
-    let script = "local sum = 0 for _, key in ipairs(KEYS) do sum = sum + (redis.call('get', key) or 0) end return sum";
+    let script = "local n = 0 for _, k in ipairs(KEYS) do n = n + (redis.call('get', k) or 0) end return n";
     let reading = async {
         // Few keys are absent, or more than are read together.
         for end in [330, 500].repeat(3) {

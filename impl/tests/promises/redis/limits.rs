@@ -1,4 +1,5 @@
-//! Both sides of the limits in `specs/reference.md`, on real nodes: at a limit the request works, and beyond it nothing changes.
+//! Both sides of the limits in `specs/reference.md`, on real nodes: at a limit the request works, and beyond
+//! it nothing changes.
 
 use super::*;
 use katakv::session::Session;

@@ -17,8 +17,8 @@ pub const EXTENDED_BYTES_MAX: usize = 64 << 10;
 /// How many changes a transaction may have, and how many conditions.
 pub const TRANSACTION_PARTS_MAX: usize = 1000;
 
-/// How large a transaction may be, by [`Transaction::bytes`](crate::Transaction::bytes). One condition on each key that it
-/// changes does not count. So any single change fits, also under a condition.
+/// How large a transaction may be, by [`Transaction::bytes`](crate::Transaction::bytes). One condition on
+/// each key that it changes does not count. So any single change fits, also under a condition.
 pub const TRANSACTION_BYTES_MAX: usize = KEY_BYTES_MAX + VALUE_BYTES_MAX + PART_OVERHEAD_BYTES;
 
 /// What a part of a transaction takes beside its key and value, at most.

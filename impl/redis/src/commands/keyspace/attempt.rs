@@ -15,7 +15,8 @@ use std::mem;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// How many keys are read for a script. It may see as many as a transaction, and looks ahead for some that it does not need.
+/// How many keys are read for a script. It may see as many as a transaction, and looks ahead for some that it
+/// does not need.
 const SCRIPT_KEYS_MAX: usize = 2 * TRANSACTION_PARTS_MAX;
 
 /// An attempt that has changed nothing so far.
@@ -186,7 +187,8 @@ impl Connection {
     }
 }
 
-/// Puts the watched keys before the other conditions, so that each key has one. `false` if one has been seen to have changed.
+/// Puts the watched keys before the other conditions, so that each key has one. `false` if one has been seen
+/// to have changed.
 fn add_watched(conditions: &mut Vec<Condition>, watched: &[Condition]) -> bool {
     let versions = BTreeMap::from_iter(watched.iter().map(|watched| (&watched.key, watched.version)));
     let is_unchanged = conditions

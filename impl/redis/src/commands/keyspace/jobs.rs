@@ -28,7 +28,8 @@ pub(super) struct Job {
     /// Its answer is a list.
     is_transaction: bool,
     allowance: Allowance,
-    /// For each of its scripts. However often that runs, it draws the same numbers, and so needs the same keys.
+    /// For each of its scripts. However often that runs, it draws the same numbers, and so needs the same
+    /// keys.
     seeds: Vec<u64>,
     /// Its scripts have taken all the time of an entry. Jobs before it would share its many conflicts.
     pub(super) is_slow: AtomicBool,

@@ -1,4 +1,5 @@
-//! What was read of a key. A node always sends the value, but only a command that looks at its bytes keeps them.
+//! What was read of a key. A node always sends the value, but only a command that looks at its bytes keeps
+//! them.
 
 use katakv_client::client::GetResponse;
 use katakv_core::{Bytes, EntryId};

@@ -271,8 +271,9 @@ impl Lane {
         first
     }
 
-    /// The values of jobs that did not fit are read again for the next entry. If they are large, that entry tries only as many
-    /// jobs as did fit, and the ones after it twice as many each. So all that is read stays proportional to what is needed.
+    /// The values of jobs that did not fit are read again for the next entry. If they are large, that entry
+    /// tries only as many jobs as did fit, and the ones after it twice as many each. So all that is read
+    /// stays proportional to what is needed.
     fn adapt(&mut self, tried: usize, prepared: &Prepared) {
         let fitted = prepared.plan.answers.len();
         let outlines = prepared.known.values().filter_map(Known::outline);

@@ -1,8 +1,9 @@
 //! Finds one moment at which all that a script has read was true, by reading alone.
 //!
-//! A value was there from its version until it was read, so reading it again extends that. A key that is absent has no
-//! version: it may have been there between any two reads. So the absent keys, and those that keep changing, have to be read
-//! from one state. A node answers reads that arrive together from one state, and so is a page of a scan.
+//! A value was there from its version until it was read, so reading it again extends that. A key that is
+//! absent has no version: it may have been there between any two reads. So the absent keys, and those that
+//! keep changing, have to be read from one state. A node answers reads that arrive together from one state,
+//! and a page of a scan, too.
 
 use super::{Connection, Detail, Known, READS_MAX};
 use crate::failure::Failure;
@@ -13,7 +14,8 @@ use katakv_core::{Bytes, Condition, EntryId, Partition};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
-/// After so many rounds, a client that may write has an entry confirm its reads. Others go on until their time is up.
+/// After so many rounds, a client that may write has an entry confirm its reads. Others go on until their
+/// time is up.
 const ROUNDS_BEFORE_ENTRY: usize = 32;
 
 /// The search for one request.
@@ -84,7 +86,8 @@ impl Moment {
         let is_behind = |key: &&Bytes, known: &BTreeMap<Bytes, Known>, moment| known[*key].at < moment;
         let moment = earliest_moment(keys, known);
         if fleeting.iter().any(|key| is_behind(key, known, moment)) {
-            // So many reads are seldom of one state. Fewer are cheaper than a page, and get every other round.
+            // So many reads are seldom of one state. Fewer are cheaper than a page, and get every other
+            // round.
             if self.fits_a_page && (fleeting.len() > READS_MAX || self.rounds.is_multiple_of(2)) {
                 // A page lacks the deadlines, so it can only confirm a value that has just been read.
                 let restless = Vec::from_iter(
@@ -129,7 +132,8 @@ impl Moment {
             versions.push((*key, before.version()));
         }
         let absent = versions.iter().filter(|(_, version)| version.is_none()).count();
-        // The leader answers only so many reads from one state. The session has read there, so any replica is new enough.
+        // The leader answers only so many reads from one state. The session has read there, so any replica is
+        // new enough.
         let reads = if absent > READS_MAX { Reads::Session } else { reads };
         connection
             .load_together(again, READS_MAX + absent, reads, known)
@@ -141,7 +145,8 @@ impl Moment {
         Ok(())
     }
 
-    /// Reads one page from the first of these keys on, which are in order. What it shows to be unchanged is known as of its state.
+    /// Reads one page from the first of these keys on, which are in order. What it shows to be unchanged is
+    /// known as of its state.
     async fn confirm_by_scan(
         &mut self,
         connection: &mut Connection,

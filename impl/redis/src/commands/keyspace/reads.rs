@@ -143,7 +143,10 @@ impl Connection {
             .iter()
             .map(|(_, key, _)| ((*key).clone(), Detail::Outline));
         let again = self.read_apart(again, Reads::Leader).await;
-        let is_same = |(read, (.., found)): &(&Read, &(usize, &Bytes, &Known))| matches!(&read.found, Ok(Ok(again)) if again.version() == found.version());
+        let is_same = |(read, (.., found)): &(&Read, &(usize, &Bytes, &Known))| {
+            let Ok(Ok(again)) = &read.found else { return false };
+            again.version() == found.version()
+        };
         let same = again.iter().zip(&in_doubt).take_while(is_same).count();
         in_doubt.get(same).map_or(found.len(), |(place, ..)| *place)
     }

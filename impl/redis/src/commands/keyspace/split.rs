@@ -156,7 +156,8 @@ impl Combine {
     }
 }
 
-/// Refuses a command before it is split, if a key or a value is too long. Otherwise its other parts would be executed.
+/// Refuses a command before it is split, if a key or a value is too long. Otherwise its other parts would be
+/// executed.
 fn check_lengths(call: &Call) -> Result<(), Failure> {
     let refusal = |group: &[Bytes]| match group {
         [key, ..] if key.len() > KEY_BYTES_MAX => Some(InvalidRequest::Key(key.len())),

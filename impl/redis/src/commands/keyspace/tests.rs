@@ -144,7 +144,8 @@ async fn the_bounds_are_for_a_whole_transaction() {
     }
 }
 
-/// The script sets a key that exists, one that does not and one that an earlier command has set, and removes one.
+/// The script sets a key that exists, one that does not and one that an earlier command has set, and removes
+/// one.
 #[tokio::test(start_paused = true)]
 async fn nobody_sees_the_changes_of_a_script_that_ends_at_a_bound() {
     let changes = "redis.call('mset','a',1,'b',1,'c',1)redis.call('del','d')";
@@ -167,7 +168,8 @@ async fn nobody_sees_the_changes_of_a_script_that_ends_at_a_bound() {
         "return('a'):rep(1e6):match(('a?'):rep(1e6))",
     ] {
         let script = format!("EVAL {changes}{ending} 0");
-        // A transaction, and jobs that share an entry. In the first, no instructions may be left for the last script.
+        // A transaction, and jobs that share an entry. In the first, no instructions may be left for the last
+        // script.
         for (separator, after) in [("&", &after[..7]), (";", &after[..])] {
             let outcome = |script: &[&str]| {
                 let plan = run(&[&before, script, after].concat().join(separator)).unwrap();

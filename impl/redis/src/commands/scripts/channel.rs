@@ -1,6 +1,8 @@
-//! What a server and its interpreter say to each other. The server trusts none of it, and never waits beyond its deadline.
+//! What a server and its interpreter say to each other. The server trusts none of it, and never waits beyond
+//! its deadline.
 //!
-//! An item is a tag of one byte and an `f64`. After a capital tag, that is the length of the text which follows.
+//! An item is a tag of one byte and an `f64`. After a capital tag, that is the length of the text which
+//! follows.
 //!
 //! | who | says | meaning |
 //! |---|---|---|

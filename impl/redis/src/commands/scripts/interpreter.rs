@@ -1,5 +1,6 @@
-//! Runs a script in the child process, and executes its commands here. A thread keeps its child until a script meets a bound.
-//! `sandbox.lua` gives each run its own globals and libraries, so no script can leave anything for another.
+//! Runs a script in the child process, and executes its commands here. A thread keeps its child until a
+//! script meets a bound. `sandbox.lua` gives each run its own globals and libraries, so no script can leave
+//! anything for another.
 
 use super::bounds::{Allowance, BROKEN, Ended, TOO_LARGE_TRANSACTION, TOO_LONG, TOO_MUCH_MEMORY};
 use super::cache::sha1;
@@ -19,7 +20,8 @@ use std::time::Duration;
 const RESTART_TIME: Duration = Duration::from_millis(5);
 /// No text is longer than the memory of the interpreter.
 const TEXT_BYTES_MAX: usize = 32 << 20;
-/// Once a script has needed so many keys beside its `KEYS`, each run looks ahead for more of them, but not for more than this.
+/// Once a script has needed so many keys beside its `KEYS`, each run looks ahead for more of them, but not
+/// for more than this.
 const LOOKS_AHEAD_AFTER: usize = 8;
 const LOOK_AHEAD_MAX: usize = 128;
 
@@ -94,8 +96,8 @@ pub(super) fn run(
     Ok(outcome.map_err(Failure::from)??)
 }
 
-/// Sends a request to the interpreter of this thread, and has the `rest` of the conversation, which uses up `time`. If that
-/// fails, it ends the process.
+/// Sends a request to the interpreter of this thread, and has the `rest` of the conversation, which uses up
+/// `time`. If that fails, it ends the process.
 fn converse<T>(
     time: &mut Duration,
     request: impl Fn(&mut Channel),
@@ -171,7 +173,8 @@ impl Running<'_, '_> {
         }
     }
 
-    /// Notes that a command needs these keys. While the run looks ahead, returns the answer that it would have without them.
+    /// Notes that a command needs these keys. While the run looks ahead, returns the answer that it would
+    /// have without them.
     fn guess(&mut self, words: &[Bytes], keys: Vec<(Bytes, Detail)>) -> Option<Answer> {
         if let Some((first, _)) = self.missing.first() {
             // The name may come from a wrong guess, so it must not make the request fail.

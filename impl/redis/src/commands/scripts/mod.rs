@@ -1,11 +1,14 @@
 //! Scripts in Lua. A script is a function of what it sees of the keys, as every command is: see `keyspace`. So it may
 //! run several times, and what it changes is one conditional transaction.
 //!
-//! Lua runs in a child process, so a script or a bug of Lua can end only that. The folder `lua/` of the crate has its program.
+//! Lua runs in a child process, so a script or a bug of Lua can end only that. The folder `lua/` of the crate
+//! has its program.
 //!
-//! - `interpreter.rs` runs a script there and executes its commands, within `bounds.rs`; `shebang.rs` reads `#!lua`
+//! - `interpreter.rs` runs a script there and executes its commands, within `bounds.rs`; `shebang.rs` reads
+//!   `#!lua`
 //! - `process.rs` starts and ends the child; `threads.rs` waits for it, as long as `timer.rs` allows
-//! - `channel.rs`: what the two say; `values.rs`: answers in those terms; `numbers.rs`: how Redis writes a number
+//! - `channel.rs`: what the two say; `values.rs`: answers in those terms; `numbers.rs`: how Redis writes a
+//!   number
 //! - `cache.rs`: the scripts that this process knows
 
 mod bounds;

@@ -1,5 +1,5 @@
-//! The child process in which Lua runs. This crate carries its program, so it needs no installed file, and does not depend on
-//! which executable the server is a part of.
+//! The child process in which Lua runs. This crate carries its program, so it needs no installed file, and
+//! does not depend on which executable the server is a part of.
 
 use super::bounds::{BROKEN, Ended, NO_INTERPRETER, TOO_LONG, TOO_MUCH_MEMORY};
 use super::channel::Channel;

@@ -79,7 +79,8 @@ fn values_are_converted_as_in_redis() {
             "$5 19.99",
         ),
         (
-            "return {xpcall(function() redis.call('incrby', 'k', 'x') end, function(why) return why.err:sub(1, 9) end)}",
+            "return {xpcall(function() redis.call('incrby', 'k', 'x') end,
+                            function(why) return why.err:sub(1, 9) end)}",
             "*2 $-1 $9 ERR value",
         ),
         (
@@ -134,7 +135,8 @@ fn past_a_bound_a_script_changes_nothing_and_cannot_go_on() {
         "return ('a'):rep(99):find(('a*'):rep(20) .. 'b')",
         "return ('a'):rep(2^20):find(('a'):rep(2^19) .. 'b', 1, true)",
         "return ('a'):rep(1e6):match(('a?'):rep(1e6))",
-        "redis.call('set', 'k', ('x'):rep(2^20)) redis.call('mget', 'k', ('k'):rep(32):match(('(.)'):rep(32)))",
+        "redis.call('set', 'k', ('x'):rep(2^20))
+         redis.call('mget', 'k', ('k'):rep(32):match(('(.)'):rep(32)))",
         "for _ in ('^' .. ('a'):rep(99)):gmatch('^' .. ('a*'):rep(20) .. 'b') do end",
         "return ('a'):rep(2^20):gsub('', ('%0'):rep(2^19))",
         "local t = {1} for _ = 1, 40 do t = {t, t} end return cjson.encode(t)",

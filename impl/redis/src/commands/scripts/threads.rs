@@ -1,7 +1,8 @@
-//! The threads that wait for interpreters. This process may be a node, whose peers must not wait for a script.
+//! The threads that wait for interpreters. This process may be a node, whose peers must not wait for a
+//! script.
 //!
-//! Each thread keeps one interpreter, and works for one access token. So a script that takes over its interpreter never
-//! sees the scripts of another token, and cannot send commands in their name.
+//! Each thread keeps one interpreter, and works for one access token. So a script that takes over its
+//! interpreter never sees the scripts of another token, and cannot send commands in their name.
 
 use crate::failure::Failure;
 use katakv_common::wire::AccessToken;

@@ -1,8 +1,9 @@
 //! When a script's time is up.
 //!
-//! Each command of a script wakes two processes, and on a busy machine each of them may wait milliseconds for a processor. A
-//! script with some hundred commands must not fail because of that. So whenever the interpreter has said something, the time in
-//! which neither has computed is given back. An interpreter that stays silent gets nothing back.
+//! Each command of a script wakes two processes, and on a busy machine each of them may wait milliseconds for
+//! a processor. A script with some hundred commands must not fail because of that. So whenever the
+//! interpreter has said something, the time in which neither has computed is given back. An interpreter that
+//! stays silent gets nothing back.
 
 use std::time::Duration;
 use tokio::time::Instant;

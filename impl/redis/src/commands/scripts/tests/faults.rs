@@ -65,7 +65,8 @@ async fn deep_answers_and_long_commands_do_not_overflow_a_stack() {
     assert_eq!(answer(many), Answer::Integer(7900));
 }
 
-/// CVE-2022-24735, CVE-2024-46981 and CVE-2025-46818 need these to reach the collector, or what other scripts use.
+/// CVE-2022-24735, CVE-2024-46981 and CVE-2025-46818 need these to reach the collector, or what other scripts
+/// use.
 #[tokio::test(start_paused = true)]
 async fn a_script_has_no_finalizers_and_no_shared_metatables() {
     for name in [
@@ -92,7 +93,8 @@ async fn a_script_has_no_finalizers_and_no_shared_metatables() {
     }
 }
 
-/// Lua hashes only every so many bytes of a long string, so all of these collide. Comparing them is one instruction.
+/// Lua hashes only every so many bytes of a long string, so all of these collide. Comparing them is one
+/// instruction.
 #[test]
 fn strings_with_the_same_hash_end_with_the_time_of_the_script() {
     let source = "local t, same = {}, ('x'):rep(21)

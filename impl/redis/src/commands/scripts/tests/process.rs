@@ -78,7 +78,8 @@ async fn only_a_script_that_meets_a_bound_costs_a_new_interpreter() {
 #[tokio::test(start_paused = true)]
 async fn a_stack_that_overflows_during_a_command_leaves_no_answer_for_the_next_script() {
     answer(
-        "local function f() pcall(redis.call, 'mget', 'k', 'k') redis.pcall('mget', 'k', 'k') f() return end f()",
+        "local function f() pcall(redis.call, 'mget', 'k', 'k')
+         redis.pcall('mget', 'k', 'k') f() return end f()",
     );
     assert_eq!(
         answer("return {redis.call('exists', 'k'), 7}").as_sent(),
