@@ -5,6 +5,7 @@ import os
 import socket
 import subprocess
 import time
+from collections.abc import Iterable, Sequence
 
 import pytest
 import redis
@@ -98,12 +99,18 @@ class Connection:
     def __init__(self, port, host="127.0.0.1", wrap=lambda plain: plain):
         self.file = wrap(socket.create_connection((host, port), 30)).makefile("rwb")
 
-    def pipeline(self, commands):
+    def close(self) -> None:
+        self.file.close()
+
+    def send(self, commands: Iterable[Sequence[object]]) -> None:
         for words in commands:
             self.file.write(b"*%d\r\n" % len(words))
             for word in words:
                 self.file.write(b"$%d\r\n%s\r\n" % (len(str(word).encode()), str(word).encode()))
         self.file.flush()
+
+    def pipeline(self, commands):
+        self.send(commands)
         return [self.read() for _ in commands]
 
     def __call__(self, *words):
@@ -128,6 +135,11 @@ def ask(port, *words):
     return Connection(port)(*words)
 
 
+def assert_nothing_is_held(port: int) -> None:
+    """All other clients have left, so every budget has to return to zero."""
+    until(lambda: {b"connected_clients:1", b"mem_clients_normal:0"} <= set(ask(port, "INFO", "clients", "memory").split()))
+
+
 @pytest.fixture
 def processes(tmp_path):
     started = Processes(tmp_path)
@@ -138,12 +150,15 @@ def processes(tmp_path):
 def shared(folders, settings):
     started = Processes(folders.mktemp("cluster"))
     try:
-        yield Cluster(started, settings)
+        cluster = Cluster(started, settings)
+        yield cluster
+        until(lambda: b"mem_clients_normal:0" in ask(cluster.port, "INFO", "memory").split())
     finally:
         started.end()
 
 
-@pytest.fixture(scope="session")
+# The pools of libraries stay connected, so the comparisons with Redis get a cluster of their own.
+@pytest.fixture(scope="module")
 def plain(tmp_path_factory):
     yield from shared(tmp_path_factory, "")
 

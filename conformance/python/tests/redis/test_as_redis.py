@@ -5,7 +5,7 @@ import random
 import subprocess
 
 import pytest
-from conftest import Cluster, Connection, ask, free_ports, until
+from conftest import Cluster, Connection, Processes, ask, assert_nothing_is_held, free_ports, until
 
 TOGETHER = ["{t}a", "{t}b", "{t}c"]
 VALUES = ["0", "7", "-3", "word", "", "9223372036854775807", "1.5"]
@@ -17,8 +17,8 @@ SCRIPTS = [
 ]
 
 
-def command(draw, keys):
-    key, value, number = draw.choice(keys), draw.choice(VALUES), draw.randint(-4, 9)
+def command(draw, keys, values=VALUES):
+    key, value, number = draw.choice(keys), draw.choice(values), draw.randint(-4, 9)
     one, other = draw.choice(TOGETHER), draw.choice(TOGETHER)
     options = draw.sample(["NX", "XX", "GET", "KEEPTTL"], draw.randint(0, 2))
     # Far away, and whole seconds: the clocks do not matter.
@@ -46,7 +46,8 @@ def alike(answer):
 
 @pytest.mark.parametrize("name", ["plain", "for_caches"])
 def test_random_pipelines(name, request, processes):
-    ours, theirs = Connection(request.getfixturevalue(name).port), Connection(processes.redis())
+    port = request.getfixturevalue(name).port
+    ours, theirs = Connection(port), Connection(processes.redis())
     keys = [*TOGETHER, "x", "y", "z"]
     for seed in range(int(os.environ.get("SEEDS", "40"))):
         draw, commands = random.Random(seed), [("FLUSHALL",)]
@@ -59,6 +60,40 @@ def test_random_pipelines(name, request, processes):
         commands += [("DBSIZE",), ("MGET", *keys), *[("PERSIST", key) for key in keys]]
         for place, (got, expected) in enumerate(zip(ours.pipeline(commands), theirs.pipeline(commands))):
             assert alike(got) == alike(expected), f"seed {seed}: {commands[max(0, place - 6) : place + 1]}"
+    ours.close()
+    assert_nothing_is_held(port)
+
+
+def leave_early(draw: random.Random, port: int) -> Connection:
+    """A client with keys of its own, which reads only the beginning of its answers. The caller closes it."""
+    client = Connection(port)
+    assert client("SET", "left", "v" * 10**6) == "+OK"
+    reads = draw.choice([[("GET", "left")] * 40, [("MGET", *["left"] * 200)], [("EVAL", "return redis.call('get', 'left')", 0)] * 9])
+    client.send([*reads, ("MULTI",), ("SET", "left", "w" * 10**5)])
+    client.file.write(b"*3\r\n$3\r\nSET\r\n$4\r\nleft\r\n$900000\r\n" + b"v" * draw.choice([0, 10**5]))
+    client.file.flush()
+    client.file.read(draw.choice([0, 1, 2 * 10**6]))
+    return client
+
+
+def test_long_pipelines_of_large_values_while_other_clients_leave(plain: Cluster, processes: Processes) -> None:
+    ours, theirs = Connection(plain.port), Connection(processes.redis())
+    keys = [*TOGETHER, "x", "y", "z"]
+    for seed in range(int(os.environ.get("SEEDS", "40")) // 10):
+        draw, commands = random.Random(seed), [("FLUSHALL",)]
+        for _ in range(10):
+            # No value and no transaction reaches a limit that Redis does not have.
+            values = [*VALUES, draw.choice("abc") * draw.choice([70_000, 300_000])]
+            drawn = (command(draw, keys, values) for _ in range(200))
+            commands += [words for words in drawn if words[0] != "APPEND" or len(words[2]) < 100]
+        leaving = [leave_early(draw, plain.port) for _ in range(2)]
+        leaving[0].close()
+        for place, (got, expected) in enumerate(zip(ours.pipeline(commands), theirs.pipeline(commands))):
+            is_same = alike(got) == alike(expected)
+            assert is_same, f"seed {seed}, command {place}: {commands[place]!s:.200}: {got!s:.200}"
+        leaving[1].close()
+    ours.close()
+    assert_nothing_is_held(plain.port)
 
 
 def fields(text):

@@ -5,7 +5,7 @@ import os
 import random
 
 import pytest
-from conftest import Connection
+from conftest import Connection, assert_nothing_is_held
 from test_as_redis import TOGETHER, alike, command
 
 PATTERNS = ["a", "b", ".", "*", "+", "-", "?", "^", "$", "(", ")", "()", "(.)", "(a*)", "%1", "%", "%b()", "%f[%w]", "[", "[^a]", "[a-c]", "%a", "%d", "%s", "%W"]
@@ -79,3 +79,5 @@ def test_random_scripts(script, protocol, plain, processes):
         calls = [*(script(draw) for _ in range(25)), ("MGET", *TOGETHER)]
         for call, got, expected in zip(calls, ours.pipeline(calls), theirs.pipeline(calls)):
             assert alike(got) == alike(expected), f"seed {seed}: {call}: {got}, {expected}"
+    ours.close()
+    assert_nothing_is_held(plain.port)
