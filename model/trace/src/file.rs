@@ -7,8 +7,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// The most steps of one trace.
-pub const STEPS_MAX: usize = 10_000;
+pub use crate::unreadable::{STEPS_MAX, Unreadable};
 
 fn bytes_max(file: Beginning) -> u64 {
     match (file.is_json, file.has_an_end) {
@@ -29,31 +28,6 @@ pub enum ReadError {
     /// A line cannot be understood.
     #[error("{}:{}: not a trace: {}", .0.display(), .1.line, .1.why)]
     Line(PathBuf, Unreadable),
-}
-
-/// A line that cannot be understood.
-#[derive(Debug)]
-pub struct Unreadable {
-    line: usize,
-    why: String,
-    pub(crate) error: ReplayError,
-}
-
-impl Unreadable {
-    pub(crate) fn at(line: usize, error: ReplayError, hint: &str) -> Unreadable {
-        Unreadable::instead(line, error.clone(), format_args!("{error}{hint}"))
-    }
-
-    /// `why` says it better than `error`.
-    pub(crate) fn instead(line: usize, error: ReplayError, why: impl Display) -> Unreadable {
-        let why = why.to_string();
-        Unreadable { line, why, error }
-    }
-
-    pub(crate) fn too_long(line: usize) -> Unreadable {
-        let hint = format!(": a trace has at most {STEPS_MAX} steps");
-        Unreadable::at(line, ReplayError::Impossible(STEPS_MAX + 1), &hint)
-    }
 }
 
 impl Trace {

@@ -2,7 +2,7 @@
 //!
 //! | file | what it holds |
 //! |---|---|
-//! | `file.rs` | reads traces in either form, within limits |
+//! | `file.rs`, `unreadable.rs` | reads traces in either form, within limits |
 //! | `facts.rs` | a state as plain values, for questions and other tools |
 //! | `itf.rs` | a trace for the tools of Quint and Apalache |
 //! | `text.rs` | a trace as text that can be replayed |
@@ -15,6 +15,7 @@ pub mod file;
 mod itf;
 mod json;
 mod text;
+mod unreadable;
 
 use katakv_core::Sound;
 use katakv_model_lib::{Action, Loss, State, System, mutants, properties, scopes};

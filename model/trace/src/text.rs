@@ -11,7 +11,7 @@
 //! Each sentence stands for the one action, of those possible at that step, that it describes. So the text
 //! and the trace cannot differ, and a trace that is no longer possible fails at a numbered sentence.
 
-use crate::file::{STEPS_MAX, Unreadable};
+use crate::unreadable::{STEPS_MAX, Unreadable};
 use crate::{ReplayError, Trace};
 use katakv_model_lib::process::{suggest, text_file};
 use katakv_model_lib::{Action, State, mutants, scopes};
