@@ -257,9 +257,10 @@ pub fn prove(report: &mut Report) -> anyhow::Result<Part> {
     progress.clear();
     let proof = proof?;
     report.texts.push(("The proof".to_owned(), proof.to_string()));
+    let trouble = String::from_iter(proof.is_undecided().then(|| format!("{}: ", PartResult::TROUBLE)));
     Ok(Part {
         text: proof.to_string(),
-        summary: proof.summary(),
+        summary: trouble + &proof.summary(),
         holds: proof.holds(),
         json: json!(proof),
     })

@@ -13,6 +13,9 @@ use std::time::Instant;
 /// With so many entries, and three nodes, each action has to be possible.
 const ENTRIES: usize = 3;
 
+/// The name of the obligation that some state allows an action.
+const POSSIBLE: &str = "it is possible";
+
 /// The result for one action, for the first state, or for the promises.
 #[derive(Debug, Serialize)]
 #[non_exhaustive]
@@ -29,6 +32,8 @@ pub struct Obligations {
     pub proved: usize,
     /// The others.
     pub open: Vec<&'static str>,
+    /// What z3 could neither prove nor refute in its time: some of `open`, or that the action is possible.
+    pub undecided: Vec<&'static str>,
 }
 
 /// What z3 has shown.
@@ -41,11 +46,30 @@ pub struct Proof {
     pub promises: Vec<&'static str>,
     /// For the first action of which something is open, if a small world has one.
     pub counterexample: Option<Counterexample>,
+    /// How z3 calls itself.
+    pub solver: String,
     /// How long it took.
     pub seconds: f64,
 }
 
+impl Obligations {
+    /// The goals that z3 has found to be false in some state.
+    fn refuted(&self) -> impl Iterator<Item = &&'static str> {
+        self.open.iter().filter(|name| !self.undecided.contains(name))
+    }
+
+    fn is_impossible(&self) -> bool {
+        !self.is_possible && !self.undecided.contains(&POSSIBLE)
+    }
+}
+
 impl Proof {
+    /// Whether z3 has found nothing wrong, but has not answered every question. That says nothing about the protocol.
+    pub fn is_undecided(&self) -> bool {
+        let is_wrong = |each: &Obligations| each.is_impossible() || each.refuted().next().is_some();
+        !self.holds() && !self.obligations.iter().any(is_wrong)
+    }
+
     /// Whether every action is possible and keeps every invariant.
     pub fn holds(&self) -> bool {
         self.obligations
@@ -60,27 +84,38 @@ impl Proof {
         let actions = || self.obligations.iter().filter(|each| each.is_action);
         let possible = actions().filter(|each| each.is_possible).count();
         let (all, actions) = (proved + open, actions().count());
-        format!("{proved} of {all} obligations proved by z3; {possible} of {actions} actions are possible")
+        let summary = format!(
+            "{proved} of {all} obligations proved by z3; {possible} of {actions} actions are possible"
+        );
+        let mut undecided = (self.obligations.iter()).flat_map(|each| {
+            each.undecided
+                .iter()
+                .map(|name| format!("`{}: {name}`", each.action))
+        });
+        let Some(first) = undecided.next() else {
+            return summary;
+        };
+        let more = match undecided.count() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        format!("{summary}; not decided by {}: {first}{more}", self.solver)
     }
 }
 
 impl fmt::Display for Proof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for Obligations {
-            action,
-            is_possible,
-            proved,
-            open,
-            ..
-        } in &self.obligations
-        {
-            let possible = if *is_possible {
-                "possible"
-            } else {
-                "NEVER POSSIBLE"
+        for each in &self.obligations {
+            let Obligations { action, proved, .. } = each;
+            let possible = match (each.is_possible, each.is_impossible()) {
+                (true, _) => "possible",
+                (_, true) => "NEVER POSSIBLE",
+                _ => "perhaps possible",
             };
-            let open = String::from_iter(open.iter().map(|name| format!("; OPEN: {name}")));
-            writeln!(f, "{action:<14} {possible}, {proved:>2} proved{open}")?;
+            let open = each.refuted().map(|name| format!("; OPEN: {name}"));
+            let undecided = each.undecided.iter().map(|name| format!("; not decided: {name}"));
+            let rest = String::from_iter(open.chain(undecided));
+            writeln!(f, "{action:<14} {possible}, {proved:>2} proved{rest}")?;
         }
         writeln!(f, "\n{} ({:.1} s)", self.summary(), self.seconds)?;
         if self.holds() {
@@ -91,6 +126,12 @@ impl fmt::Display for Proof {
             self.promises
                 .iter()
                 .try_for_each(|promise| writeln!(f, "  {promise}"))?;
+        }
+        if self.is_undecided() {
+            writeln!(
+                f,
+                "\nz3 has given up, and has found no fault. Try another version, or a machine with less load."
+            )?;
         }
         self.counterexample
             .iter()
@@ -159,10 +200,10 @@ pub fn cases() -> usize {
 
 /// Every obligation of the proof, for any solver that reads SMT-LIB.
 pub fn script() -> String {
-    writers(&PROTOCOL).into_iter().map(script_of).collect()
+    writers(&PROTOCOL).into_iter().flat_map(questions).collect()
 }
 
-fn script_of(writer: Writer<'_>) -> String {
+fn questions(writer: Writer<'_>) -> Vec<String> {
     let ask = |goal: &Formula| {
         let (action, name, question) = (writer.name(), goal.name, writer.obligation(goal));
         format!("; {action}: unsat, if `{name}` holds\n(set-logic UF)\n{question}\n(check-sat)\n(reset)\n")
@@ -187,32 +228,45 @@ fn prove_protocol(
     });
     let obligations: Vec<Obligations> = results.into_iter().collect::<Result<_, _>>()?;
     let open = writers.iter().zip(&obligations).find_map(|(writer, each)| {
-        (!each.open.is_empty()).then(|| Counterexample::find(*writer, "The proof is open."))
+        each.refuted()
+            .next()
+            .map(|_| Counterexample::find(*writer, "The proof is open."))
     });
+    // What is open stays so, whether or not z3 finds a small state that shows it.
+    let open = open.filter(|found| !matches!(found, Err(ProofError::Undecided(_))));
     Ok(Proof {
         obligations,
         promises: protocol.promises.iter().map(|promise| promise.name).collect(),
         counterexample: open.transpose()?.flatten(),
+        solver: z3::version(),
         seconds: started.elapsed().as_secs_f64(),
     })
 }
 
 fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
     let invariants = writer.goals();
-    let is_possible = z3::are_possible(&writer.small(ENTRIES).assumptions(), &[String::new()])? == [true];
-    let violated = z3::answers(&script_of(writer), invariants.len())?;
-    let open = invariants
-        .iter()
-        .zip(violated)
-        .filter(|(_, is_violated)| *is_violated);
-    let open = Vec::from_iter(open.map(|(invariant, _)| invariant.name));
+    let small = format!("{}\n(check-sat)\n", writer.small(ENTRIES).assumptions());
+    let (is_possible, violated) = (z3::decide(&[small])?[0], z3::decide(&questions(writer))?);
+    let named = |is_wanted: fn(Option<bool>) -> bool| {
+        let wanted = invariants
+            .iter()
+            .zip(&violated)
+            .filter(|(_, answer)| is_wanted(**answer));
+        Vec::from_iter(wanted.map(|(invariant, _)| invariant.name))
+    };
+    let (open, mut undecided) = (
+        named(|answer| answer != Some(false)),
+        named(|answer| answer.is_none()),
+    );
+    undecided.extend(is_possible.is_none().then_some(POSSIBLE));
     Ok(Obligations {
         has_moves: true,
         action: writer.name(),
         is_action: writer.action().is_some(),
-        is_possible,
+        is_possible: is_possible == Some(true),
         proved: invariants.len() - open.len(),
         open,
+        undecided,
     })
 }
 

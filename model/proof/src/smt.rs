@@ -225,9 +225,15 @@ impl<'a> Writer<'a> {
             .free
             .iter()
             .map(|each| self.constant(&each.letter.to_string(), each.sort));
+        // An invariant is assumed for all values before the action. Most proofs need it for just these, which a solver may
+        // take long to try.
+        let is_assumed =
+            self.action().is_some() && self.protocol.invariants.iter().any(|it| std::ptr::eq(it, goal));
+        let instance = is_assumed.then(|| format!("(assert {})", self.term(&goal.term, When::Before)));
         format!(
-            "{known}{}\n(assert (not {}))",
+            "{known}{}{}\n(assert (not {}))",
             String::from_iter(constants),
+            instance.unwrap_or_default(),
             self.term(&goal.term, when)
         )
     }

@@ -4,8 +4,11 @@ use std::io::{self, Write};
 use std::process::{Command, Stdio};
 use std::thread;
 
-/// No question should need a tenth of this.
+/// Most questions need a hundredth of this.
 const QUESTION_MS_MAX: u32 = 60_000;
+
+/// The second way to ask. Without matching of patterns, z3 takes only those values for a quantifier that a model needs.
+const WITHOUT_PATTERNS: &str = "smt.ematching=false";
 
 /// Why there is no result.
 #[derive(Debug, thiserror::Error)]
@@ -17,6 +20,9 @@ pub enum ProofError {
     /// It has not answered, or not as it should.
     #[error("z3 has failed: {0}")]
     Failed(String),
+    /// This version of z3 has given up on a question about a small world.
+    #[error("not decided: {0} has answered `unknown`. Try another version, or a machine with less load")]
+    Undecided(String),
 }
 
 /// Whether z3 is there. If not, there is no proof.
@@ -24,14 +30,30 @@ pub fn is_installed() -> bool {
     !matches!(run(""), Err(ProofError::NoZ3))
 }
 
+/// How z3 calls itself, as in `Z3 version 4.8.12 - 64 bit`.
+pub(super) fn version() -> String {
+    let output = Command::new("z3").arg("--version").stdin(Stdio::null()).output();
+    let printed = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
+    let first = printed
+        .ok()
+        .and_then(|printed| Some(printed.lines().next()?.to_owned()));
+    first.unwrap_or_else(|| "a z3 of unknown version".to_owned())
+}
+
 /// What z3 prints for a script, line by line.
 pub(super) fn run(script: &str) -> Result<Vec<String>, ProofError> {
+    run_with(&[], script)
+}
+
+fn run_with(options: &[&str], script: &str) -> Result<Vec<String>, ProofError> {
     let failed = |error: io::Error| match error.kind() {
         io::ErrorKind::NotFound => ProofError::NoZ3,
         _ => ProofError::Failed(error.to_string()),
     };
     let mut command = Command::new("z3");
-    command.args(["-in", &format!("-t:{QUESTION_MS_MAX}")]);
+    command
+        .args(["-in", &format!("-t:{QUESTION_MS_MAX}")])
+        .args(options);
     let mut z3 = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -55,22 +77,36 @@ pub(super) fn are_possible(assumptions: &str, questions: &[String]) -> Result<Ve
     let asked = questions
         .iter()
         .map(|question| format!("(push)\n{question}\n(check-sat)\n(pop)\n"));
-    answers(
-        &format!("{assumptions}\n{}", String::from_iter(asked)),
-        questions.len(),
-    )
+    let script = format!("{assumptions}\n{}", String::from_iter(asked));
+    let answers = answers(&[], &script, questions.len())?.into_iter();
+    let known = answers.collect::<Option<_>>();
+    known.ok_or_else(|| ProofError::Undecided(version()))
 }
 
-/// What z3 says to a script with so many `questions`. Anything but yes or no is an error: after one that it has not
-/// understood, its answers would be about something else.
-pub(super) fn answers(script: &str, questions: usize) -> Result<Vec<bool>, ProofError> {
+/// Whether each of `questions` can be true. Each is a whole script. `None` where z3 does not find out in either way.
+pub(super) fn decide(questions: &[String]) -> Result<Vec<Option<bool>>, ProofError> {
+    let mut all = answers(&[], &questions.concat(), questions.len())?;
+    for (answer, question) in all
+        .iter_mut()
+        .zip(questions)
+        .filter(|(answer, _)| answer.is_none())
+    {
+        *answer = answers(&[WITHOUT_PATTERNS], question, 1)?[0];
+    }
+    Ok(all)
+}
+
+/// What z3 says to a script with so many `questions`. Anything but yes, no or "unknown" is an error: after a question that it
+/// has not understood, its answers would be about something else.
+fn answers(options: &[&str], script: &str, questions: usize) -> Result<Vec<Option<bool>>, ProofError> {
     let answer = |line: String| match line.as_str() {
-        "sat" => Ok(true),
-        "unsat" => Ok(false),
+        "sat" => Ok(Some(true)),
+        "unsat" => Ok(Some(false)),
+        "unknown" => Ok(None),
         _ => Err(ProofError::Failed(format!("it has answered `{line}`"))),
     };
-    let lines = run(script)?;
-    let answers: Vec<bool> = lines.into_iter().map(answer).collect::<Result<_, _>>()?;
+    let lines = run_with(options, script)?;
+    let answers: Vec<_> = lines.into_iter().map(answer).collect::<Result<_, _>>()?;
     match answers.len() == questions {
         true => Ok(answers),
         false => Err(ProofError::Failed(format!(

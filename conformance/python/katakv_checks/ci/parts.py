@@ -129,7 +129,7 @@ PARTS = (
     ),
     Part(
         "cvc5",
-        "a second solver proves each obligation of the proof",
+        "a second solver proves each obligation of the proof, and so does the newest z3",
         "computing",
         ('.ci/second-solver "$programs/katakv-model"',),
         needs=("install", "build"),

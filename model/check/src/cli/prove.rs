@@ -22,7 +22,7 @@ Exit codes:
   0    everything is proved; with --wrong, each wrong protocol is refuted
   1    something is open, or z3 has failed
   2    wrong usage
-  3    z3 is not installed, so nothing is known")]
+  3    z3 is not installed, or has not decided a question: that says nothing about the protocol")]
 pub(crate) struct Args {
     /// Refute protocols that lack one condition: this one, or all.
     #[arg(long, value_name = "NAME", num_args = 0..=1)]
@@ -53,7 +53,7 @@ fn file_name(name: &str) -> Result<String, &'static str> {
 
 fn failed(problem: ProofError) -> ExitCode {
     error(
-        if matches!(problem, ProofError::NoZ3) {
+        if matches!(problem, ProofError::NoZ3 | ProofError::Undecided(_)) {
             NOT_EXHAUSTED
         } else {
             FAILURE
@@ -87,6 +87,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         false => say(proof.to_string().trim_end()),
     }
     draw(args, proof.counterexample.as_ref())?;
+    if proof.is_undecided() {
+        return Ok(ExitCode::from(NOT_EXHAUSTED));
+    }
     Ok(success(proof.holds()))
 }
 

@@ -127,20 +127,35 @@ fn a_solver_that_is_silent_unsure_or_finds_everything_impossible_proves_nothing(
     let dir = tempfile::tempdir().unwrap();
     let z3 = dir.path().join("z3");
     // This process does not write it: a child of another test could inherit the open file, which then cannot be run.
-    let script = "#!/bin/sh\nexec sed -n \"s/.*(check-sat).*/$ANSWER\"";
+    let script = "#!/bin/sh\n[ $1 = --version ] && exec echo Z3 version 0.1\n\
+                  exec sed -n \"s/.*(check-sat).*/$ANSWER\"";
     let written = in_file(script, |file| Command::new("cp").arg(file).arg(&z3).status());
     assert!(written.unwrap().success());
     std::fs::set_permissions(&z3, PermissionsExt::from_mode(0o700)).unwrap();
     let path = format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap());
-    for (words, answer, said) in [
-        ("prove", "/", "0 answers to"),
-        ("prove", "unknown/p", "it has answered `unknown`"),
-        ("prove", "unsat/p", "NEVER POSSIBLE"),
-        ("prove --json", "unsat/p", "\"holds\": false"),
-        ("prove --wrong", "unsat/p", "NOT REFUTED"),
+    for (words, answer, code, said) in [
+        ("prove", "/", 1, "0 answers to"),
+        ("prove", "what/p", 1, "it has answered `what`"),
+        (
+            "prove",
+            "unknown/p",
+            3,
+            "not decided by Z3 version 0.1: `(the start): ",
+        ),
+        (
+            "prove",
+            "unknown/p",
+            3,
+            "; not decided: an elector keeps its vote",
+        ),
+        ("prove --wrong", "unknown/p", 3, "not decided: Z3 version 0.1"),
+        ("prove", "unsat/p", 1, "NEVER POSSIBLE"),
+        ("prove --json", "unsat/p", 1, "\"holds\": false"),
+        ("prove --wrong", "unsat/p", 1, "NOT REFUTED"),
         (
             "prove --wrong count-older-epochs --json",
             "unsat/p",
+            1,
             "\"counterexample\": null",
         ),
     ] {
@@ -149,7 +164,7 @@ fn a_solver_that_is_silent_unsure_or_finds_everything_impossible_proves_nothing(
             .output()
             .unwrap();
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert_eq!(output.status.code(), Some(1), "{words}: {printed}");
+        assert_eq!(output.status.code(), Some(code), "{words}: {printed}");
         assert!(printed.contains(said), "{words}: {printed}");
     }
 }
