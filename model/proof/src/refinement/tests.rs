@@ -1,3 +1,5 @@
+mod wrong_steps;
+
 use super::*;
 use katakv_core::{
     Config, Entry, EntryId, Epoch, Index, Input, Limits, LostRange, MemLog, MemStore, Message, Node, NodeId,
