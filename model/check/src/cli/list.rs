@@ -17,18 +17,17 @@ pub(crate) fn scopes() -> ExitCode {
     ExitCode::SUCCESS
 }
 
+/// `keys.txt` explains each key in a comment, and has the key alone on the line below.
 pub(crate) fn keys() -> ExitCode {
-    say(
-        "# A scope as a file. Name the scope that it `extends`, and keep only the keys in which it differs.\n\
-         # `losses` is a count and the kinds, as in [1, [\"Disk\", \"Record\", { Latest = 1 }]].\n\
-         # A `client` is as in { writes = [\"Leader\"], reads = 2 }.\n\
-         extends = \"base\"",
-    );
-    for (key, value) in Scope::BASE.fields() {
-        say(format_args!(
-            "{key} = {}",
-            value.to_string().replace("null", "\"none\"")
-        ));
+    let fields = Scope::BASE.fields();
+    for line in include_str!("keys.txt").lines() {
+        match fields.get(line) {
+            Some(value) => say(format_args!(
+                "{line} = {}",
+                value.to_string().replace("null", "\"none\"")
+            )),
+            None => say(line),
+        }
     }
     ExitCode::SUCCESS
 }

@@ -86,7 +86,7 @@ enum Command {
     Explore(explore::Args),
     /// List the scopes: what each is for, and its bounds.
     Scopes {
-        /// List the keys of `--with` and of scope files instead, as a file to start from.
+        /// Explain the keys of `--with` and of scope files instead, as a file to start from.
         #[arg(long)]
         keys: bool,
     },

@@ -16,7 +16,9 @@ fn the_printed_keys_have_the_values_that_they_have_when_they_are_left_out() {
     let base = scope("base").fields();
     assert_eq!(parsed(&printed).unwrap().fields(), base);
     for key in base.keys() {
-        assert!(printed.contains(&format!("\n{key} = ")), "{key}");
+        let (before, _) = printed.split_once(&format!("\n{key} = ")).expect(key);
+        let comment = before.lines().last().unwrap_or_default();
+        assert!(comment.starts_with("# "), "{key} is not explained");
     }
 }
 
