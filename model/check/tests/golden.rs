@@ -8,7 +8,8 @@ use katakv_model::properties::witnesses;
 use katakv_model::search::shortest;
 use katakv_model::show::golden;
 use katakv_model::{System, Trace, mutants, properties};
-use katakv_model_search::liveness::{BuiltIn, Cycle};
+use katakv_model_search::explain::Explainer;
+use katakv_model_search::liveness::BuiltIn;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -56,9 +57,14 @@ fn every_mutants_trace_ends_with_the_first_violation() {
         };
         let (last, before) = states.split_last().expect("there is the initial state");
         let is_about_liveness = BuiltIn::catching(mutant).is_some();
-        assert!(
-            !is_about_liveness
-                || Cycle::of_trace(&trace).is_some_and(|cycle| text.contains(&cycle.to_string()))
+        let explained = Explainer::of(&trace)
+            .and_then(|it| it.explain())
+            .expect("the trace replays");
+        assert_eq!(
+            explained.failure().is_some_and(|failure| text.contains(failure)),
+            mutant.killed_by == Killer::Stuck || is_about_liveness,
+            "{}: {UPDATE}",
+            mutant.name
         );
         assert_eq!(
             is_violated(last),

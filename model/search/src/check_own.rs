@@ -1,12 +1,12 @@
 //! Checks a scope against the built-in properties and a user's own.
 
 use crate::check::{self, ScopeReport, SearchOptions, Stage, Verdict};
-use crate::own::{Condition, Outcome, Own, Spent};
+use crate::own::{self, Condition, Outcome, Own, Spent};
 use katakv_core::Sound;
 use katakv_model_lib::mutants::Mutant;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::{Scope, System, scopes};
-use katakv_model_trace::Trace;
+use katakv_model_trace::{Claimed, Question, Trace};
 
 /// What a [`ScopeReport`] has no room for.
 #[derive(Default)]
@@ -78,13 +78,7 @@ fn outcome(property: &dyn Condition, own: &Own, report: &ScopeReport, trace: Opt
         property.never_applied(),
     );
     let (verdict, text) = match (&trace, report.exhausted, idle) {
-        (Some(trace), ..) => (
-            Verdict::Fails,
-            format!(
-                "VIOLATED\n{}",
-                trace.with_violations().unwrap_or_default().trim_end()
-            ),
-        ),
+        (Some(_), ..) => (Verdict::Fails, "VIOLATED".to_owned()),
         (None, true, None) => (Verdict::Holds, format!("true in all {states}")),
         (None, true, Some(part)) => (
             Verdict::Holds,
@@ -99,12 +93,14 @@ fn outcome(property: &dyn Condition, own: &Own, report: &ScopeReport, trace: Opt
             format!("not exhausted, and `{part}` never applied in {states}"),
         ),
     };
+    let path = trace.map(|trace| Claimed::new(trace, Question::Always(property.text().to_owned())));
     Outcome {
         name: format!("`{}` in {}", property.text(), report.scope.name),
         verdict,
         is_exercised: verdict != Verdict::Holds || idle.is_none(),
         text,
-        trace,
+        path_text: own::path_text(path.as_ref()),
+        path,
         unique: report.unique,
         seconds: report.seconds,
     }

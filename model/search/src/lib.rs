@@ -14,6 +14,7 @@
 //! | `recoverability` | from which states the replicas can recover |
 //! | `liveness` | what happens in every fair run |
 //! | `own`, `check_own` | a user's own properties and constraints; a check with them |
+//! | `explain` | whether a trace shows what it claims, and why |
 //! | `watchdog` | limits for work that cannot be asked to stop |
 //! | `mutant_search`, `matrix` | which property catches which mutant |
 //! | `coverage`, `unseen` | what a search covers of the protocol and its faults, and what no search does |
@@ -23,6 +24,7 @@ pub mod check_own;
 pub mod coverage;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod edge_class;
+pub mod explain;
 pub mod find;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod graph;

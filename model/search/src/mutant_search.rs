@@ -139,10 +139,11 @@ fn by_properties(result: &mut MutantResult, names: &[&str]) {
 fn by_liveness(result: &mut MutantResult, property: &'static BuiltIn) {
     let mut system = system(result.mutant);
     let outcome = property.check(system.scope, Some(result.mutant), |_| {});
+    result.trace = outcome.counterexample().map(|found| found.trace.clone());
     result
         .killed_by
-        .extend(outcome.trace.as_ref().map(|_| property.name));
-    (result.trace, result.unique) = (outcome.trace, outcome.unique);
+        .extend(result.trace.as_ref().map(|_| property.name));
+    result.unique = outcome.unique;
     system.scope.recoverability = true;
     let report = check::run_system(system, check::SearchOptions::with_threads(1), |_| {});
     let stuck = report

@@ -1,109 +1,155 @@
-//! What Stateright's Explorer shows above a state, before its picture.
+//! What Stateright's Explorer shows of a state: what is violated and why, the grid of the logs, and the steps so far.
 //!
 //! The Explorer's own marks are easily misread. "Safety holds" beside a state means that the *search* has
 //! found no violation, not that the property was evaluated in this state; and the search begins only with
-//! "Run to completion". So the banner says what holds in the state itself. `search_status.js` adds how far the
+//! "Run to completion". So the banner says what holds in the state itself. `explorer.js` adds how far the
 //! search is: Stateright writes "Done" and "Safety holds" even if the search was cut off.
 
-use crate::diagram::{self, escape};
+use crate::diagram::{self, Grid, TraceSteps, escape};
 use crate::state_panel;
 use katakv_model_lib::process::text::grouped;
-use katakv_model_lib::{Action, State, System, properties};
-use katakv_model_search::liveness::Cycle;
+use katakv_model_lib::{Action, properties};
+use katakv_model_search::explain::{Explained, Explainer};
 use katakv_model_search::own::Own;
-use katakv_model_trace::Trace;
-use std::fmt::Write;
+
+/// So many mistakes are told above the grid. The others fold away.
+const MISTAKES_IN_SIGHT: usize = 2;
 
 /// What a person who explores a system should know about it.
-#[derive(Default)]
 pub(crate) struct Banner {
+    /// The mutant, or the scope.
     pub(crate) title: String,
-    /// The mutant's mistake, or the scope's description.
+    /// What is wrong with the mutant, or what the scope is for.
     pub(crate) about: String,
-    pub(crate) mutant: Option<&'static str>,
-    /// The properties that Stateright lists by name.
-    pub(crate) properties: Vec<&'static str>,
+    /// What else there is to say about them.
+    pub(crate) background: String,
+    /// The part of an address that names the scope and the mutant.
+    pub(crate) query: String,
+    /// One for the claim of the trace, and then one for each further property of the user.
+    pub(crate) explainers: Vec<Explainer>,
+    /// The trace on which the Explorer opens.
+    pub(crate) opened: Explained,
     pub(crate) own: Own,
     /// A search in the Explorer ends after so many states.
     pub(crate) states_max: usize,
 }
 
-impl Banner {
-    /// The markup above the last of `states`, to which `actions` have led: what holds in it, a picture of
-    /// the path, and the state.
-    pub(crate) fn page(&self, system: &System, states: &[State], actions: &[Action]) -> String {
-        let last = states.last().expect("a path has a state");
-        let (title, about) = (escape(&self.title), escape(&self.about));
-        // A browser ignores a script that is inserted into a page, but runs this handler.
-        let on_load = escape(include_str!("search_status.js"));
-        let mut page = format!(
-            "<style onload=\"{on_load}\">{STYLE}</style><div class=\"banner\"><h3>{title}</h3><p>{about}</p>"
-        );
-        for property in properties::ALL {
-            if let Some(why) = (property.why)(system, last) {
-                let (name, why) = (escape(property.name), escape(&why));
-                // Writing to a string cannot fail.
-                let _ = write!(
-                    page,
-                    "<p class=\"broken\">In this state <b>{name}</b> does not hold: {why}.</p>"
-                );
-            }
-        }
-        let violated = properties::violated(system, last);
-        let own = self.own.always.iter().filter_map(|property| {
-            let alone = Own {
-                always: vec![property.clone()],
-                only: Vec::new(),
-            };
-            let violated = alone.violated_in(system, last, actions.last()).transpose()?;
-            Some(violated.map_or_else(|why| why, |_| format!("`{}` does not hold", property.text())))
-        });
-        let own = Vec::from_iter(
-            own.chain(
-                self.own
-                    .constraints()
-                    .violated_in(system, last, actions.last())
-                    .err(),
-            ),
-        );
-        for why in &own {
-            let _ = write!(page, "<p class=\"broken\">In this state: {}.</p>", escape(why));
-        }
-        if let Some(cycle) = Cycle::of(states, actions) {
-            let _ = write!(page, "<p class=\"cycle\">{cycle}</p>");
-        }
-        let which = if violated == 0 && own.is_empty() {
-            "No"
-        } else {
-            "No other"
-        };
-        let only = escape(&self.own.restriction());
-        let path = Trace::new(system.scope.name, self.mutant, actions.to_vec()).with_violations();
-        let path: String = path
-            .unwrap_or_default()
-            .bytes()
-            .map(|byte| format!("%{byte:02x}"))
-            .collect();
-        let _ = write!(
-            page,
-            "<p class=\"kept\">{which} safety property is violated in this state: all were evaluated here. \
-             <a class=\"save\" download=\"path.trace\" href=\"data:text/plain;charset=utf-8,{path}\">Save this \
-             path</a>, for <code>katakv-conformance replay --traces path.trace</code>.</p>\
-             <p class=\"search\" data-only=\"{only}\" data-states-max=\"{}\"></p>\
-             <p class=\"aside\">On the left is what Stateright's search has found. A tick there says nothing \
-             about this state. The search begins with \u{201c}Run to completion\u{201d} and is cut off after {} \
-             states.</p></div>",
-            self.states_max,
-            grouped(self.states_max)
-        );
-        let steps = format!("{} steps", actions.len());
-        let steps = diagram::build_steps(system, states, actions, steps, system.scope.bounds());
-        let (picture, state) = (diagram::picture(&steps), state_panel::of(states, actions));
-        format!(
-            "{page}<div class=\"beside\"><div class=\"picture\">{picture}<div class=\"heads\">{}</div></div>{state}</div>",
-            diagram::heads(&steps)
-        )
-    }
+/// `text` as a part of an address.
+pub(crate) fn percent_encoded(text: &str) -> String {
+    let encoded = |byte: u8| match byte {
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encoded).collect()
 }
 
-const STYLE: &str = include_str!("explorer.css");
+fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a str>) -> String {
+    texts
+        .into_iter()
+        .map(|text| format!("<p class=\"{class}\">{}</p>", escape(text)))
+        .collect()
+}
+
+impl Banner {
+    /// The markup for the state to which `actions` lead.
+    pub(crate) fn page(&self, actions: &[Action]) -> Option<String> {
+        let all = self
+            .explainers
+            .iter()
+            .map(|explainer| explainer.along(actions).ok());
+        let mut all = all.collect::<Option<Vec<_>>>()?;
+        // The first that is violated is drawn and saved.
+        let place = all
+            .iter()
+            .position(|it| it.failure().is_some())
+            .unwrap_or_default();
+        let mut explained = all.remove(place);
+        let saved = percent_encoded(&explained.text());
+        if explained.mistakes.is_empty() && self.opened.claimed.trace.steps.starts_with(actions) {
+            let so_far = self
+                .opened
+                .mistakes
+                .iter()
+                .filter(|mistake| mistake.step <= actions.len());
+            explained.mistakes = so_far.cloned().collect();
+        }
+        let (verdict, violations) = self.verdict(&explained, &all);
+        let mistakes = Vec::from_iter(explained.mistakes.iter().map(|mistake| mistake.text.as_str()));
+        let (in_sight, folded) = mistakes.split_at(mistakes.len().min(MISTAKES_IN_SIGHT));
+        let more = match folded.len() {
+            0 => String::new(),
+            count => format!(
+                "<details><summary>{count} more</summary>{}</details>",
+                paragraphs("mistake", folded.iter().copied())
+            ),
+        };
+        let grid = Grid {
+            state: explained.states.last()?,
+            stepped: actions.last().map(Action::node),
+            away: explained.away_after(actions.len()),
+            violations: &violations,
+        };
+        let steps = TraceSteps::drawn(self.explainers[0].system(), &explained, false);
+        let [picture, heads] = diagram::compact(&steps);
+        let fair = explained
+            .fair_next
+            .as_ref()
+            .map(|next| Vec::from_iter(next.iter().map(Action::to_string)));
+        // A browser ignores a script that is inserted into a page, but runs the handler of the style.
+        Some(format!(
+            include_str!("explorer.html"),
+            on_load = escape(include_str!("explorer.js")),
+            style = [include_str!("explorer.css"), diagram::GRID_STYLE].concat(),
+            query = escape(&self.query),
+            fair = escape(&serde_json::json!(fair).to_string()),
+            title = escape(&self.title),
+            about = escape(&self.about),
+            verdict = verdict + &paragraphs("mistake", in_sight.iter().copied()) + &more,
+            grid = grid.html(),
+            heads = heads,
+            picture = picture,
+            state = state_panel::of(&steps, explained.states.last()?),
+            background = escape(&self.background),
+            which = if violations.is_empty() { "No" } else { "No other" },
+            saved = saved,
+            only = escape(&self.own.restriction()),
+            states_max = self.states_max,
+            states = grouped(self.states_max),
+        ))
+    }
+
+    /// What is violated in the last state and what else is known there, as markup; and the violations as sentences.
+    fn verdict(&self, explained: &Explained, others: &[Explained]) -> (String, Vec<String>) {
+        let (system, steps) = (self.explainers[0].system(), &explained.claimed.trace.steps);
+        let (last, mut markup, mut violations) = (&explained.states[steps.len()], String::new(), Vec::new());
+        for property in properties::ALL {
+            if let Some(why) = (property.why)(system, last) {
+                let name = escape(property.name);
+                markup += &format!(
+                    "<p class=\"broken\"><b>{name}</b> does not hold: {}.</p>",
+                    escape(&why)
+                );
+                violations.push(why);
+            }
+        }
+        for each in [explained].into_iter().chain(others) {
+            let is_cycle = each.claimed.claim.run.is_some_and(|run| run.cycle_from.is_some());
+            markup += &paragraphs(if is_cycle { "cycle" } else { "broken" }, each.failure());
+            violations.extend(each.failure().map(str::to_owned));
+        }
+        let excluded = self
+            .own
+            .constraints()
+            .violated_in(system, last, steps.last())
+            .err();
+        // What is remarked on another violation would read as if it were about the one that is drawn.
+        let holding = others.iter().filter(|each| each.failure().is_none());
+        let remarks = [explained]
+            .into_iter()
+            .chain(holding)
+            .flat_map(|each| &each.remarks);
+        let remarks = Vec::from_iter(remarks.chain(&excluded).map(String::as_str)).join(" ");
+        markup += &paragraphs("remark", Some(&*remarks).filter(|it| !it.is_empty()));
+        (markup, violations)
+    }
+}

@@ -1,14 +1,15 @@
 //! Stateright's Explorer on a scope, opened at the end of a trace.
 
-use crate::banner::Banner;
+use crate::banner::{Banner, percent_encoded};
 use crate::explored::{Explored, NAMED_MAX};
 use katakv_model_lib::actors::Actors;
-use katakv_model_lib::mutants::{self, Mutant};
+use katakv_model_lib::mutants;
 use katakv_model_lib::properties::{self, witnesses};
 use katakv_model_lib::{State, System};
 use katakv_model_search::check::SystemModel;
+use katakv_model_search::explain::Explainer;
 use katakv_model_search::own::{self, Own};
-use katakv_model_trace::Trace;
+use katakv_model_trace::{Claimed, Question, Trace};
 use stateright::{Model, Path};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
@@ -24,28 +25,54 @@ fn properties_of(system: &System, last: &State) -> Vec<&'static str> {
     names
 }
 
-fn banner(system: &System, last: &State, mutant: Option<&Mutant>, own: &Own, states_max: usize) -> Banner {
-    let scope = &system.scope;
-    let (title, about) = match mutant {
-        Some(mutant) => (
-            format!("{}, a protocol that is wrong on purpose", mutant.name),
-            format!(
-                "The mistake: {}. (Source of the right way: {}.) It should be caught by: {}.",
-                mutant.description,
-                mutant.source,
-                mutant.killed_by.name()
-            ),
-        ),
-        None => (format!("The scope {}", scope.name), scope.description.to_owned()),
+/// `None` if the trace of `explainer` is not possible.
+fn banner(explainer: Explainer, own: &Own, actors: bool, states_max: usize) -> Option<Banner> {
+    let (opened, scope) = (explainer.explain().ok()?, explainer.system().scope);
+    let Claimed { trace, claim } = &opened.claimed;
+    let mut query = format!("scope={}", percent_encoded(scope.name));
+    let (title, about, background) = match trace.mutant.as_deref().and_then(mutants::find) {
+        Some(mutant) => {
+            query += &format!("&mutant={}", mutant.name);
+            let (source, killer) = (mutant.source, mutant.killed_by.name());
+            let background = format!(
+                "Source of the right way: {source}. The mutant should be caught by: {killer}. The scope is {}.",
+                scope.name
+            );
+            (
+                format!("{}, wrong on purpose", mutant.name),
+                format!("{}.", mutant.description),
+                background,
+            )
+        }
+        None => {
+            let question = claim.question.as_ref().map(Question::to_string);
+            let root = scope.name.split(' ').next().unwrap_or_default();
+            let background = format!("The scope is {}. {}", scope.name, scope.description);
+            (
+                format!("The sound protocol in {root}"),
+                question.unwrap_or_else(|| scope.bounds()),
+                background,
+            )
+        }
     };
-    Banner {
+    if actors {
+        query += "&actors=true";
+    }
+    let is_claimed = |text: &str| claim.question == Some(Question::Always(text.to_owned()));
+    let mut explainers = vec![explainer];
+    for property in own.always.iter().filter(|property| !is_claimed(property.text())) {
+        explainers.push(Explainer::against(trace, property).ok()?);
+    }
+    Some(Banner {
         title,
         about,
-        mutant: mutant.map(|mutant| mutant.name),
-        properties: properties_of(system, last),
+        background,
+        query,
+        explainers,
+        opened,
         own: own.clone(),
         states_max,
-    }
+    })
 }
 
 /// Why the Explorer does not start.
@@ -69,12 +96,13 @@ pub fn serve(
     states_max: usize,
     ready: impl FnOnce(&str),
 ) -> Result<(), ExploreError> {
-    serve_with(trace, &own::NONE, actors, port, states_max, ready)
+    let explainer = Explainer::of(trace).map_err(|_| ExploreError::Replay)?;
+    serve_with(explainer, &own::NONE, actors, port, states_max, ready)
 }
 
-/// The same with a user's own properties and constraints.
+/// The same with the claim of the trace, and with a user's own properties and constraints.
 pub fn serve_with(
-    trace: &Trace,
+    explainer: Explainer,
     own: &Own,
     actors: bool,
     port: u16,
@@ -86,28 +114,37 @@ pub fn serve_with(
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
     drop(listener);
-    let system = own.watch(trace.system().map_err(|_| ExploreError::Replay)?, None);
-    let mutant = trace.mutant.as_deref().and_then(mutants::find);
-    let states = trace.replay(&system).map_err(|_| ExploreError::Replay)?;
-    let banner = banner(&system, &states[trace.steps.len()], mutant, own, states_max);
+    let banner = banner(explainer, own, actors, states_max).ok_or(ExploreError::Replay)?;
+    let system = banner.opened.claimed.trace.system();
+    let system = own.watch(system.map_err(|_| ExploreError::Replay)?, None);
     match actors {
-        true => serve_model(Actors::new(system), banner, trace, address, ready),
-        false => serve_model(system, banner, trace, address, ready),
+        true => serve_model(Actors::new(system), banner, address, ready),
+        false => serve_model(system, banner, address, ready),
     }
 }
 
 fn serve_model<M: SystemModel>(
     model: M,
     banner: Banner,
-    trace: &Trace,
     address: SocketAddr,
     ready: impl FnOnce(&str),
 ) -> Result<(), ExploreError> {
-    let states_max = banner.states_max;
-    let model = Explored { model, banner };
+    let steps = &banner.opened.claimed.trace.steps;
+    let named = properties_of(banner.explainers[0].system(), &banner.opened.states[steps.len()]);
+    let mut model = Explored {
+        model,
+        named,
+        banner: None,
+    };
     let initial = model.init_states().remove(0);
-    let path = Path::from_actions(&model, initial, &trace.steps).ok_or(ExploreError::Replay)?;
-    ready(&format!("http://{address}/#/steps/{}", path.encode(&model)));
+    let path = Path::from_actions(&model, initial, steps).ok_or(ExploreError::Replay)?;
+    ready(&format!(
+        "http://{address}/#/steps/{}?{}",
+        path.encode(&model),
+        banner.query
+    ));
+    let states_max = banner.states_max;
+    model.banner = Some(banner);
     model.checker().target_state_count(states_max).serve(address);
     Ok(())
 }

@@ -3,7 +3,7 @@
 use crate::banner::Banner;
 use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::process::panic_guard::guard_panic;
-use katakv_model_lib::{Action, State, properties};
+use katakv_model_lib::{Action, properties};
 use stateright::{Model, Path, Property};
 use std::sync::atomic::Ordering;
 
@@ -13,7 +13,9 @@ pub(crate) const NAMED_MAX: usize = 6;
 
 pub(crate) struct Explored<M> {
     pub(crate) model: M,
-    pub(crate) banner: Banner,
+    /// The properties that Stateright lists by name.
+    pub(crate) named: Vec<&'static str>,
+    pub(crate) banner: Option<Banner>,
 }
 
 impl<M: SystemModel> Explored<M> {
@@ -34,11 +36,11 @@ impl<M: SystemModel> Explored<M> {
 
     /// Whether the property holds that is listed at this place.
     fn holds<const PLACE: usize>(&self, state: &M::State) -> bool {
-        !self.violated(state).contains(&self.banner.properties[PLACE])
+        !self.violated(state).contains(&self.named[PLACE])
     }
 
     fn the_others_hold(&self, state: &M::State) -> bool {
-        let is_named = |name| self.banner.properties.contains(name);
+        let is_named = |name| self.named.contains(name);
         self.violated(state).iter().all(is_named)
     }
 }
@@ -73,7 +75,7 @@ impl<M: SystemModel> Model for Explored<M> {
             Self::holds::<4>,
             Self::holds::<5>,
         ];
-        let named = self.banner.properties.iter().zip(conditions);
+        let named = self.named.iter().zip(conditions);
         let own = Property::always("your own properties", |_, state| !M::view(state).is_flagged());
         let has_own = !self.model.system().watchers.is_empty();
         named
@@ -86,13 +88,7 @@ impl<M: SystemModel> Model for Explored<M> {
 
     /// Any markup may stand where the Explorer expects a picture.
     fn as_svg(&self, path: Path<M::State, Action>) -> Option<String> {
-        let (states, actions): (Vec<State>, Vec<Option<Action>>) = path
-            .into_vec()
-            .into_iter()
-            .map(|(state, action)| (M::view(&state).clone(), action))
-            .unzip();
-        let actions: Vec<Action> = actions.into_iter().flatten().collect();
-        guard_panic(|| self.banner.page(self.model.system(), &states, &actions))
+        guard_panic(|| self.banner.as_ref()?.page(&path.into_actions()))?
     }
 }
 
@@ -115,15 +111,19 @@ mod tests {
     #[test]
     fn a_panic_in_the_search_is_a_discovery() {
         let discoveries = |watchers| {
-            let (mut model, banner) = (System::new(Scope::BASE, &Sound), Banner::default());
+            let mut model = System::new(Scope::BASE, &Sound);
             model.watchers = watchers;
             Vec::from_iter(
-                Explored { model, banner }
-                    .checker()
-                    .spawn_bfs()
-                    .join()
-                    .discoveries()
-                    .into_keys(),
+                Explored {
+                    model,
+                    named: Vec::new(),
+                    banner: None,
+                }
+                .checker()
+                .spawn_bfs()
+                .join()
+                .discoveries()
+                .into_keys(),
             )
         };
         assert!(discoveries(Vec::new()).is_empty());

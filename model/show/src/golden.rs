@@ -14,7 +14,7 @@ use katakv_core::Sound;
 use katakv_model_lib::mutants::{self, Killer, Mutant};
 use katakv_model_lib::properties::witnesses::{self, Witness};
 use katakv_model_lib::{ScopeSet, System, scopes};
-use katakv_model_search::liveness::{BuiltIn, Cycle};
+use katakv_model_search::explain::{Explained, Explainer};
 use katakv_model_search::shortest;
 use katakv_model_trace::{ReplayError, Trace};
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +48,9 @@ pub fn files(
         let Some(trace) = trace_source::of_mutant(mutant) else {
             continue;
         };
-        files.insert(of_mutant(mutant), trace.to_text(&about_mutant(mutant, &trace)?)?);
+        let explained = Explainer::of(&trace)?.explain()?;
+        let about = about_mutant(mutant, &explained)?;
+        files.insert(of_mutant(mutant), explained.claimed.to_text(&about)?);
         if DRAWN.contains(&mutant.name) {
             files.insert(
                 picture_of(mutant.name),
@@ -128,17 +130,12 @@ fn has_trace(mutant: &Mutant) -> bool {
     !matches!(mutant.killed_by, Killer::Witness(_))
 }
 
-fn about_mutant(mutant: &Mutant, trace: &Trace) -> Result<String, ReplayError> {
-    let mut about = format!("What is wrong: {}.", mutant.description);
-    if mutant.killed_by == Killer::Stuck {
-        about += &format!(
-            "\nAfter the last step, “{}” is violated.",
-            mutant.killed_by.name()
-        );
-    }
-    if let (Some(property), Some(cycle)) = (BuiltIn::catching(mutant), Cycle::of_trace(trace)) {
-        about += &format!("\n{cycle} So “{}” is violated.", property.name);
-    }
+fn about_mutant(mutant: &Mutant, explained: &Explained) -> Result<String, ReplayError> {
+    let (trace, mut about) = (
+        &explained.claimed.trace,
+        format!("What is wrong: {}.", mutant.description),
+    );
+    about.extend(explained.failure().map(|failure| format!("\n{failure}")));
     for violation in trace.violations(&trace.system()?)? {
         about += &format!("\nAfter the last step, {violation}");
     }

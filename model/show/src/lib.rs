@@ -8,7 +8,7 @@
 //! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
 //! | `trace_source.rs` | the trace that a name, a scope or a file stands for |
 //! | `golden.rs` | the traces and pictures beside the specification |
-//! | `explore.rs`, `explored.rs`, `banner.rs`, `state_panel.rs` | Stateright's Explorer, and how it shows a state |
+//! | `explore.rs`, `explored.rs`, `banner.rs`, `state_panel.rs`, `explorer.*` | Stateright's Explorer, and how it shows a state |
 
 mod banner;
 pub mod diagram;

@@ -5,6 +5,7 @@ use katakv_model_lib::process::text::grouped;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::mix::blind::Hunt;
 use katakv_model_search::mix::{FEATURES, Features, Finding, Mixed};
+use katakv_model_trace::Claimed;
 use serde_json::{Value, json};
 
 /// So many things that never happened are named. The JSON has all of them.
@@ -23,6 +24,11 @@ pub fn summary(mixed: &Mixed) -> String {
 
 /// The matrix of the pairs, and what the walks have seen. The findings come last, so that the text is a file of traces.
 pub fn text(mixed: &Mixed) -> String {
+    text_with(mixed, &paths(mixed))
+}
+
+/// The same with this path for each finding.
+pub fn text_with(mixed: &Mixed, paths: &[Path]) -> String {
     let mut text = format!("{}\n{}.\n", matrix(mixed), summary(mixed));
     for pair in mixed.pairs.iter().filter(|pair| pair.verdict == Verdict::Fails) {
         if mixed.findings.is_empty() {
@@ -49,12 +55,8 @@ pub fn text(mixed: &Mixed) -> String {
             mixed.missing_witnesses().into_iter().map(String::from),
         );
     }
-    for finding in &mixed.findings {
-        text += &format!(
-            "\nA path to the violation of “{}”:\n{}",
-            finding.property,
-            steps(finding)
-        );
+    for (finding, (_, path)) in mixed.findings.iter().zip(paths) {
+        text += &format!("\nA path to the violation of “{}”:\n{path}", finding.property);
     }
     if mixed.findings.is_empty() {
         text += "No violation was found.\n";
@@ -72,9 +74,22 @@ fn some(title: &str, names: impl ExactSizeIterator<Item = String>) -> String {
     }
 }
 
-fn steps(finding: &Finding) -> String {
-    let text = finding.trace.with_violations();
-    text.expect("the search has just taken these steps")
+/// The trace of a finding, and its text.
+pub type Path = (Claimed, String);
+
+fn paths(mixed: &Mixed) -> Vec<Path> {
+    let with_text = |path: Claimed| {
+        let text = path
+            .with_violations(&[])
+            .expect("the search has just taken these steps");
+        (path, text)
+    };
+    mixed
+        .findings
+        .iter()
+        .map(Finding::claimed)
+        .map(with_text)
+        .collect()
 }
 
 /// A triangle. The name of a feature ends its row, and heads its column.
@@ -100,10 +115,15 @@ fn matrix(mixed: &Mixed) -> String {
 
 /// All of it, for programs.
 pub fn json(mixed: &Mixed) -> Value {
+    json_with(mixed, &paths(mixed))
+}
+
+/// The same with this path for each finding.
+pub fn json_with(mixed: &Mixed, paths: &[Path]) -> Value {
     let pairs = mixed.pairs.iter().map(|pair| {
         json!({"features": pair.features.names(), "scope": pair.scope, "unique": pair.unique, "verdict": verdict_text(pair.verdict)})
     });
-    let finding = |finding: &Finding| json!({"property": finding.property, "trace": finding.trace, "text": steps(finding)});
+    let finding = |(finding, (trace, text)): (&Finding, &Path)| json!({"property": finding.property, "trace": trace, "text": text});
     json!({
         "verdict": verdict_text(mixed.verdict()),
         "pairs": Vec::from_iter(pairs),
@@ -113,7 +133,7 @@ pub fn json(mixed: &Mixed) -> Value {
         "triples": Features::combinations(3).len(),
         "missing_triples": Vec::from_iter(mixed.missing_triples().into_iter().map(Features::names)),
         "missing_witnesses": mixed.missing_witnesses(),
-        "findings": Vec::from_iter(mixed.findings.iter().map(finding)),
+        "findings": Vec::from_iter(mixed.findings.iter().zip(paths).map(finding)),
     })
 }
 

@@ -6,13 +6,13 @@ use katakv_model_search::check::Verdict;
 use katakv_model_search::own::Outcome;
 use serde_json::{Value, json};
 
-/// A paragraph for each. Those with a counterexample come last, so that the text is a file of traces.
+/// A paragraph for each. Those with a path come last, so that the text is a file of traces.
 pub fn text(outcomes: &[Outcome]) -> String {
-    let (failed, others): (Vec<_>, Vec<_>) = outcomes.iter().partition(|outcome| outcome.trace.is_some());
+    let (failed, others): (Vec<_>, Vec<_>) = outcomes.iter().partition(|outcome| outcome.path.is_some());
     others
         .iter()
         .chain(&failed)
-        .map(|outcome| format!("\n{}: {}\n", outcome.name, outcome.text))
+        .map(|outcome| format!("\n{}: {}\n", outcome.name, outcome.with_path()))
         .collect()
 }
 
@@ -24,7 +24,14 @@ pub fn json(outcomes: &[Outcome]) -> Value {
         } else {
             "not exercised"
         };
-        json!({"name": it.name, "verdict": verdict, "text": it.text, "counterexample": it.trace, "unique": it.unique, "seconds": it.seconds})
+        let mut json = json!({
+            "name": it.name, "verdict": verdict, "text": it.with_path(), "counterexample": it.counterexample(),
+            "unique": it.unique, "seconds": it.seconds,
+        });
+        if let (Some(undecided), None) = (&it.path, it.counterexample()) {
+            json["trace"] = json!(undecided);
+        }
+        json
     };
     outcomes.iter().map(one).collect()
 }
@@ -39,6 +46,6 @@ pub fn case(outcome: &Outcome) -> Case {
     Case {
         name: outcome.name.clone(),
         verdict,
-        text: outcome.text.clone(),
+        text: outcome.with_path(),
     }
 }

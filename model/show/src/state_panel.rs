@@ -1,16 +1,12 @@
 //! The last state of a path as markup, with what its step has changed.
 
-use crate::diagram::escape;
-use katakv_model_lib::words::state_table::{ROWS, StateTable};
-use katakv_model_lib::{Action, State};
+use crate::diagram::{TraceSteps, escape};
+use katakv_model_lib::State;
+use katakv_model_lib::words::state_table::ROWS;
 
-/// `states` begin with the initial one, and `actions` lead from each to the next.
-pub(crate) fn of(states: &[State], actions: &[Action]) -> String {
-    let (before, last) = (&states[actions.len().saturating_sub(1)], &states[actions.len()]);
-    let title = actions.last().map_or("The start".to_owned(), |step| {
-        format!("After step {}: {}", actions.len(), step.describe(before))
-    });
-    let [old, new] = [before, last].map(StateTable::of);
+/// `last` is the state after `steps`.
+pub(crate) fn of(steps: &TraceSteps, last: &State) -> String {
+    let (title, [old, new]) = steps.last_step();
     let heads = String::from_iter(
         last.all()
             .map(|replica| format!("<th>{}</th>", replica.node().id())),

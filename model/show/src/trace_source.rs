@@ -5,10 +5,11 @@ use katakv_model_lib::mutants::{self, Killer, Mutant};
 use katakv_model_lib::process::suggest;
 use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::{Scope, System, scopes};
+use katakv_model_search::explain::Explainer;
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::{mutant_search, random_walks, shortest};
-use katakv_model_trace::Trace;
 use katakv_model_trace::file::ReadError;
+use katakv_model_trace::{Claimed, Question, Trace};
 use std::io;
 use std::path::Path;
 
@@ -44,15 +45,25 @@ pub enum SourceError {
 /// The shortest counterexample of the mutant `name`, the shortest trace to `witness` in the scope `name`, or
 /// trace number `place` of the file `name`.
 pub fn find(name: &str, witness: Option<&str>, place: usize) -> Result<Trace, SourceError> {
+    Ok(with_claim(name, witness, place)?.trace)
+}
+
+/// The same, with what the trace is meant to show.
+pub fn with_claim(name: &str, witness: Option<&str>, place: usize) -> Result<Claimed, SourceError> {
     if let Some(mutant) = mutants::find(name) {
         check_only(name, place)?;
         let trace = golden_counterexample(mutant).or_else(|| of_mutant(mutant));
-        return trace.ok_or_else(|| SourceError::NotFound(name.to_owned()));
+        return trace
+            .map(Claimed::from)
+            .ok_or_else(|| SourceError::NotFound(name.to_owned()));
     }
     match (scope(name)?, witness) {
         (Some(scope), Some(witness)) => {
             check_only(name, place)?;
-            of_witness(scope, witness)
+            Ok(Claimed::new(
+                of_witness(scope, witness)?,
+                Question::Find(witness.to_owned()),
+            ))
         }
         (Some(_), None) => Err(SourceError::NoWitness(name.to_owned())),
         (None, _) => of_file(name, place),
@@ -79,7 +90,8 @@ pub fn golden_counterexample(mutant: &Mutant) -> Option<Trace> {
     let trace = Trace::read(&specs.join(golden_file(mutant))).ok()?.pop()?;
     let is_its_own = trace.scope == mutant.scope && trace.mutant.as_deref() == Some(mutant.name);
     let violations = trace.violations(&trace.system().ok()?).ok()?;
-    (is_its_own && !violations.is_empty()).then_some(trace)
+    let fails_its_claim = || Some(Explainer::of(&trace).ok()?.explain().ok()?.failure().is_some());
+    (is_its_own && (!violations.is_empty() || fails_its_claim()?)).then_some(trace)
 }
 
 /// Where there is one trace, its number is 0.
@@ -120,9 +132,9 @@ fn of_witness(scope: Scope, name: &str) -> Result<Trace, SourceError> {
     Ok(Trace::new(scope.name, None, steps))
 }
 
-fn of_file(name: &str, place: usize) -> Result<Trace, SourceError> {
+fn of_file(name: &str, place: usize) -> Result<Claimed, SourceError> {
     let no_trace = |error: &dyn ToString| SourceError::NoTrace(name.to_owned(), error.to_string());
-    let mut traces = Trace::read(Path::new(name)).map_err(|error| match error {
+    let mut traces = Claimed::read(Path::new(name)).map_err(|error| match error {
         ReadError::Io(_, error) if error.kind() == io::ErrorKind::NotFound && !name.contains(['/', '.']) => {
             let known = Vec::from_iter(
                 mutants::ALL
@@ -139,9 +151,12 @@ fn of_file(name: &str, place: usize) -> Result<Trace, SourceError> {
     if traces.len() <= place {
         return Err(SourceError::TooFew(traces.len()));
     }
-    let trace = traces.swap_remove(place);
+    let claimed = traces.swap_remove(place);
     // It may name a scope that does not exist, or take steps that are not possible.
-    let states = trace.system().and_then(|system| trace.replay(&system));
+    let states = claimed
+        .trace
+        .system()
+        .and_then(|system| claimed.trace.replay(&system));
     states.map_err(|error| no_trace(&error))?;
-    Ok(trace)
+    Ok(claimed)
 }

@@ -1,8 +1,9 @@
 //! A state as plain values: what a user's question can ask for, and what other tools get. `specs/questions.md` explains them.
 
-use katakv_core::{Entry, Log, MemLog, NodeId, Role, SessionRead, Store};
+use katakv_core::{Entry, Log, MemLog, NodeId, Progress, Role, SessionRead, Store};
+use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::properties::holds_write;
-use katakv_model_lib::{Ack, State, System};
+use katakv_model_lib::{Ack, Disk, State, System};
 use serde_json::{Value, json};
 
 /// The variables.
@@ -30,7 +31,6 @@ pub fn node(system: &System, state: &State, id: NodeId, is_wanted: impl Fn(&str)
         id.map_or(String::new(), |id| id.to_string())
     });
     let node = replica.node();
-    let entry = |entry: &Entry| json!({"epoch": entry.id.epoch, "index": entry.id.index, "is_write": !entry.payload.ops().is_empty()});
     let value = node.store().get(system.key());
     macro_rules! wanted {
         ({$($field:literal: $value:expr,)*}) => {
@@ -60,6 +60,35 @@ pub fn node(system: &System, state: &State, id: NodeId, is_wanted: impl Fn(&str)
         "compacted": node.log().compacted().index,
         "value": value.map_or(String::new(), |found| String::from_utf8_lossy(&found.value).into_owned()),
     })
+}
+
+fn entry(entry: &Entry) -> Value {
+    json!({"epoch": entry.id.epoch, "index": entry.id.index, "is_write": !entry.payload.ops().is_empty()})
+}
+
+/// What survives any crash, and how many records do not.
+pub fn disk(disk: &Disk) -> Value {
+    json!({
+        "epoch": disk.hard().epoch,
+        "vote": String::from_iter(disk.hard().vote.map(|vote| vote.to_string())),
+        "log": Vec::from_iter(disk.log().all().iter().map(entry)),
+        "last": disk.log().last().index,
+        "unsynced": disk.unsynced().len(),
+    })
+}
+
+/// What a leader knows of each follower. The list of any other replica is empty.
+pub fn followers(node: &MemNode) -> Value {
+    let follower = |(id, progress): (NodeId, &Progress)| {
+        json!({
+            "id": id.to_string(),
+            "matched": progress.matched,
+            "next": progress.next,
+            "in_flight": progress.in_flight.len(),
+            "is_probing": progress.probing,
+        })
+    };
+    node.followers().map(follower).collect()
 }
 
 fn ack(system: &System, state: &State, ack: &Ack) -> Value {

@@ -1,6 +1,6 @@
 //! Files of traces, in both forms. Every command reads them here.
 
-use crate::{ReplayError, Trace, text};
+use crate::{Claimed, ReplayError, Trace, text};
 use katakv_model_lib::process::text_file::{self, Beginning};
 use serde_json::Value;
 use std::fmt::Display;
@@ -33,10 +33,18 @@ pub enum ReadError {
 impl Trace {
     /// The traces of a file, as text or as JSON; or those of every `.trace`, `.json` and `.jsonl` in a folder.
     pub fn read(path: &Path) -> Result<Vec<Trace>, ReadError> {
+        let traces = Claimed::read(path)?.into_iter();
+        Ok(traces.map(|claimed| claimed.trace).collect())
+    }
+}
+
+impl Claimed {
+    /// As [`Trace::read`], each with its claim.
+    pub fn read(path: &Path) -> Result<Vec<Claimed>, ReadError> {
         let cannot_read = |error| ReadError::Io(path.to_owned(), error);
         if path.is_dir() {
             let files = files(path).map_err(cannot_read)?;
-            let traces: Result<Vec<_>, _> = files.iter().map(|file| Trace::read(file)).collect();
+            let traces: Result<Vec<_>, _> = files.iter().map(|file| Claimed::read(file)).collect();
             return Ok(traces?.concat());
         }
         let text = text_file::read(path, bytes_max).map_err(cannot_read)?;
@@ -75,7 +83,7 @@ fn traces_in(json: &Value) -> Vec<&Value> {
 }
 
 /// Any number of values, one after the other.
-fn parse_json(text: &str) -> Result<Vec<Trace>, Unreadable> {
+fn parse_json(text: &str) -> Result<Vec<Claimed>, Unreadable> {
     let (mut stream, mut traces) = (serde_json::Deserializer::from_str(text).into_iter(), Vec::new());
     loop {
         let after = text[stream.byte_offset()..].trim_start();
@@ -96,7 +104,7 @@ fn parse_json(text: &str) -> Result<Vec<Trace>, Unreadable> {
             if let Some(key) = keys.find(|key| *key != "mutant" && strsim::osa_distance(key, "mutant") <= 2) {
                 return Err(wrong(line(), &format_args!("write \"mutant\" for {key:?}")));
             }
-            traces.push(Trace::from_json(json).map_err(|error| wrong(line(), &error))?);
+            traces.push(Claimed::from_json(json).map_err(|error| wrong(line(), &error))?);
         }
     }
 }

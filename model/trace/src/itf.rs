@@ -2,10 +2,12 @@
 //! and Apalache read. Its variables are those of a question.
 
 use crate::facts;
-use crate::{ReplayError, Trace};
+use crate::{Claimed, ReplayError, Trace};
+use katakv_model_lib::State;
 use serde_json::{Map, Value, json};
 
 const ACTION: &str = "mbt::actionTaken";
+const MESSAGES: &str = "messages";
 
 /// The types of a replica and of the acknowledged writes, as Apalache writes them.
 const NODE: &str = "{ applied: Int, commit: Int, compacted: Int, epoch: Int, id: Str, is_moving: Bool, is_voter: Bool, \
@@ -22,7 +24,7 @@ impl Trace {
         let steps = self.steps.iter().zip(&states);
         let steps = steps.map(|(action, before)| action.describe(before));
         let steps = ["init".to_owned()].into_iter().chain(steps);
-        let state = |(index, (state, step))| {
+        let state = |(index, (state, step)): (_, (&State, _))| {
             let fact = |name: &str| {
                 (
                     name.to_owned(),
@@ -31,19 +33,35 @@ impl Trace {
             };
             let mut variables: Map<_, _> = facts::NAMES.into_iter().map(fact).collect();
             variables.insert("#meta".to_owned(), json!({"index": index}));
+            let in_flight = state.network.envelopes().map(ToString::to_string);
+            variables.insert(MESSAGES.to_owned(), in_flight.collect());
             variables.insert(ACTION.to_owned(), Value::String(step));
             variables
         };
         let mutant = self.mutant.as_deref().unwrap_or("none");
         let types = json!({
             "n0": NODE, "n1": NODE, "n2": NODE, "nodes": format!("Seq({NODE})"), "acks": ACKS,
-            "writes": "Int", "crashes": "Int", "losses": "Int", ACTION: "Str",
+            "writes": "Int", "crashes": "Int", "losses": "Int", MESSAGES: "Seq(Str)", ACTION: "Str",
         });
         Ok(json!({
             "#meta": {"format": "ITF", "varTypes": types, "description": format!("scope: {}; mutant: {mutant}", self.scope)},
-            "vars": Vec::from_iter(facts::NAMES.into_iter().chain([ACTION])),
+            "vars": Vec::from_iter(facts::NAMES.into_iter().chain([MESSAGES, ACTION])),
             "states": Vec::from_iter(states.iter().zip(steps).enumerate().map(state)),
         }))
+    }
+}
+
+impl Claimed {
+    /// As [`Trace::to_itf`], with the claim in `#meta`. In a cycle, `loop` is the state that follows the last one.
+    pub fn to_itf(&self) -> Result<Value, ReplayError> {
+        let mut itf = self.trace.to_itf()?;
+        if self.claim.question.is_some() {
+            itf["#meta"]["claim"] = json!(self.claim);
+        }
+        if let Some(first) = self.claim.run.and_then(|run| run.cycle_from) {
+            itf["loop"] = first.into();
+        }
+        Ok(itf)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Traces as JSON. Messages have gained fields over the releases, which an older file lacks.
 
-use crate::Trace;
+use crate::{Claim, Claimed, Trace};
 use katakv_core::Sound;
 use katakv_model_lib::mutants::RELEASED;
 use katakv_model_lib::{System, scopes};
@@ -15,10 +15,24 @@ impl Trace {
     }
 }
 
+impl Claimed {
+    pub(crate) fn from_json(json: &Value) -> Result<Claimed, String> {
+        let trace = Trace::from_json(json).map_err(|error| error.to_string())?;
+        let claim =
+            Option::<Claim>::deserialize(&json["claim"]).map_err(|error| format!("its claim: {error}"))?;
+        let claim = claim.unwrap_or_default();
+        let claimed = Claimed { trace, claim };
+        claimed
+            .contradiction()
+            .map_or(Ok(claimed), |why| Err(why.to_owned()))
+    }
+}
+
 /// Gives a trace that is possible only under the rules of an earlier release the mutant that has them.
-pub(crate) fn under_their_rules(mut traces: Vec<Trace>) -> Vec<Trace> {
+pub(crate) fn under_their_rules(mut traces: Vec<Claimed>) -> Vec<Claimed> {
     let mut systems = BTreeMap::new();
-    for trace in traces.iter_mut().filter(|trace| trace.mutant.is_none()) {
+    let paths = traces.iter_mut().map(|claimed| &mut claimed.trace);
+    for trace in paths.filter(|trace| trace.mutant.is_none()) {
         let both = systems.entry(trace.scope.clone()).or_insert_with(|| {
             // Elsewhere no replica asks about its promises, or chooses an id.
             let scope =

@@ -2,6 +2,8 @@
 //!
 //! | file | what it holds |
 //! |---|---|
+//! | `claim.rs`, `claim_text.rs` | the question that a trace answers |
+//! | `difference.rs`, `divergence.rs` | how two outcomes of a step differ; the same as a line for each |
 //! | `file.rs`, `unreadable.rs` | reads traces in either form, within limits |
 //! | `facts.rs` | a state as plain values, for questions and other tools |
 //! | `itf.rs` | a trace for the tools of Quint and Apalache |
@@ -10,12 +12,19 @@
 //!
 //! As JSON, traces are what the conformance suite replays, and what a counterexample is saved as.
 
+mod claim;
+mod claim_text;
+pub mod difference;
+pub mod divergence;
 pub mod facts;
 pub mod file;
 mod itf;
 mod json;
 mod text;
 mod unreadable;
+
+pub use claim::{Claim, Claimed, FairRun, Question};
+pub use text::comment;
 
 use katakv_core::Sound;
 use katakv_model_lib::{Action, Loss, State, System, mutants, properties, scopes};

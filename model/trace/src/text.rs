@@ -11,44 +11,86 @@
 //! Each sentence stands for the one action, of those possible at that step, that it describes. So the text
 //! and the trace cannot differ, and a trace that is no longer possible fails at a numbered sentence.
 
+use crate::claim_text::{Reader, Said};
 use crate::unreadable::{STEPS_MAX, Unreadable};
-use crate::{ReplayError, Trace};
+use crate::{Claimed, ReplayError, Trace};
 use katakv_model_lib::process::{suggest, text_file};
-use katakv_model_lib::{Action, State, mutants, scopes};
+use katakv_model_lib::{Action, State, System, mutants, scopes};
+use std::iter;
 
 impl Trace {
     /// The trace as text, below some lines about it.
     pub fn to_text(&self, about: &str) -> Result<String, ReplayError> {
-        let steps = self.describe(&self.system()?)?;
-        Ok(format!("{about}\n\n{}\n{}\n", self.names(), steps.trim_end()))
+        Claimed::from(self.clone()).to_text(about)
     }
 
     /// The trace as it is printed: the steps, and what is violated after them. It is read like [`Trace::to_text`].
     pub fn with_violations(&self) -> Result<String, ReplayError> {
-        let system = self.system()?;
-        let mut text = self.names() + &self.describe(&system)?;
-        let violations = self.violations(&system)?;
-        // The path to a stuck state violates no property.
-        if violations.is_empty()
-            && let Some(beyond) = self.beyond(&system, &self.replay(&system)?)
-        {
-            text += &format!("      # {beyond}\n");
-        }
-        for violation in violations {
-            text += &format!("      After this, {violation}\n");
-        }
-        Ok(text)
-    }
-
-    fn names(&self) -> String {
-        let mutant = self.mutant.iter().map(|mutant| format!("mutant: {mutant}\n"));
-        format!("scope: {}\n{}", self.scope, mutant.collect::<String>())
+        Claimed::from(self.clone()).with_violations(&[])
     }
 
     /// Reads such a text: the first trace in it. [`Trace::read`] has errors that say more.
     pub fn from_text(text: &str) -> Result<Trace, ReplayError> {
         let traces = parse(&text_file::plain(text)).map_err(|unreadable| unreadable.error)?;
-        traces.into_iter().next().ok_or(ReplayError::NoTrace)
+        let first = traces.into_iter().next().ok_or(ReplayError::NoTrace)?;
+        Ok(first.trace)
+    }
+}
+
+/// Before a line that is no step.
+const INDENT: &str = "      ";
+
+/// `text` as a comment between steps.
+pub fn comment(text: &str) -> String {
+    let lines = text.split(['\n', '\r']);
+    lines.map(|line| format!("{INDENT}# {line}\n")).collect()
+}
+
+impl Claimed {
+    /// As [`Trace::to_text`], with the claim.
+    pub fn to_text(&self, about: &str) -> Result<String, ReplayError> {
+        let steps = self.steps(&self.trace.system()?, &[])?;
+        Ok(format!("{about}\n\n{}\n{}\n", self.head(), steps.trim_end()))
+    }
+
+    /// As [`Trace::with_violations`], with the claim. `comments` are for the first state, and then for each step.
+    pub fn with_violations(&self, comments: &[Vec<String>]) -> Result<String, ReplayError> {
+        let (trace, system) = (&self.trace, self.trace.system()?);
+        let mut text = self.head() + &self.steps(&system, comments)?;
+        let violations = trace.violations(&system)?;
+        // The path to a stuck state violates no property.
+        if violations.is_empty()
+            && let Some(beyond) = trace.beyond(&system, &trace.replay(&system)?)
+        {
+            text += &comment(&beyond);
+        }
+        for violation in violations {
+            text += &format!("{INDENT}After this, {violation}\n");
+        }
+        Ok(text)
+    }
+
+    fn head(&self) -> String {
+        let Trace { scope, mutant, .. } = &self.trace;
+        let mutant = String::from_iter(mutant.iter().map(|mutant| format!("mutant: {mutant}\n")));
+        format!("scope: {scope}\n{mutant}{}", self.claim.head())
+    }
+
+    fn steps(&self, system: &System, comments: &[Vec<String>]) -> Result<String, ReplayError> {
+        let (steps, mut text) = (self.trace.describe(system)?, String::new());
+        for (number, step) in iter::once("").chain(steps.split_inclusive('\n')).enumerate() {
+            text += step;
+            text.extend(
+                comments
+                    .get(number)
+                    .into_iter()
+                    .flatten()
+                    .map(|line| comment(line)),
+            );
+            let marks = self.claim.run.iter().flat_map(|run| run.before(number + 1));
+            text.extend(marks.map(|sentence| format!("{INDENT}{sentence}\n")));
+        }
+        Ok(text)
     }
 }
 
@@ -59,6 +101,7 @@ type Numbered<'a> = (usize, Line<'a>);
 enum Line<'a> {
     Scope(&'a str),
     Mutant(&'a str),
+    Claim(Said<'a>),
     Step(&'a str),
     /// Words about the next trace, or a step without a number.
     Words(&'a str),
@@ -83,16 +126,26 @@ impl Line<'_> {
             _ if after_number != line && after_number.starts_with(['.', ')', ':']) => {
                 Line::Step(after_number[1..].trim())
             }
-            _ => Line::Words(line),
+            _ => Said::between_steps(line).map_or(Line::Words(line), Line::Claim),
         })
     }
 }
 
 /// Every trace of a text. Each begins with words about it, and names its scope.
-pub(crate) fn parse(text: &str) -> Result<Vec<Trace>, Unreadable> {
-    let lines = (1..).zip(text.lines());
-    let lines = lines.filter_map(|(number, line)| Some((number, Line::of(line)?)));
-    let mut lines: Vec<Numbered<'_>> = lines.collect();
+pub(crate) fn parse(text: &str) -> Result<Vec<Claimed>, Unreadable> {
+    let (mut lines, mut is_in_head): (Vec<Numbered<'_>>, _) = (Vec::new(), false);
+    for (number, line) in (1..).zip(text.lines()) {
+        let said = Said::in_head(line).filter(|_| is_in_head);
+        let Some(line) = said.map(Line::Claim).or_else(|| Line::of(line)) else {
+            continue;
+        };
+        is_in_head = match line {
+            Line::Scope(_) => true,
+            Line::Mutant(_) => is_in_head,
+            _ => said.is_some(),
+        };
+        lines.push((number, line));
+    }
     let starts = (0..lines.len()).filter_map(|place| match lines[..=place] {
         [
             ..,
@@ -135,7 +188,7 @@ fn unnumbered(sentence: &str) -> &str {
 
 /// A trace may be from an earlier release. Without a mutant it then gets the one with the rules of that release. With one, its sentences may
 /// have other numbers where these rules differ.
-fn parse_one(lines: &[Numbered<'_>]) -> Result<Trace, Unreadable> {
+fn parse_one(lines: &[Numbered<'_>]) -> Result<Claimed, Unreadable> {
     parse_under(lines, None, essence).or_else(|error| {
         let former = match mutant(lines) {
             Ok(None) => (mutants::RELEASED.iter())
@@ -150,7 +203,7 @@ fn parse_one(lines: &[Numbered<'_>]) -> Result<Trace, Unreadable> {
 type Essence = fn(&str) -> String;
 
 /// `rules` is the mutant if the lines name none.
-fn parse_under(lines: &[Numbered<'_>], rules: Option<&str>, essence: Essence) -> Result<Trace, Unreadable> {
+fn parse_under(lines: &[Numbered<'_>], rules: Option<&str>, essence: Essence) -> Result<Claimed, Unreadable> {
     let scope = lines.iter().find_map(|(number, line)| match line {
         Line::Scope(name) => Some((*number, *name)),
         _ => None,
@@ -161,7 +214,8 @@ fn parse_under(lines: &[Numbered<'_>], rules: Option<&str>, essence: Essence) ->
     let scope = scopes::by_name(name).map_err(unknown)?;
     let mut trace = Trace::new(scope.name, mutant(lines)?.or(rules), Vec::new());
     let system = trace.system().expect("both names are known");
-    let mut state = system.initial();
+    let (mut state, mut reader) = (system.initial(), Reader::default());
+    let no_claim = |number, why| Unreadable::instead(number, ReplayError::NoTrace, why);
     for (number, line) in lines.iter().copied() {
         let mut enabled = Vec::new();
         system.enabled(&state, &mut enabled);
@@ -169,6 +223,12 @@ fn parse_under(lines: &[Numbered<'_>], rules: Option<&str>, essence: Essence) ->
             Line::Step(sentence) => (sentence, true),
             Line::Words(words) => (words, number > scope_line),
             Line::Title(words) => (words, false),
+            Line::Claim(said) => {
+                reader
+                    .take(said, trace.steps.len())
+                    .map_err(|why| no_claim(number, why))?;
+                continue;
+            }
             Line::Scope(_) | Line::Mutant(_) => continue,
         };
         let step = trace.steps.len() + 1;
@@ -191,7 +251,11 @@ fn parse_under(lines: &[Numbered<'_>], rules: Option<&str>, essence: Essence) ->
             None => {}
         }
     }
-    Ok(trace)
+    let claim = reader.finish().map_err(|why| no_claim(scope_line, why))?;
+    let claimed = Claimed { trace, claim };
+    claimed
+        .contradiction()
+        .map_or(Ok(claimed), |why| Err(no_claim(scope_line, why)))
 }
 
 /// The mutant that the lines name. A mistyped key must not drop it, and with it the violation.
@@ -220,7 +284,7 @@ fn mutant(lines: &[Numbered<'_>]) -> Result<Option<&'static str>, Unreadable> {
                     ));
                 }
             }
-            Line::Scope(_) | Line::Step(_) => {}
+            Line::Scope(_) | Line::Claim(_) | Line::Step(_) => {}
         }
     }
     Ok(found)

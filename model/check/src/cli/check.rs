@@ -1,17 +1,19 @@
 //! `check`.
 
+use super::output::Then;
 use super::own_args::{LivenessArgs, OwnArgs};
 use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, code, error, interrupt};
 use katakv_model::mutants::Mutant;
 use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::check::{ScopeReport, SearchOptions, Stage, Verdict};
-use katakv_model::search::coverage;
 use katakv_model::search::shard::Shard;
+use katakv_model::search::{coverage, recoverability};
 use katakv_model::show::{json, junit, table};
 use katakv_model::{Scope, ScopeSet};
 use katakv_model_search::check_own::{self, OwnReport};
 use katakv_model_show::{live_check, outcomes};
+use katakv_model_trace::{Claimed, Question};
 use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -19,7 +21,7 @@ use std::process::ExitCode;
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:
-  katakv-model check                                  the quick scopes: a minute on two cores
+  katakv-model check                                  the quick scopes
   katakv-model check standard                         what CI checks: some minutes
   katakv-model check tiny votes --coverage            two scopes, and which branches, messages and faults they cover
   katakv-model check tiny --with writes=2,crashes=1   other bounds
@@ -28,6 +30,8 @@ Examples:
                                                       also a property of your own; `find --help` has the variables
   katakv-model check tiny --whenever 'crashes > 0' --eventually 'nodes.exists(n, n.serves)'
                                                       something that must happen in every fair run
+  katakv-model check tiny --always 'n0.commit <= n0.synced' --show n0.disk.last -o why.html
+                                                      a counterexample as a page; --explore opens it in the Explorer
   katakv-model check main --only 'n2.epoch < 2'       a part of a scope
   katakv-model check --actors                         the quick scopes as Stateright actors: twice as long
   katakv-model check full --seconds 60                every exhaustive scope, a minute each at most
@@ -39,7 +43,7 @@ Exit codes:
   0    no property is violated in any state; the table says which were not exercised
   1    a property is violated, or a witness is missing
   2    wrong usage, or an expression cannot be evaluated
-  3    nothing was found, but not every state was seen, or --whenever was never true
+  3    nothing was found, but not every state was seen, or --whenever was never true, or no node had to stay away
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
     /// What to check: a set (quick, standard, full, deep) or scopes by name, or TOML files.
@@ -81,6 +85,8 @@ pub(crate) struct Args {
     /// Print the result as JSON.
     #[arg(long, conflicts_with = "coverage")]
     json: bool,
+    #[command(flatten)]
+    then: Then,
     /// Also write the result to FILE as JUnit XML.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
@@ -118,7 +124,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         coverage: args.coverage,
         seconds_max: None,
     };
-    interrupt::ends_early();
+    args.then.show.check(&scopes)?;
+    args.then.handle_interrupts();
     let (reports, own) = check_safety(args, &scopes, mutant, options)?;
     let (mut outcomes, mut progress) = (own.always, Progress::new());
     let always = outcomes.len();
@@ -132,6 +139,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         progress.clear();
         outcomes.push(outcome.map_err(|problem| error(USAGE, problem))?);
     }
+    let violations = reports.iter().filter_map(claimed);
+    let violations = violations.map(|claimed| args.then.show.explain(claimed));
+    let violations = violations.collect::<Result<Vec<_>, _>>()?;
+    let paths = args.then.show.explain_all(&mut outcomes)?;
     let verdicts = reports.iter().map(ScopeReport::verdict);
     let worst = verdicts
         .chain(outcomes.iter().map(|outcome| outcome.verdict))
@@ -139,6 +150,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let restriction = constraints.restriction();
     if args.json {
         let mut run = json::check_report(&reports);
+        let failed = (0..reports.len()).filter(|place| reports[*place].counterexample.is_some());
+        for (place, path) in failed.zip(&violations) {
+            run["scopes"][place]["counterexample"] = json!(path.explained.claimed);
+        }
         run["always"] = outcomes::json(&outcomes[..always]);
         run["eventually"] = outcomes::json(&outcomes[always..]);
         run["only"] = json!(args.own.only);
@@ -159,9 +174,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
                 .map(|remark| format!("\n{remark}.\n")),
         );
         // The paths come last, so that the output is a file of traces.
-        let paths = reports
-            .iter()
-            .filter_map(|report| report.counterexample.as_ref()?.with_violations().ok());
+        let paths = violations.iter().map(|path| path.explained.text());
         let paths = String::from_iter(paths.map(|path| format!("\nA path to the violation:\n{path}")));
         say([
             table::scopes_summary(&reports),
@@ -176,6 +189,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     cases.iter_mut().for_each(|case| case.name += &restriction);
     cases.extend(outcomes.iter().map(outcomes::case));
     junit::write(args.junit.as_deref(), "check", &cases).map_err(|problem| error(FAILURE, problem))?;
+    args.then
+        .with_first(violations.into_iter().chain(paths), &constraints)?;
     if let Some(code) = interrupt::code() {
         return Ok(code);
     }
@@ -186,6 +201,18 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         }
     }
     Ok(code(worst))
+}
+
+/// The counterexample of a scope. Recoverability is checked only where no safety property is violated.
+fn claimed(report: &ScopeReport) -> Option<Claimed> {
+    let trace = report.counterexample.clone()?;
+    if report.recovery.is_some() {
+        return Some(Claimed::new(
+            trace,
+            Question::Always(recoverability::NAME.to_owned()),
+        ));
+    }
+    Some(trace.into())
 }
 
 fn share(scopes: Vec<Scope>, shard: Shard) -> Result<Vec<Scope>, String> {

@@ -1,10 +1,10 @@
 //! `diagram`.
 
-use super::output::Output;
+use super::output::{Output, Show};
 use super::scope_args::{Limits, With};
 use super::{USAGE, error};
 use katakv_model::process::terminal::say;
-use katakv_model::show::trace_source;
+use katakv_model_show::trace_source;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
@@ -51,6 +51,8 @@ pub(crate) struct Args {
     #[arg(long, short, value_name = "FILE", value_parser = Output::parse)]
     output: Output,
     #[command(flatten)]
+    show: Show,
+    #[command(flatten)]
     limits: Limits,
 }
 
@@ -59,14 +61,15 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         true => args.with.scope(&args.trace)?.name,
         false => &args.trace,
     };
-    let found = match args.walk {
-        Some(number) => trace_source::walk(name, args.seed, number, args.steps),
-        None => args.limits.load(name, || {
-            trace_source::find(name, args.witness.as_deref(), args.number)
-        }),
-    };
-    let trace = found.map_err(|problem| error(USAGE, problem))?;
-    args.output.write(&trace)?;
-    say(format_args!("{}: {} steps", args.output.name, trace.steps.len()));
+    let path = args.limits.load(name, || {
+        let found = match args.walk {
+            Some(number) => trace_source::walk(name, args.seed, number, args.steps).map(Into::into),
+            None => trace_source::with_claim(name, args.witness.as_deref(), args.number),
+        };
+        args.show.explain(found.map_err(|problem| error(USAGE, problem))?)
+    })?;
+    args.output.write(&path)?;
+    let steps = path.explained.claimed.trace.steps.len();
+    say(format_args!("{}: {steps} steps", args.output.name));
     Ok(ExitCode::SUCCESS)
 }

@@ -1,14 +1,17 @@
 //! `explore`.
 
+use super::output::{Path, Show};
 use super::own_args::OwnArgs;
 use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, error, interrupt};
 use katakv_model::process::terminal::{ParallelProgress, say};
-use katakv_model::search::shortest;
-use katakv_model::{ScopeSet, System, Trace, scopes};
+use katakv_model::search::{expression::Cel, shortest};
+use katakv_model::{ScopeSet, System, Trace};
+use katakv_model_search::explain::Explainer;
 use katakv_model_search::liveness::BuiltIn;
-use katakv_model_search::own::Own;
+use katakv_model_search::own::{Language, Own};
 use katakv_model_show::{explore, trace_source};
+use katakv_model_trace::{Claimed, Question};
 use std::process::ExitCode;
 
 pub(super) const PORT: u16 = 3000;
@@ -60,32 +63,50 @@ pub(crate) struct Args {
     #[command(flatten)]
     own: OwnArgs,
     #[command(flatten)]
+    show: Show,
+    #[command(flatten)]
     limits: Limits,
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
-    let (trace, about) = target(args)?;
+    let (path, about) = target(args)?;
     interrupt::ends_with("the Explorer is stopped");
-    let own = args.own.own(scopes::find(&trace.scope).as_slice())?;
-    serve(&trace, &own, &about, args.actors, args.port, args.states)
+    let own = args.own.own(&[path.explainer.system().scope])?;
+    serve(path, own, &about, args.actors, args.port, args.states)?;
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Serves until the process ends.
 pub(super) fn serve(
-    trace: &Trace,
-    own: &Own,
+    path: Path,
+    mut own: Own,
     about: &str,
     actors: bool,
     port: u16,
     states: usize,
-) -> Result<ExitCode, ExitCode> {
-    let served = explore::serve_with(trace, own, actors, port, states, |address| {
+) -> Result<(), ExitCode> {
+    let scope = path.explainer.system().scope;
+    // Stateright's search looks for a violation of the claim, too.
+    if let Some(Question::Always(text)) = &path.explained.claimed.claim.question
+        && own.always.iter().all(|property| property.text() != text)
+        && let Ok(property) = Cel(&[scope]).condition(text, &[])
+    {
+        own.always.push(property);
+    }
+    let is_fair_run = path.explained.claimed.claim.run.is_some();
+    // An expression about messages needs those that the scope would drop.
+    let mut claimed = path.explained.claimed;
+    claimed.trace.scope = own.fit(scope).name.to_owned();
+    let explainer = Explainer::new(claimed, &Cel(&[])).map_err(|problem| error(USAGE, problem))?;
+    let served = explore::serve_with(explainer, &own, actors, port, states, |address| {
         say(format_args!("Open {address}\n{about}"));
-        if scopes::find(&trace.scope).is_some_and(|scope| scope.set != ScopeSet::Quick) {
-            let scope = &trace.scope;
+        if is_fair_run {
+            say("\"Run to completion\" checks only safety. Steps that are not fair are struck out.");
+        } else if scope.set != ScopeSet::Quick {
             say(format_args!(
-                "\"Run to completion\" ends after {states} states, and the scope {scope} may have more. `check \
-                 {scope}` searches it completely."
+                "\"Run to completion\" ends after {states} states, and the scope may have more. \
+                 `katakv-model check '{}'` searches it within the limits of time and memory.",
+                scope.name
             ));
         }
         say("End it with Ctrl-C.");
@@ -96,29 +117,32 @@ pub(super) fn serve(
             "the trace is no path under these expressions: leave out the trace, or them",
         ),
         problem => error(FAILURE, problem),
-    })?;
-    Ok(ExitCode::SUCCESS)
+    })
 }
 
 /// The path to the state on which the Explorer opens, and a sentence about it; or the exit code.
-fn target(args: &Args) -> Result<(Trace, String), ExitCode> {
+fn target(args: &Args) -> Result<(Path, String), ExitCode> {
     if let Some(file) = &args.trace {
-        let found = args
-            .limits
-            .load(file, || trace_source::find(file, None, args.number));
-        let trace = found.map_err(|problem| error(USAGE, problem))?;
-        let about = format!("It shows the end of a trace of {} steps.", trace.steps.len());
-        return Ok((trace, about));
+        let path = args.limits.load(file, || {
+            let found = trace_source::with_claim(file, None, args.number);
+            args.show.explain(found.map_err(|problem| error(USAGE, problem))?)
+        })?;
+        let steps = path.explained.claimed.trace.steps.len();
+        return Ok((path, format!("It shows the end of a trace of {steps} steps.")));
     }
     let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
     let named = args.scope.as_deref().or(mutant.map(|mutant| mutant.scope));
     let scope = args
         .limits
         .on(args.with.scope(named.expect("clap asks for one of them"))?);
-    let beginning = Trace::new(scope.name, args.mutant.as_deref(), Vec::new());
+    args.show.check(&[scope])?;
+    let beginning = || {
+        args.show
+            .explain(Trace::new(scope.name, args.mutant.as_deref(), Vec::new()).into())
+    };
     let Some(mutant) = mutant else {
         let about = "It opens at the start. Every possible action is a link.";
-        return Ok((beginning, about.into()));
+        return Ok((beginning()?, about.into()));
     };
     // In a large scope this takes a while.
     let progress = ParallelProgress::new(shortest::UNIQUE_MAX, "states at most, for a counterexample");
@@ -126,20 +150,20 @@ fn target(args: &Args) -> Result<(Trace, String), ExitCode> {
     let golden = trace_source::golden_counterexample(mutant).filter(|trace| trace.scope == scope.name);
     let search = || match BuiltIn::catching(mutant) {
         Some(property) => {
-            property
-                .check(scope, Some(mutant), |so_far| progress.show(so_far.unique))
-                .trace
+            let outcome = property.check(scope, Some(mutant), |so_far| progress.show(so_far.unique));
+            outcome.counterexample().cloned()
         }
-        None => shortest::counterexample(&system, Some(mutant.name), |unique| progress.show(unique)),
+        None => shortest::counterexample(&system, Some(mutant.name), |unique| progress.show(unique))
+            .map(Claimed::from),
     };
-    let counterexample = golden.or_else(search);
+    let counterexample = golden.map(Claimed::from).or_else(search);
     progress.clear();
     let (name, description) = (mutant.name, mutant.description);
     Ok(match counterexample {
-        Some(trace) => {
-            let steps = trace.steps.len();
+        Some(claimed) => {
+            let steps = claimed.trace.steps.len();
             let about = format!("It shows the {steps} steps after which {name} is caught: {description}.");
-            (trace, about)
+            (args.show.explain(claimed)?, about)
         }
         None => {
             let (own, killer) = (mutant.scope, mutant.killed_by.name());
@@ -148,7 +172,7 @@ fn target(args: &Args) -> Result<(Trace, String), ExitCode> {
                  start. In the scope {own} it is caught by: {killer}.",
                 scope.name
             );
-            (beginning, about)
+            (beginning()?, about)
         }
     })
 }

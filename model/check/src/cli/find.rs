@@ -1,13 +1,14 @@
 //! `find`.
 
-use super::output::Output;
+use super::output::Then;
 use super::scope_args::{Limits, With};
-use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, explore, interrupt, own_args};
+use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, interrupt, own_args};
 use katakv_core::Sound;
 use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::question::{Answer, Question};
 use katakv_model::show::table::{self, grouped};
 use katakv_model::{System, Trace};
+use katakv_model_trace::{Claimed, Question::Find};
 use serde_json::json;
 use std::process::ExitCode;
 
@@ -18,11 +19,14 @@ Examples:
   katakv-model find takeover 'a session gets LOST' -o lost.trace        a witness; `katakv-conformance replay` reads it
   katakv-model find tiny --with crashes=1 'acks.exists(a, a.copies < 2)'
   katakv-model find takeover 'nodes.all(n, n.role == \"candidate\")' --explore
+  katakv-model find takeover 'n1.serves' --show 'n1.followers.map(f, f.matched)'
 
 An expression is in CEL (https://cel.dev). Its variables:
   n0, n1, n2    id, role (follower, pre-candidate, candidate, leader), serves, is_voter, epoch, vote, leader, value,
                 the indexes last, synced, commit, applied, compacted, and log: a list with epoch, index, is_write;
-                members (a list of ids), is_moving, is_away. With moves there are also n4, n5, n6
+                members (a list of ids), is_moving, is_away; disk, which is what survives a crash: epoch, vote, last, log,
+                and how many records are unsynced; followers, a list that only a leader fills: id, matched, next,
+                is_probing, and how many appends are in_flight. With moves there are also n4, n5, n6
   nodes         the list of all nodes; members is the list of those that belong to the group
   messages      what is in flight: from, to, epoch, index (where an Append ends, what an Appended confirms), and kind:
                 PreVote, PreVoted, RequestVote, Vote, Append, Appended, Rejected, LearnerAppended, LearnerRejected,
@@ -54,19 +58,12 @@ pub(crate) struct Args {
     /// Search under this wrong protocol.
     #[arg(long)]
     mutant: Option<String>,
-    /// Also write the path: .trace, .json, .itf.json, or a picture as .svg or .html.
-    #[arg(long, short, value_name = "FILE", value_parser = Output::parse)]
-    output: Option<Output>,
-    /// Then open Stateright's Explorer at the end of the path.
-    #[arg(long)]
-    explore: bool,
-    /// The port of the Explorer.
-    #[arg(long, default_value_t = explore::PORT, requires = "explore")]
-    port: u16,
+    #[command(flatten)]
+    then: Then,
     #[command(flatten)]
     limits: Limits,
     /// Print the result as JSON.
-    #[arg(long, conflicts_with = "explore")]
+    #[arg(long)]
     json: bool,
 }
 
@@ -74,10 +71,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let scope = args.limits.on(args.with.scope(&args.scope)?);
     let question = Question::new(&args.question).map_err(|problem| error(USAGE, problem))?;
     let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
-    match args.explore {
-        true => interrupt::ends_with("it is stopped"),
-        false => interrupt::ends_early(),
-    }
+    args.then.show.check(&[scope])?;
+    args.then.handle_interrupts();
     let (mut own, mut progress) = (own_args::own(&[], &args.only, &[scope])?, Progress::new());
     let system = System::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
     let answer = question.ask_within(system, args.mutant.as_deref(), &mut own, |so_far| {
@@ -88,17 +83,15 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         answer.map_err(|problem| error(USAGE, problem))?,
         own.restriction(),
     );
-    let (code, answer, text, trace) = match answer {
+    let (code, answer, text, path) = match answer {
         Answer::Found(steps) => {
+            let text = format!("The shortest path has {} steps{restriction}.\n", steps.len());
             let trace = Trace::new(scope.name, args.mutant.as_deref(), steps);
-            let steps = trace
-                .with_violations()
-                .expect("the search has just taken these steps");
-            let text = format!(
-                "The shortest path has {} steps{restriction}.\n{steps}",
-                trace.steps.len()
-            );
-            (0, "found", text, Some(trace))
+            let path = args
+                .then
+                .show
+                .explain(Claimed::new(trace, Find(args.question.clone())))?;
+            (0, "found", text + &path.explained.text(), Some(path))
         }
         Answer::Unreachable(unique) => {
             let idle = own.always.iter().filter_map(|question| question.never_applied());
@@ -118,6 +111,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             (NOT_EXHAUSTED, "not exhausted", text, None)
         }
     };
+    let trace = path.as_ref().map(|path| &path.explained.claimed);
     match args.json {
         true => say(format_args!(
             "{:#}",
@@ -125,18 +119,6 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         )),
         false => say(text.trim_end()),
     }
-    if let (Some(trace), Some(output)) = (&trace, &args.output) {
-        output.write(trace)?;
-    }
-    match trace.filter(|_| args.explore) {
-        Some(trace) => explore::serve(
-            &trace,
-            &own.constraints(),
-            "It shows the end of this path.",
-            false,
-            args.port,
-            explore::STATES,
-        ),
-        None => Ok(interrupt::code().unwrap_or(code.into())),
-    }
+    args.then.with_first(path, &own.constraints())?;
+    Ok(interrupt::code().unwrap_or(code.into()))
 }

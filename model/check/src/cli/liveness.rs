@@ -1,11 +1,13 @@
 //! `liveness`.
 
+use super::output::Then;
 use super::scope_args::{Limits, With};
 use super::{code, interrupt, no_such};
 use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::show::json::verdict_text;
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
+use katakv_model_search::own;
 use katakv_model_show::outcomes;
 use serde_json::json;
 use std::process::ExitCode;
@@ -15,11 +17,13 @@ use std::process::ExitCode;
 A fair run is any path through the scope, after which the faults end: what is in flight between replicas is lost, and
 clients, operators and clocks do nothing new. From then on every message arrives and every disk syncs. Timers fire one after
 the other, when nothing else is left to do, and without a budget. A follower that hears heartbeats does not time out.
+A run in which a lost disk leaves no majority of voters is beyond the assumptions, and these properties leave it out.
 
 Examples:
   katakv-model liveness                               all built-in properties, with the limits of a server
   katakv-model liveness 'a move ends' --with undos=1  one of them, with other bounds
-  katakv-model explore --mutant waits-for-every-peer  a counterexample in the Explorer
+  katakv-model liveness --mutant waits-for-every-peer --explore
+                                                      a counterexample in the Explorer
   katakv-model check tiny --eventually 'nodes.exists(n, n.serves)'
                                                       a property of your own
 
@@ -37,6 +41,11 @@ pub(crate) struct Args {
     with: With,
     #[command(flatten)]
     limits: Limits,
+    /// Check this wrong protocol.
+    #[arg(long, value_name = "NAME")]
+    mutant: Option<String>,
+    #[command(flatten)]
+    then: Then,
     /// Print the result as JSON.
     #[arg(long)]
     json: bool,
@@ -53,14 +62,17 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         .iter()
         .map(|property| args.with.scope(property.scope().name))
         .collect::<Result<Vec<_>, _>>()?;
-    interrupt::ends_early();
+    let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
+    args.then.show.check(&scopes)?;
+    args.then.handle_interrupts();
     let (mut progress, mut found) = (Progress::new(), Vec::new());
     for (property, scope) in chosen.into_iter().zip(scopes) {
-        found.push(property.check(args.limits.on(scope), None, |so_far| {
+        found.push(property.check(args.limits.on(scope), mutant, |so_far| {
             progress.show(|| format!("{}: {so_far}", property.name))
         }));
     }
     progress.clear();
+    let paths = args.then.show.explain_all(&mut found)?;
     let worst = found
         .iter()
         .map(|outcome| outcome.verdict)
@@ -72,5 +84,6 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         )),
         false => say(outcomes::text(&found).trim()),
     }
+    args.then.with_first(paths, &own::NONE)?;
     Ok(interrupt::code().unwrap_or(code(worst)))
 }

@@ -1,11 +1,13 @@
 //! `mix`.
 
+use super::output::Then;
 use super::{USAGE, code, error, interrupt, mutant, own_args};
 use katakv_model::process::terminal::{Progress, note, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::search::shard::Shard;
 use katakv_model::{Trace, mutants};
 use katakv_model_search::mix::{Mixed, OWN, Plan, blind};
+use katakv_model_search::own;
 use katakv_model_show::mix as show;
 use serde_json::json;
 use std::fs;
@@ -54,11 +56,14 @@ pub(crate) struct Args {
     #[arg(long, value_name = "EXPRESSION", conflicts_with = "mutants")]
     always: Vec<String>,
     /// Measure the search: try every wrong protocol, or these, and say which are caught.
-    #[arg(long, value_name = "NAME", num_args = 0.., conflicts_with = "mutant")]
+    #[arg(long, value_name = "NAME", num_args = 0..)]
+    #[arg(conflicts_with_all = ["mutant", "output", "explore", "show"])]
     mutants: Option<Vec<String>>,
     /// Write one walk through each of the first 64 scopes to FILE, for `katakv-conformance replay --traces`.
     #[arg(long, value_name = "FILE", conflicts_with = "mutants")]
     samples: Option<PathBuf>,
+    #[command(flatten)]
+    then: Then,
     /// Print the result as JSON.
     #[arg(long)]
     json: bool,
@@ -83,8 +88,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     };
     // Now, and not after an hour.
     write_samples(&[])?;
-    interrupt::ends_early();
-    let mut progress = Progress::new();
+    args.then.show.check(&[])?;
+    args.then.handle_interrupts();
+    let (mut progress, mut paths) = (Progress::new(), Vec::new());
     let show_progress = &mut |line| progress.show(|| line);
     let (verdict, text, json) = if let Some(names) = &args.mutants {
         let chosen = match names.is_empty() {
@@ -101,7 +107,16 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         let mut mixed = plan.run(show_progress).map_err(|problem| error(USAGE, problem))?;
         name_own(&plan, &mut mixed)?;
         write_samples(&mixed.samples)?;
-        (mixed.verdict(), show::text(&mixed), show::json(&mixed))
+        for finding in &mixed.findings {
+            paths.push(args.then.show.explain(finding.claimed())?);
+        }
+        let explained = paths.iter().map(|path| &path.explained);
+        let told = Vec::from_iter(explained.map(|it| (it.claimed.clone(), it.text())));
+        (
+            mixed.verdict(),
+            show::text_with(&mixed, &told),
+            show::json_with(&mixed, &told),
+        )
     };
     progress.clear();
     for part in plan.own.always.iter().filter_map(|own| own.never_applied()) {
@@ -111,10 +126,11 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         true => say(format_args!("{json:#}")),
         false => say(text.trim_end()),
     }
+    args.then.with_first(paths, &own::NONE)?;
     Ok(interrupt::code().unwrap_or(code(verdict)))
 }
 
-/// Shortens the path to a violation of the user's own properties, and names the one that is violated.
+/// Names the user's own property that a finding violates, and shrinks its path and its bounds.
 fn name_own(plan: &Plan, mixed: &mut Mixed) -> Result<(), ExitCode> {
     for finding in mixed
         .findings
@@ -128,7 +144,10 @@ fn name_own(plan: &Plan, mixed: &mut Mixed) -> Result<(), ExitCode> {
             .own
             .violated(&system(), &finding.trace)
             .map_err(|problem| error(USAGE, problem))?;
-        finding.property = violated.map_or(OWN, |violated| plan.own.always[violated].text());
+        if let Some(property) = violated.map(|violated| &plan.own.always[violated]) {
+            finding.property = property.text();
+            finding.shrink_own(property);
+        }
     }
     Ok(())
 }

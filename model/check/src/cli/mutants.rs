@@ -1,5 +1,6 @@
 //! `mutants`.
 
+use super::output::Show;
 use super::scope_args::With;
 use super::{FAILURE, error, interrupt, no_such, success};
 use katakv_model::mutants::{self, Killer, Mutant};
@@ -7,10 +8,8 @@ use katakv_model::process::terminal::{ParallelProgress, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::search::matrix::Matrix;
 use katakv_model::search::mutant_search::{self, MutantResult};
-use katakv_model::search::recoverability;
 use katakv_model::show::junit::{self, Case};
-use katakv_model::{ReplayError, Trace, properties};
-use katakv_model_search::liveness::{BuiltIn, Cycle};
+use katakv_model::{Trace, properties};
 use std::fmt::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -52,6 +51,8 @@ pub(crate) struct Args {
     /// `properties` lists them.
     #[arg(long, value_name = "PROPERTY", requires = "mutants", conflicts_with = "json")]
     until: Option<String>,
+    #[command(flatten)]
+    show: Show,
     /// Print which mutants leave the proved protocol, after how many steps, and how many a property needs.
     #[arg(long, conflicts_with_all = ["until", "json", "junit"])]
     refinement: bool,
@@ -76,8 +77,9 @@ fn chosen(args: &Args) -> Result<Vec<&'static Mutant>, ExitCode> {
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let mutants = chosen(args)?;
+    args.show.check(&[])?;
     if let Some(name) = &args.until {
-        return Ok(until(&mutants, name));
+        return until(&mutants, name, &args.show);
     }
     interrupt::ends_early();
     let results = search_mutants(&mutants);
@@ -92,40 +94,38 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     } else if args.mutants.is_empty() || !args.trace {
         parts.push(matrix.render());
     }
+    let told = results.iter().filter(|_| args.trace || args.junit.is_some());
+    let texts = told
+        .map(|result| counterexample(result, &args.show))
+        .collect::<Result<Vec<_>, _>>()?;
     if args.trace {
-        let traces = results.iter().map(counterexample);
-        parts.extend(traces.map(|text| text.expect("the search has just taken these steps")));
+        parts.extend(texts.iter().cloned());
     }
     say(parts.join("\n").trim_end());
-    let cases = Vec::from_iter(results.iter().map(|result| Case {
+    let cases = Vec::from_iter(results.iter().zip(texts).map(|(result, text)| Case {
         name: result.mutant.name.to_owned(),
         verdict: if result.as_expected() {
             Verdict::Holds
         } else {
             Verdict::Fails
         },
-        text: counterexample(result).unwrap_or_default(),
+        text,
     }));
     junit::write(args.junit.as_deref(), "mutants", &cases).map_err(|problem| error(FAILURE, problem))?;
     Ok(interrupt::code().unwrap_or_else(|| success(matrix.holds())))
 }
 
 /// Prints the shortest path on which each of the mutants violates the property called `name`.
-fn until(mutants: &[&'static Mutant], name: &str) -> ExitCode {
+fn until(mutants: &[&'static Mutant], name: &str, show: &Show) -> Result<ExitCode, ExitCode> {
     let Some(property) = properties::ALL.iter().find(|property| property.name == name) else {
         let known: Vec<&str> = properties::ALL.iter().map(|property| property.name).collect();
-        return no_such("property", name, &known);
+        return Err(no_such("property", name, &known));
     };
     let mut all_found = true;
     for mutant in mutants {
         say(title(mutant));
         match mutant_search::trace_until(mutant, property) {
-            Some(trace) => {
-                let text = trace
-                    .with_violations()
-                    .expect("the search has just taken these steps");
-                say(text.trim_end());
-            }
+            Some(trace) => say(show.explain(trace.into())?.explained.text().trim_end()),
             None => {
                 all_found = false;
                 say(format_args!(
@@ -135,7 +135,7 @@ fn until(mutants: &[&'static Mutant], name: &str) -> ExitCode {
             }
         }
     }
-    success(all_found)
+    Ok(success(all_found))
 }
 
 /// Prints where each mutant first leaves the proved protocol.
@@ -195,26 +195,11 @@ pub(super) fn search_mutants(mutants: &[&'static Mutant]) -> Vec<MutantResult> {
 }
 
 /// The steps to where a mutant is caught, and the reasons.
-fn counterexample(result: &MutantResult) -> Result<String, ReplayError> {
-    let MutantResult {
-        mutant, killed_by, ..
-    } = result;
+fn counterexample(result: &MutantResult, show: &Show) -> Result<String, ExitCode> {
+    let (mutant, mut reasons) = (result.mutant, Vec::new());
     let mut text = title(mutant) + "\n";
     if let Some(trace) = &result.trace {
-        text += &trace.with_violations()?;
-    }
-    let mut reasons = Vec::new();
-    if let (Some(property), Some(cycle)) = (
-        BuiltIn::catching(mutant),
-        result.trace.as_ref().and_then(Cycle::of_trace),
-    ) {
-        reasons.push(format!("# {cycle} So “{}” is violated.", property.name));
-    }
-    if killed_by.contains(&recoverability::NAME) {
-        reasons.push(format!(
-            "After this, the replicas cannot recover, even if every message arrives and {} timers fire.",
-            recoverability::TIMERS_MAX
-        ));
+        text += &show.explain(trace.clone().into())?.explained.text();
     }
     if let (Killer::Witness(name), true) = (mutant.killed_by, result.as_expected()) {
         let scope = mutant.scope;

@@ -1,18 +1,139 @@
-//! The file that a trace is written to. Its name says in which form.
+//! What becomes of a path: it is explained, written to a file whose name says in which form, and opened in the Explorer.
 
-use super::{FAILURE, error};
+use super::{FAILURE, USAGE, error, explore, interrupt};
 use katakv_model::diagram::{self, TraceSteps};
-use katakv_model::{ReplayError, Trace};
+use katakv_model::process::terminal::note;
+use katakv_model::search::expression::Cel;
+use katakv_model::{ReplayError, Scope};
+use katakv_model_search::explain::{Explained, Explainer};
+use katakv_model_search::own::{Language, Outcome, Own};
+use katakv_model_trace::Claimed;
 use std::process::ExitCode;
 
-type Form = fn(&Trace) -> Result<String, ReplayError>;
+/// A path, with all that is needed to show it.
+pub(super) struct Path {
+    pub(super) explainer: Explainer,
+    pub(super) explained: Explained,
+}
+
+impl Path {
+    fn drawn(&self) -> TraceSteps {
+        TraceSteps::drawn(self.explainer.system(), &self.explained, true)
+    }
+}
+
+#[derive(clap::Args)]
+pub(super) struct Show {
+    /// Show the value of this expression at every step of a path. May be repeated. `find --help` has the variables.
+    #[arg(long, value_name = "EXPRESSION")]
+    show: Vec<String>,
+}
+
+impl Show {
+    /// Finds a slip now, and not after the search.
+    pub(super) fn check(&self, scopes: &[Scope]) -> Result<(), ExitCode> {
+        let mut values = self.show.iter().map(|text| Cel(scopes).value(text));
+        values.try_for_each(|value| value.map(drop).map_err(|problem| error(USAGE, problem)))
+    }
+
+    /// Evaluates the claim of a path, and says why it is violated.
+    pub(super) fn explain(&self, mut claimed: Claimed) -> Result<Path, ExitCode> {
+        let shown = &mut claimed.claim.shown;
+        shown.retain(|text| !self.show.contains(text));
+        shown.extend(self.show.iter().cloned());
+        let explainer = Explainer::new(claimed, &Cel(&[])).map_err(|problem| error(USAGE, problem))?;
+        let explained = explainer.explain().map_err(|problem| error(USAGE, problem))?;
+        Ok(Path { explainer, explained })
+    }
+
+    /// Explains the path of each outcome that has one. Returns them, counterexamples first.
+    pub(super) fn explain_all(&self, outcomes: &mut [Outcome]) -> Result<Vec<Path>, ExitCode> {
+        let mut paths = Vec::new();
+        for outcome in outcomes {
+            if let Some(claimed) = outcome.path.take() {
+                let path = self.explain(claimed)?;
+                outcome.path = Some(path.explained.claimed.clone());
+                outcome.path_text = path.explained.text();
+                paths.push(path);
+            }
+        }
+        paths.sort_by_key(|path| path.explained.failure().is_none());
+        Ok(paths)
+    }
+}
+
+/// The flags of every search that can end with a path.
+#[derive(clap::Args)]
+pub(super) struct Then {
+    #[command(flatten)]
+    pub(super) show: Show,
+    /// Also write the path, or the first of several: .trace, .json, .itf.json, or a picture as .svg or .html.
+    #[arg(long, short, value_name = "FILE", value_parser = Output::parse)]
+    output: Option<Output>,
+    /// Then open Stateright's Explorer at the end of that path.
+    #[arg(long, conflicts_with = "json")]
+    explore: bool,
+    /// The port of the Explorer.
+    #[arg(long, default_value_t = explore::PORT, requires = "explore")]
+    port: u16,
+}
+
+impl Then {
+    /// Says what Ctrl-C does from now on.
+    pub(super) fn handle_interrupts(&self) {
+        if self.explore {
+            interrupt::ends_with("it is stopped");
+        } else {
+            interrupt::ends_early();
+        }
+    }
+
+    /// Writes the first of `paths`, and serves it until the process ends. `own` are the constraints of the search.
+    pub(super) fn with_first(
+        &self,
+        paths: impl IntoIterator<Item = Path>,
+        own: &Own,
+    ) -> Result<(), ExitCode> {
+        let Some(path) = paths.into_iter().next() else {
+            if self.explore || self.output.is_some() {
+                note("there is no path to write or to explore");
+            }
+            return Ok(());
+        };
+        self.output.iter().try_for_each(|output| output.write(&path))?;
+        if !self.explore {
+            return Ok(());
+        }
+        // Constraints do not apply after the end of the faults.
+        let own = path
+            .explained
+            .claimed
+            .claim
+            .run
+            .map_or_else(|| own.clone(), |_| Own::default());
+        explore::serve(
+            path,
+            own,
+            "It shows the end of this path.",
+            false,
+            self.port,
+            explore::STATES,
+        )
+    }
+}
+
+type Form = fn(&Path) -> Result<String, ReplayError>;
 
 const FORMS: [(&str, Form); 5] = [
-    (".svg", |trace| Ok(diagram::picture(&TraceSteps::of(trace)?))),
-    (".html", |trace| Ok(diagram::page(&TraceSteps::of(trace)?))),
-    (".trace", Trace::with_violations),
-    (".itf.json", |trace| Ok(format!("{:#}\n", trace.to_itf()?))),
-    (".json", |trace| Ok(format!("{}\n", serde_json::json!(trace)))),
+    (".svg", |path| Ok(diagram::picture(&path.drawn()))),
+    (".html", |path| Ok(diagram::page(&path.drawn()))),
+    (".trace", |path| Ok(path.explained.text())),
+    (".itf.json", |path| {
+        Ok(format!("{:#}\n", path.explained.claimed.to_itf()?))
+    }),
+    (".json", |path| {
+        Ok(format!("{}\n", serde_json::json!(path.explained.claimed)))
+    }),
 ];
 
 #[derive(Clone)]
@@ -29,10 +150,10 @@ impl Output {
         Ok(Output { name, form })
     }
 
-    pub(super) fn write(&self, trace: &Trace) -> Result<(), ExitCode> {
+    pub(super) fn write(&self, path: &Path) -> Result<(), ExitCode> {
         let (name, text) = (
             &self.name,
-            (self.form)(trace).map_err(|problem| error(FAILURE, problem))?,
+            (self.form)(path).map_err(|problem| error(FAILURE, problem))?,
         );
         std::fs::write(name, text)
             .map_err(|problem| error(FAILURE, format_args!("cannot write {name}: {problem}")))

@@ -2,24 +2,21 @@
 
 use super::{USAGE, error};
 use katakv_model::Scope;
-use katakv_model::search::expression::Expression;
-use katakv_model_search::liveness::{BUILT_IN, BuiltIn, Liveness};
-use katakv_model_search::own::{Condition, Own};
+use katakv_model::search::expression::Cel;
+use katakv_model_search::liveness::Liveness;
+use katakv_model_search::own::{Language, Own};
 use std::process::ExitCode;
-use std::sync::Arc;
-
-fn condition(text: &str, scopes: &[Scope], names: &[&str]) -> Result<Arc<dyn Condition>, ExitCode> {
-    Ok(Arc::new(
-        Expression::new(text, scopes, names).map_err(|problem| error(USAGE, problem))?,
-    ))
-}
 
 /// The expressions, checked for `scopes`.
 pub(super) fn own(always: &[String], only: &[String], scopes: &[Scope]) -> Result<Own, ExitCode> {
     let all = |texts: &[String]| {
         texts
             .iter()
-            .map(|text| condition(text, scopes, &[]))
+            .map(|text| {
+                Cel(scopes)
+                    .condition(text, &[])
+                    .map_err(|problem| error(USAGE, problem))
+            })
             .collect::<Result<_, _>>()
     };
     Ok(Own {
@@ -49,7 +46,8 @@ pub(super) struct LivenessArgs {
     /// What must become true in every fair run: an expression, or the name of a liveness property. `liveness --help` says what is fair.
     #[arg(long, value_name = "EXPRESSION")]
     eventually: Vec<String>,
-    /// Each --eventually must be true then or later, every time that this is true.
+    /// Each --eventually must be true then or later, every time that this is true. Without it, each must become true once, and
+    /// may be so from the start. With `--whenever true` it must become true again whenever it is false.
     #[arg(long, value_name = "EXPRESSION", requires = "eventually")]
     whenever: Option<String>,
     /// When the faults end, any one node may stay away for good. Its field `is_away` is then true.
@@ -60,19 +58,8 @@ pub(super) struct LivenessArgs {
 impl LivenessArgs {
     pub(super) fn properties(&self, scopes: &[Scope]) -> Result<Vec<Liveness>, ExitCode> {
         let property = |text: &String| {
-            let mut property = match BuiltIn::find(text) {
-                Some(built_in) => built_in.property(),
-                None => Liveness {
-                    name: format!("eventually `{text}`"),
-                    whenever: None,
-                    eventually: condition(text, scopes, &BUILT_IN.each_ref().map(|known| known.name))?,
-                    one_stays_away: false,
-                },
-            };
-            if let Some(text) = &self.whenever {
-                property.name = format!("whenever `{text}`, {}", property.name);
-                property.whenever = Some(condition(text, scopes, &[])?);
-            }
+            let property = Liveness::new(self.whenever.as_deref(), text, &Cel(scopes));
+            let mut property = property.map_err(|problem| error(USAGE, problem))?;
             property.one_stays_away |= self.one_away;
             Ok(property)
         };

@@ -55,12 +55,10 @@ fn the_explorers_address_shows_the_counterexample() {
     for words in [
         "the vote is not part of the record",
         "election safety does not hold: n0 and n2 both lead in epoch 1",
-        "Run to completion",
+        "The mistake is in step 3",
     ] {
         assert!(said.contains(words), "{said}");
     }
-    assert_eq!(browser.value(UNREADABLE), json!([]));
-    browser.keep("explorer");
     let listed = browser.value("document.querySelector('.main-flex-left').textContent");
     assert!(listed.to_string().contains("election safety"), "{listed}");
     let saved =
@@ -136,13 +134,19 @@ fn a_cycle_and_ones_own_property_are_in_sight_with_what_the_step_has_changed() {
     ]);
     browser.look(1440, 900, false);
     browser.open(&explorer.address);
+    browser.wait_for("document.querySelector('.whole') !== null");
+    browser.value("document.querySelector('.whole summary').click()");
     for (shown, text) in [
         (".banner .cycle", "A cycle: steps 9 to 13"),
-        (".banner .broken", "`n2.last == n0.last` does not hold"),
+        (
+            ".banner .broken",
+            "`n2.last == n0.last` does not hold: n2.last 1 != n0.last 2",
+        ),
         (".banner .kept", "No other"),
         (".state h3", "After step 13"),
         (".state .new", "n2: matched 1"),
         (".state del", "missed heartbeats: 1"),
+        (".unfair", "Append"),
         ("svg .cycle", ""),
     ] {
         browser.wait_for(&format!(
@@ -154,4 +158,77 @@ fn a_cycle_and_ones_own_property_are_in_sight_with_what_the_step_has_changed() {
         "[...document.querySelectorAll('nav a')].some((link) => link.textContent.includes('your own'))",
     );
     browser.keep("explorer-cycle");
+}
+
+/// What does not fit: the parts of the page that end outside the window or are cut off, and too few whole steps.
+const CRAMPED: &str = "(() => {
+    const box = (it) => it.getBoundingClientRect();
+    const parts = [...document.querySelectorAll('.banner, .grid, .picture')];
+    const bad = parts.filter((it) => box(it).bottom > innerHeight || box(it).right > innerWidth
+        || it.scrollWidth > it.clientWidth)
+        .map((it) => it.className);
+    const picture = box(document.querySelector('.picture'));
+    const rows = [...document.querySelectorAll('.picture .row')].map(box);
+    const seen = rows.filter((row) => row.bottom > picture.top + 2);
+    if (seen.some((row) => row.top < picture.top - 2 || row.bottom > picture.bottom + 2))
+        bad.push('a part of a step');
+    if (seen.length < Math.min(5, rows.length)) bad.push(`only ${seen.length} steps`);
+    return bad;
+})()";
+
+#[test]
+fn headline_grid_and_five_steps_fit_a_small_screen() {
+    let Some(browser) = Browser::start() else { return };
+    let file = tempfile::NamedTempFile::new().expect("there is room");
+    let walk = trace_source::walk("moved-away", 0, 3, 12).expect("it is a scope");
+    let text = walk.with_violations().expect("it is possible");
+    let claim = "\nalways: nodes.all(n, n.commit == 0)\nshow: nodes.map(n, n.commit)\n";
+    std::fs::write(file.path(), text.replacen('\n', claim, 1)).expect("tests may write there");
+    let six_nodes = file.path().display().to_string();
+    for (name, arguments, nodes) in [
+        ("vote", ["--mutant", "vote-not-persisted"], 3),
+        ("figure-8", ["--mutant", "count-older-epochs"], 3),
+        ("standstill", ["--mutant", "waits-for-every-peer"], 3),
+        ("move", ["--mutant", "regroups-before-barrier"], 4),
+        ("six-nodes", ["--trace", &six_nodes], 6),
+    ] {
+        let explorer = Explorer::start(&arguments);
+        browser.look(1366, 768, false);
+        browser.open(&explorer.address);
+        browser.wait_for("document.querySelector('.picture svg')?.style.marginBottom.length > 0");
+        browser.keep(&format!("explorer-{name}"));
+        assert_eq!(browser.value(CRAMPED), json!([]), "{name}");
+        assert_eq!(
+            browser.value(&UNREADABLE.replace("svg.katakv", ".picture svg")),
+            json!([]),
+            "{name}"
+        );
+        let count = |them| browser.value(&format!("document.querySelectorAll('{them}').length"));
+        assert_eq!(count(".grid tr"), 1 + nodes, "{name}");
+        assert_ne!(count(".banner .broken, .banner .cycle"), 0, "{name}");
+    }
+}
+
+#[test]
+fn a_link_names_its_scope_and_mutant_and_opens_nowhere_else() {
+    let Some(browser) = Browser::start() else { return };
+    let explorer = Explorer::start(&["reader"]);
+    browser.open(&explorer.address);
+    let heartbeat =
+        "[...document.querySelectorAll('nav a')].find((link) => link.textContent === 'n0 sends heartbeats')";
+    browser.wait_for(&format!("{heartbeat} !== undefined"));
+    browser.value(&format!("{heartbeat}.click()"));
+    browser.wait_for(r"/^#.steps.0.\d+\?scope=reader$/.test(location.hash)");
+    assert_eq!(
+        browser.value("document.querySelector('.broken, .cycle, .foreign')"),
+        json!(null)
+    );
+    for other in ["&mutant=no-owner-check", "%20with%20writes%3D2"] {
+        browser.open(&format!("{}{other}", explorer.address));
+        browser.wait_for(
+            "document.querySelector('.foreign') !== null && document.querySelector('.grid') === null",
+        );
+        browser.value("document.querySelector('.banner a').click()");
+        browser.wait_for("document.querySelector('.grid') !== null");
+    }
 }

@@ -50,6 +50,9 @@ fn keys_go_from_step_to_step() {
         why.contains("“leader completeness” is violated: n1 leads epoch 2"),
         "{why}"
     );
+    let marked =
+        browser.value("[...document.querySelectorAll('#grid .entry.named')].map((entry) => entry.title)");
+    assert!(marked.to_string().contains("e1:1 barrier"), "{marked}");
     browser.press(ARROW_DOWN);
     assert_eq!(text(&browser, "place"), "step 17 of 17");
     browser.press(ARROW_LEFT);

@@ -1,12 +1,13 @@
 //! What happens in every fair run.
 
+use crate::claims::explained;
 use crate::expressions::rows;
 use crate::{read, run};
 use katakv_model::diagram::{self, TraceSteps};
 use katakv_model::search::mutant_search;
-use katakv_model::{Trace, mutants, scopes};
+use katakv_model::{mutants, scopes};
 use katakv_model_search::check::Verdict;
-use katakv_model_search::liveness::{BUILT_IN, BuiltIn, Cycle};
+use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
 
 #[test]
 fn a_goal_is_reached_or_missed_for_ever_or_left_open() {
@@ -23,9 +24,12 @@ fn a_goal_is_reached_or_missed_for_ever_or_left_open() {
                          ¦             ¦ n0.epoch == 0                           ¦ 0 ¦ holds at once
                          ¦ true        ¦ n0.epoch == 0                           ¦ 1 ¦ A standstill
                          ¦ last.kind == "heartbeat" ¦ last.kind == "timeout"     ¦ 1 ¦ A standstill
+        --one-away       ¦             ¦ n0.epoch == 0                           ¦ 3 ¦ `--whenever true`
+        --with=start=leading,writes=1 --one-away ¦ last.kind == "write" ¦ last.node == "n2" ¦ 1 ¦ n2 stays away
+        --with=start=leading,writes=1 --one-away ¦ last.kind == "write" ¦ last.node != "n0" && last.node != "n1" ¦ 1 ¦ n2 stays away
                          ¦ writes > 0  ¦ false                                   ¦ 3 ¦ never applied
         --with=start=leading,crashes=1 ¦ true ¦ n0.serves                        ¦ 1 ¦ n0 crashes
-        --with=start=leading,crashes=1 --only=crashes==0 ¦ true ¦ n0.serves      ¦ 0 ¦ s, only on paths
+        --with=start=leading,crashes=1 --only=crashes==0 ¦ true ¦ n0.serves      ¦ 0 ¦ `crashes==0` until the faults end
         --with=start=leading,writes=1,client={writes=[],reads=1} ¦ last.kind == "request" ¦ last.message.kind == "Reply" ¦ 0 ¦ every fair run
         --with=start=leading,losses=2,losses_at_once=true ¦ losses == 2 && !n0.is_voter ¦ n0.is_voter ¦ 3 ¦ not decided
                          ¦ n0.serves   ¦ n0.log[9].is_write                      ¦ 2 ¦ at the end of this path
@@ -43,7 +47,7 @@ fn a_goal_is_reached_or_missed_for_ever_or_left_open() {
         let printed = run(&args, code.parse().unwrap());
         assert!(printed.contains(said), "{args:?}: {printed}");
         assert!(
-            code != "1" || Cycle::of_trace(&read(&printed).unwrap()[0]).is_some(),
+            code != "1" || explained(&printed).failure().is_some(),
             "{printed}"
         );
     }
@@ -82,40 +86,93 @@ fn each_built_in_property_alone_catches_a_mutant_where_it_holds_for_the_sound_ru
 }
 
 #[test]
-fn a_trace_ends_in_a_cycle_only_if_its_last_steps_can_repeat() {
-    let (beat, append) = (
-        "n0 sends heartbeats\n",
-        "n0 -> n1: Append e1 prev e1:1 commit 1 entries []\n",
+fn a_run_without_a_majority_is_beyond_the_assumptions() {
+    let lost = "base with disks=immediate,start=leading,losses=1";
+    let printed = run(
+        &[
+            "check",
+            lost,
+            "--eventually",
+            "after a leader dies, another serves",
+        ],
+        0,
     );
-    let round = format!("{beat}{append}n1 -> n0: Appended e1 matched 1\n");
-    for (steps, said) in [
+    assert!(
+        printed.contains("no majority are beyond the assumptions"),
+        "{printed}"
+    );
+    // One's own property gets the path, on which the last voter campaigns for ever.
+    let own = [
+        "--one-away",
+        "--whenever",
+        "n0.is_away",
+        "--eventually",
+        "nodes.exists(n, n.serves)",
+    ];
+    let printed = run(&[&["check", lost], &own[..]].concat(), 3);
+    assert!(
+        printed.contains("not decided") && printed.contains("since it has no majority"),
+        "{printed}"
+    );
+    assert!(
+        printed.matches("campaigns").count() > 10 && explained(&printed).failure().is_none(),
+        "{printed}"
+    );
+    let json = run(&[&["check", lost, "--json"], &own[..]].concat(), 3);
+    assert_eq!(read(json), read(printed));
+    // With a majority a lost disk excuses nothing.
+    let wrong = [
+        "liveness",
+        "a committed write reaches every replica",
+        "--mutant",
+        "heartbeat-hides-a-gap",
+    ];
+    run(
+        &[&wrong[..], &["--with", "losses=1,crashes=0,disks=immediate"]].concat(),
+        1,
+    );
+}
+
+#[test]
+fn only_a_fair_cycle_without_the_goal_is_a_violation() {
+    let beat = "n0 sends heartbeats\n";
+    let answer = |node| {
+        format!(
+            "n0 -> {node}: Append e1 prev e1:1 commit 1 entries []\n{node} -> n0: Appended e1 matched 1\n"
+        )
+    };
+    let (alone, both) = (
+        format!("{beat}{}", answer("n1")),
+        format!("{beat}{}{}", answer("n1"), answer("n2")),
+    );
+    for (goal, away, steps, said) in [
+        ("n1.serves", "", beat.to_owned(), "ends in no cycle"),
+        ("n1.serves", "", beat.repeat(2), "no fair run"),
+        ("n1.serves", "", alone.repeat(2), "no fair run"),
         (
-            beat.to_owned(),
-            "A standstill: step 1 can repeat for ever, without n1 and n2, and no replica changes.",
-        ),
-        (round.clone(), ""),
-        (
-            round.repeat(2),
-            "A standstill: steps 4 to 6 can repeat for ever, without n2, and no replica changes.",
-        ),
-        (
-            format!("{round}{beat}{beat}{append}{append}n2 crashes, with nothing unsynced, and restarts"),
+            "n1.serves",
             "",
+            both.repeat(2),
+            "A standstill: steps 6 to 10 can repeat for ever, and no",
         ),
         (
-            format!("{round}{beat}{beat}{beat}{append}{append}"),
-            "A standstill: steps 5 to 8 can repeat for ever, without n2, and no replica changes.",
+            "n1.serves",
+            "n2 stays away",
+            alone.repeat(2),
+            "steps 4 to 6 can repeat for ever, without n2",
         ),
+        ("n1.serves", "n5 stays away", alone.repeat(2), "no fair run"),
+        ("last.node == 'n2'", "", both.repeat(2), "ends in no cycle"),
     ] {
-        let trace = Trace::from_text(&format!(
-            "scope: base with start=leading,heartbeats=9,skip_no_op_deliveries=false,crashes=1\n{steps}"
-        ))
-        .unwrap();
+        let scope = "base with start=leading,heartbeats=9,skip_no_op_deliveries=false";
+        let text =
+            format!("scope: {scope}\neventually: {goal}\nThe faults end. {away}\nThe cycle begins.\n{steps}");
+        let found = explained(&text);
+        assert!(found.text().contains(said), "{}", found.text());
+        assert_eq!(found.failure().is_some(), said.contains("for ever"), "{text}");
         assert_eq!(
-            Cycle::of_trace(&trace)
-                .map(|cycle| cycle.to_string())
-                .unwrap_or_default(),
-            said
+            found.claimed.to_itf().unwrap().get("loop").is_some(),
+            found.failure().is_some()
         );
     }
 }

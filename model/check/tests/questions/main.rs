@@ -1,10 +1,12 @@
 //! A user's own scopes, questions and traces.
 
+mod claims;
 mod expressions;
 mod files;
 mod liveness;
 mod two_clients;
 mod verdicts;
+mod why;
 
 use katakv_core::Sound;
 use katakv_model::actors::Actors;

@@ -8,7 +8,7 @@ use katakv_core::{
 };
 
 /// All of `leadership`, which is that of `node`.
-pub(super) fn describe(node: &MemNode, leadership: &Leadership) -> Vec<String> {
+pub fn describe(node: &MemNode, leadership: &Leadership) -> Vec<String> {
     let Leadership {
         barrier,
         progress: _,

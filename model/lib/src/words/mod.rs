@@ -5,7 +5,7 @@
 //! | `records.rs` | entries, logs, records and messages as text |
 //! | `state_table.rs`, `leadership.rs` | the whole state as text |
 
-mod leadership;
+pub mod leadership;
 pub mod records;
 pub mod state_table;
 

@@ -46,7 +46,7 @@ pub fn record_text(record: &Record) -> String {
 }
 
 /// `learner of rebuild 1`; nothing for a replica that has never lost its disk.
-pub(crate) fn membership_text(membership: Membership) -> Option<String> {
+pub fn membership_text(membership: Membership) -> Option<String> {
     match membership {
         Membership::Original => None,
         Membership::Learner { rebuild_id } => Some(format!("learner of rebuild {rebuild_id}")),

@@ -254,7 +254,8 @@ fn time(replica: &Replica) -> String {
     )
 }
 
-fn client_record(id: EntryId, client: &ClientRecord) -> String {
+/// What the client table has of one client, a line for each write.
+pub fn client_record(id: EntryId, client: &ClientRecord) -> String {
     let ClientRecord {
         active,
         done,

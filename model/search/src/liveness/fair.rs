@@ -9,9 +9,12 @@
 //!
 //! So a cycle in which a timer fires is fair: it leaves out no message, no disk and no timer.
 
-use katakv_core::{Effect, Message, NodeId, Timer};
-use katakv_model_lib::world::digest::mix;
+use crate::own::Condition;
+use katakv_core::{Effect, Log, Message, NodeId, Timer};
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::world::digest::{digest, mix};
 use katakv_model_lib::{Action, Envelope, Msg, Scope, State, System};
+use std::iter;
 use std::sync::Arc;
 
 /// A run is followed for so many epochs beyond those of the scope.
@@ -19,13 +22,17 @@ const EPOCHS_BEYOND: u64 = 12;
 
 /// A state, and in which part of a run it is.
 #[derive(Clone)]
-pub(super) struct Point {
-    pub(super) state: State,
+pub(crate) struct Point {
+    pub(crate) state: State,
+    /// The last step so far. The end of the faults is none, and leaves this as it is.
+    pub(crate) last: Option<Action>,
+    /// Whether that step has led here.
+    is_step: bool,
     part: Part,
 }
 
-#[derive(Clone, Copy)]
-enum Part {
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Part {
     Faults,
     /// The faults have just ended. Many states lead to one such point, from which each node may stay away.
     Ended,
@@ -37,11 +44,60 @@ enum Part {
 }
 
 impl Point {
+    /// A point before the faults end.
+    pub(crate) fn faulty(state: State, last: Option<Action>) -> Point {
+        Point {
+            state,
+            is_step: last.is_some(),
+            last,
+            part: Part::Faults,
+        }
+    }
+
+    /// The step that has led here. There is none where the faults end.
+    pub(crate) fn step(&self) -> Option<&Action> {
+        self.last.as_ref().filter(|_| self.is_step)
+    }
+
+    /// Whether conditions are evaluated here. The end of the faults is one moment, although it takes two points.
+    pub(super) fn is_moment(&self) -> bool {
+        self.part != Part::Ended
+    }
+
+    /// The same only for points at which every replica has the same name and state, and the same timers have fired.
+    pub(crate) fn identity(&self) -> (u64, Part) {
+        let mut state = self.state.clone();
+        state.update_digest(false);
+        (state.digest(), self.part)
+    }
+
+    /// Why the running voters are no majority, if a lost disk is the reason. No protocol is live then.
+    pub(crate) fn without_majority(&self) -> Option<String> {
+        let Point { state, .. } = self;
+        (self.is_fair() && state.ledger.lost != 0).then_some(())?;
+        let cannot_vote = |id: NodeId| {
+            let node = state.replica(id).node();
+            state.ledger.lost & bit(id) != 0 && (!node.membership().is_voter() || node.is_recalling())
+        };
+        let nodes = state.all().map(|replica| replica.node());
+        let latest = nodes.max_by_key(|node| (node.log().last().epoch, node.log().last().index))?;
+        if latest
+            .members()
+            .quorum(|id| Some(id) != self.away() && !cannot_vote(id))
+        {
+            return None;
+        }
+        let lost = ids(state).filter(|id| cannot_vote(*id));
+        let lost = lost.map(|id| format!("{id} has lost synced records and cannot vote yet"));
+        let away = self.away().map(|id| format!("{id} stays away"));
+        Some(joined(lost.chain(away), ", and "))
+    }
+
     pub(super) fn is_fair(&self) -> bool {
         matches!(self.part, Part::Fair { .. })
     }
 
-    pub(super) fn away(&self) -> Option<NodeId> {
+    pub(crate) fn away(&self) -> Option<NodeId> {
         match self.part {
             Part::Fair { away, .. } => away,
             Part::Faults | Part::Ended => None,
@@ -49,15 +105,17 @@ impl Point {
     }
 }
 
-pub(super) struct Runs {
+pub(crate) struct Runs {
     /// The system until the faults end.
-    pub(super) faulty: System,
+    pub(crate) faulty: System,
     fair: System,
     one_stays_away: bool,
+    /// What these see of the last step still counts when the faults end, so it tells points apart until then.
+    conditions: Vec<Arc<dyn Condition>>,
 }
 
 impl Runs {
-    pub(super) fn new(faulty: System, one_stays_away: bool) -> Runs {
+    pub(crate) fn new(faulty: System, one_stays_away: bool, conditions: Vec<Arc<dyn Condition>>) -> Runs {
         let scope = Scope {
             unsteady: &[],
             ..faulty.scope.with_no_op_deliveries()
@@ -66,23 +124,25 @@ impl Runs {
             fair: System::new(scope, faulty.rules),
             faulty,
             one_stays_away,
+            conditions,
         }
     }
 
     pub(super) fn start(&self) -> Point {
         let mut state = self.faulty.initial();
         self.faulty.judge(&mut state, None);
-        Point {
-            state,
-            part: Part::Faults,
-        }
+        Point::faulty(state, None)
     }
 
     /// Identifies a point, up to renaming if the scope says so.
-    pub(super) fn digest(&self, Point { state, part }: &Point) -> u64 {
+    pub(super) fn digest(&self, point: &Point) -> u64 {
+        let Point {
+            state, last, part, ..
+        } = point;
+        let seen = self.conditions.iter().map(|it| it.sees_of(last.as_ref()));
+        let with_last = || digest(&(state.digest(), part, seen.fold(0, |all, one| mix([all, one]))));
         let (away, fired) = match *part {
-            Part::Faults => return state.digest(),
-            Part::Ended => return mix([state.digest()]),
+            Part::Faults | Part::Ended => return with_last(),
             Part::Fair { away: None, fired: 0 } => return mix([state.digest(), 0]),
             Part::Fair { away, fired } => (away, fired),
         };
@@ -100,46 +160,53 @@ impl Runs {
         renamed.min().expect("a state has canonical names")
     }
 
-    /// What can follow `point`. The end of the faults is no action. There is nothing if the run cannot be followed further.
-    pub(super) fn steps(&self, Point { state, part }: &Point) -> Vec<(Option<Action>, Point)> {
-        match *part {
+    /// What can follow `point`. There is nothing if the run cannot be followed further.
+    pub(crate) fn steps(&self, point: &Point) -> Vec<Point> {
+        let state = &point.state;
+        match point.part {
             Part::Faults => {
-                let (mut actions, mut calm) = (Vec::new(), state.clone());
+                let mut actions = Vec::new();
                 self.faulty.enabled(state, &mut actions);
-                calm.network.keep_once(is_repeated);
                 let steps = actions.into_iter().filter_map(|action| {
-                    let state = self.faulty.follow(state, &action)?.state;
-                    Some((
-                        Some(action),
-                        Point {
-                            state,
-                            part: Part::Faults,
-                        },
-                    ))
+                    let next = self.faulty.follow(state, &action)?.state;
+                    Some(Point::faulty(next, Some(action)))
                 });
-                [(None, self.point(calm, Part::Ended))]
-                    .into_iter()
-                    .chain(steps)
-                    .collect()
+                iter::once(self.calm(point, Part::Ended)).chain(steps).collect()
             }
             Part::Ended => {
-                let away = [None]
-                    .into_iter()
-                    .chain(ids(state).filter(|_| self.one_stays_away).map(Some));
-                away.map(|away| (None, self.point(state.clone(), Part::Fair { away, fired: 0 })))
-                    .collect()
+                let away = ids(state).filter(|_| self.one_stays_away).map(Some);
+                let away = iter::once(None).chain(away);
+                away.map(|away| self.end_faults(point, away)).collect()
             }
             Part::Fair { away, fired } => {
-                let steps =
-                    self.fair_actions(state, away, fired)
-                        .into_iter()
-                        .filter_map(|(action, fired)| {
-                            let next = self.fair.perform(state, &action)?.state;
-                            Some((Some(action), self.point(next, Part::Fair { away, fired })))
-                        });
+                let actions = self.fair_actions(state, away, fired).into_iter();
+                let steps = actions.filter_map(|(action, fired)| {
+                    let next = Point {
+                        state: self.fair.perform(state, &action)?.state,
+                        last: Some(action),
+                        is_step: true,
+                        part: Part::Fair { away, fired },
+                    };
+                    Some(self.tidy(next))
+                });
                 steps.collect()
             }
         }
+    }
+
+    /// The first point of the fair run that begins at `point`.
+    pub(crate) fn end_faults(&self, point: &Point, away: Option<NodeId>) -> Point {
+        self.calm(point, Part::Fair { away, fired: 0 })
+    }
+
+    fn calm(&self, point: &Point, part: Part) -> Point {
+        let mut calm = Point {
+            is_step: false,
+            part,
+            ..point.clone()
+        };
+        calm.state.network.keep_once(is_repeated);
+        self.tidy(calm)
     }
 
     /// Each action, and the timers that have fired in the round after it.
@@ -204,9 +271,8 @@ impl Runs {
             .collect()
     }
 
-    /// A point without the count of its timeouts, and without messages of or for the node that stays away.
-    fn point(&self, state: State, part: Part) -> Point {
-        let mut point = Point { state, part };
+    /// The point without the count of its timeouts, and without messages of or for the node that stays away.
+    fn tidy(&self, mut point: Point) -> Point {
         let (away, state) = (point.away(), &mut point.state);
         state
             .network
@@ -226,7 +292,7 @@ impl Runs {
 }
 
 /// Whether a message is not lost with its connection. Clients retry, and a restarted replica asks again on each new connection.
-fn is_repeated(envelope: &Envelope) -> bool {
+pub fn is_repeated(envelope: &Envelope) -> bool {
     use Message::{Promised, PromisedAmong, Restarted};
     matches!(
         envelope.msg,

@@ -14,8 +14,8 @@ pub(super) struct Graph {
     /// For each point that is expanded: where its `edges` are, and whether they are timeouts.
     expanded: Vec<(Range<u32>, bool)>,
     edges: Vec<u32>,
-    /// Whether [`Graph::cycle`] has met a cycle without a timeout. That one is not fair, and no proof either.
-    pub(super) has_storm: bool,
+    /// A point of a cycle without a timeout, if [`Graph::cycle`] has met one. Such a cycle is not fair, and no proof either.
+    pub(super) storm: Option<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -100,7 +100,7 @@ impl Graph {
                             .take(cycle.count());
                         return Some((entry, around.map(|point| self.points[point].0).collect()));
                     }
-                    self.has_storm = true;
+                    self.storm.get_or_insert(next);
                 }
                 Some(Visit::Done) | None => {}
             }
@@ -120,7 +120,7 @@ mod tests {
                 graph.add(10 + point as u64, (0, 0));
                 graph.expand(edges, point == timeout);
             }
-            (graph.cycle(), graph.has_storm)
+            (graph.cycle(), graph.storm.is_some())
         };
         assert_eq!(
             cycle(&[&[1, 2], &[3], &[3], &[4]], 3),

@@ -1,135 +1,139 @@
 //! A counterexample to liveness is an ordinary trace, in a scope with more timeouts. A lost message is never delivered in it,
-//! and a node that stays away takes no step. So every command reads it, and real nodes replay it.
+//! and a node that stays away takes no step. So every command reads it, and real nodes replay it. Its claim says where the
+//! faults end, who stays away, and where the cycle begins.
 
+use super::Liveness;
 use super::fair::{Point, Runs};
+use crate::own::{PATIENCE, Trouble};
 use katakv_model_lib::mutants::Mutant;
-use katakv_model_lib::process::text::joined;
-use katakv_model_lib::{Action, NetworkKind, State, scopes};
-use katakv_model_trace::Trace;
-use std::fmt;
+use katakv_model_lib::{Action, System, scopes};
+use katakv_model_trace::{Claimed, FairRun, Trace};
 
 const MORE_TIMEOUTS: &str =
     "epochs=100,heartbeats=100,pre_votes=100,unanswered=true,unsteady=[],skip_no_op_deliveries=false";
 
-/// The last steps of a trace, if they lead back to the state before them.
-pub struct Cycle {
-    /// The number of its first step, counted from 1.
-    pub first: usize,
-    last: usize,
-    /// Whether none of its steps changes a replica.
-    is_standstill: bool,
-    /// The nodes that take no step in it.
-    idle: String,
+/// The place of the latest earlier point to which the last one leads back, with a timeout on the way.
+pub(super) fn closes(points: &[Point]) -> Option<usize> {
+    let end = points.last().filter(|end| end.is_fair())?.identity();
+    let fires = |point: &Point| matches!(point.step(), Some(Action::Timeout { .. }));
+    let before_a_timeout = &points[..points.iter().rposition(fires)?];
+    before_a_timeout.iter().rposition(|point| point.identity() == end)
 }
 
-impl Cycle {
-    /// The longest cycle of timeouts, deliveries and syncs at the end of `actions`. `states` begin with the initial one.
-    pub fn of(states: &[State], actions: &[Action]) -> Option<Cycle> {
-        let end = states.last()?;
-        let is_as_at_the_end = |state: &State| state.all().eq(end.all()) && state.clients().eq(end.clients());
-        let before = (0..actions.len()).find(|before| {
-            let (start, steps) = (&states[*before], &actions[*before..]);
-            let can_repeat = |action: &Action| match action {
-                Action::Deliver { from, to, .. } => {
-                    let [then, now] = [start, end].map(|state| {
-                        state
-                            .network
-                            .envelopes()
-                            .filter(|it| (it.from, it.to) == (*from, *to))
-                    });
-                    end.network.kind() == NetworkKind::Duplicating || then.eq(now)
-                }
-                action => matches!(action, Action::Timeout { .. } | Action::Sync { .. }),
-            };
-            matches!(steps[0], Action::Timeout { .. })
-                && is_as_at_the_end(start)
-                && steps.iter().all(can_repeat)
-        })?;
-        let nodes = end.all().map(|replica| replica.node().id());
-        Some(Cycle {
-            first: before + 1,
-            last: actions.len(),
-            is_standstill: states[before..].iter().all(is_as_at_the_end),
-            idle: joined(
-                nodes.filter(|node| actions[before..].iter().all(|action| action.node() != *node)),
-                " and ",
-            ),
-        })
-    }
-
-    /// The same for a trace.
-    pub fn of_trace(trace: &Trace) -> Option<Cycle> {
-        Cycle::of(&trace.replay(&trace.system().ok()?).ok()?, &trace.steps)
-    }
+/// The points of a run so far, and whether the goal is owed at each.
+pub(crate) struct Followed<'a> {
+    property: &'a Liveness,
+    system: &'a System,
+    points: Vec<Point>,
+    /// The place of the first point since which the goal has been owed.
+    owed_since: Option<usize>,
 }
 
-impl fmt::Display for Cycle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Cycle {
-            first, last, idle, ..
-        } = self;
-        let steps = if first == last {
-            format!("step {last}")
-        } else {
-            format!("steps {first} to {last}")
-        };
-        let without = if idle.is_empty() {
-            String::new()
-        } else {
-            format!(", without {idle}")
-        };
-        match self.is_standstill {
-            true => write!(
-                f,
-                "A standstill: {steps} can repeat for ever{without}, and no replica changes."
-            ),
-            false => write!(f, "A cycle: {steps} can repeat for ever{without}."),
+impl<'a> Followed<'a> {
+    /// Before the first point.
+    pub(crate) fn new(property: &'a Liveness, system: &'a System) -> Followed<'a> {
+        Followed {
+            property,
+            system,
+            points: Vec::new(),
+            owed_since: property.is_owed_once().then_some(0),
         }
     }
+
+    pub(crate) fn push(&mut self, point: Point) -> Result<(), Trouble> {
+        let [_, is_owed] = self
+            .property
+            .debt(self.owed_since.is_some(), self.system, &point, PATIENCE)?;
+        self.owed_since = is_owed.then(|| self.owed_since.unwrap_or(self.points.len()));
+        self.points.push(point);
+        Ok(())
+    }
+
+    pub(crate) fn end(&self) -> &Point {
+        self.points.last().expect("a run has a first point")
+    }
+
+    /// The number of the first step of a fair cycle in which the run ends, if the goal is owed all around it.
+    pub(crate) fn cycle_from(&self) -> Option<usize> {
+        let since = self.owed_since?;
+        let start = since + closes(&self.points[since..])?;
+        let is_excused = self.points[start..]
+            .iter()
+            .any(|point| self.property.excuses(point));
+        (!is_excused).then(|| steps(&self.points[..=start]).count() + 1)
+    }
 }
 
-/// The trace of `path`, and its text. If no scope allows the fair steps, the trace ends with the faults, and they are comments.
-pub(super) fn told(
-    runs: &Runs,
-    mutant: Option<&Mutant>,
-    path: &[(Option<Action>, Point)],
-) -> (Trace, String) {
-    let (scope, mutant) = (runs.faulty.scope, mutant.map(|mutant| mutant.name));
-    let steps = Vec::from_iter(path.iter().filter_map(|(action, _)| action.clone()));
-    let faulty = path.iter().take_while(|(action, _)| action.is_some()).count();
-    let wider =
-        ["", ",network=Unordered"].map(|network| scopes::with(scope, &format!("{MORE_TIMEOUTS}{network}")));
-    let traces = [scope]
-        .into_iter()
-        .chain(wider.into_iter().flatten())
-        .map(|scope| Trace::new(scope.name, mutant, steps.clone()));
-    let possible = traces.filter(|trace| trace.system().is_ok_and(|system| trace.replay(&system).is_ok()));
-    let trace = possible.min_by_key(|trace| Cycle::of_trace(trace).is_none());
-    let trace = trace.unwrap_or_else(|| Trace::new(scope.name, mutant, steps[..faulty].to_vec()));
-    let away = path
-        .last()
-        .and_then(|(_, point)| point.away())
-        .map(|node| format!(", and {node} stays away"));
-    let mut remarks = vec![format!(
-        "The faults end before step {}: what is in flight is lost{}.",
-        faulty + 1,
-        away.unwrap_or_default()
-    )];
-    remarks.extend(
-        (1..)
-            .zip(&steps)
-            .skip(trace.steps.len())
-            .map(|(number, step)| format!("{number}. {step}")),
-    );
-    remarks.push(
-        Cycle::of_trace(&trace).map_or("The last steps can repeat for ever.".to_owned(), |cycle| {
-            cycle.to_string()
-        }),
-    );
-    let text = format!(
-        "{}      # {}",
-        trace.with_violations().unwrap_or_default(),
-        remarks.join("\n      # ")
-    );
-    (trace, text)
+fn steps(points: &[Point]) -> impl Iterator<Item = &Action> {
+    points.iter().filter_map(Point::step)
+}
+
+impl Liveness {
+    /// Follows `faulty`, which are the points until the faults end, and then the `fair` steps. `None` if these are no fair run.
+    pub(crate) fn follow<'a>(
+        &'a self,
+        runs: &'a Runs,
+        faulty: impl Iterator<Item = Point>,
+        run: FairRun,
+        fair: &[Action],
+    ) -> Result<Option<Followed<'a>>, Trouble> {
+        let mut followed = Followed::new(self, &runs.faulty);
+        for point in faulty {
+            followed.push(point)?;
+        }
+        if run
+            .away
+            .is_some_and(|away| followed.end().state.find(away).is_none())
+        {
+            return Ok(None);
+        }
+        followed.push(runs.end_faults(followed.end(), run.away))?;
+        for action in fair {
+            let mut possible = runs.steps(followed.end()).into_iter();
+            let Some(next) = possible.find(|next| next.step() == Some(action)) else {
+                return Ok(None);
+            };
+            followed.push(next)?;
+        }
+        Ok(Some(followed))
+    }
+
+    /// The trace of `points`, whose cycle leads back to the one at `cycle_start`. If no scope allows the fair steps, the trace
+    /// ends with the faults, and the text has them as comments.
+    pub(super) fn told(
+        &self,
+        runs: &Runs,
+        mutant: Option<&Mutant>,
+        points: &[Point],
+        cycle_start: Option<usize>,
+    ) -> (Claimed, String) {
+        let (scope, mutant) = (runs.faulty.scope, mutant.map(|mutant| mutant.name));
+        let all = Vec::from_iter(steps(points).cloned());
+        let mut run = FairRun {
+            faulty_steps: points[1..]
+                .iter()
+                .take_while(|point| point.step().is_some())
+                .count(),
+            away: points.last().and_then(Point::away),
+            cycle_from: cycle_start.map(|start| steps(&points[..=start]).count() + 1),
+        };
+        let networks = ["", ",network=Unordered"];
+        let wider = networks.map(|network| scopes::with(scope, &format!("{MORE_TIMEOUTS}{network}")));
+        let scopes = [scope].into_iter().chain(wider.into_iter().flatten());
+        let mut traces = scopes.map(|scope| Trace::new(scope.name, mutant, all.clone()));
+        let mut untold = String::new();
+        let possible = traces.find(|trace| trace.system().is_ok_and(|system| trace.replay(&system).is_ok()));
+        let trace = possible.unwrap_or_else(|| {
+            untold += "\n# No scope allows the steps that follow the trace below:";
+            for (number, step) in (1..).zip(&all).skip(run.faulty_steps) {
+                untold.extend(run.before(number).iter().map(|mark| format!("\n# {mark}")));
+                untold += &format!("\n# {number}. {step}");
+            }
+            run.cycle_from = None;
+            Trace::new(scope.name, mutant, all[..run.faulty_steps].to_vec())
+        });
+        let mut claimed = Claimed::new(trace, self.question.clone());
+        claimed.claim.run = Some(run);
+        (claimed, untold)
+    }
 }

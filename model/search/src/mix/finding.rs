@@ -1,13 +1,15 @@
 //! A violation, in as few steps and within as small bounds as can be found.
 
-use super::schedule::kind;
+use super::schedule::outline;
+use crate::own::{Condition, Own};
 use crate::recoverability;
 use crate::shrink::fewer_steps;
 use katakv_model_lib::process::interrupt;
 use katakv_model_lib::properties;
 use katakv_model_lib::{Action, Scope, State, System, scopes};
-use katakv_model_trace::Trace;
+use katakv_model_trace::{Claimed, Question, Trace};
 use serde_json::Value;
+use std::sync::Arc;
 
 /// Something that does not hold.
 pub struct Finding {
@@ -22,13 +24,13 @@ impl Finding {
     pub(super) fn shrink(&mut self) {
         if let Some(property) = properties::ALL.iter().find(|known| known.name == self.property) {
             self.shrink_while(|system, steps| {
-                let (taken, state) = follow(system, steps, |state| property.holds(system, state));
+                let (taken, state) = follow(system, steps, |state, _| property.holds(system, state));
                 (!property.holds(system, &state)).then_some(taken)
             });
         } else if self.property == recoverability::NAME {
             let until_stuck = |system: &System, steps: &[Action]| {
                 (!interrupt::requested()).then_some(())?;
-                let (taken, state) = follow(system, steps, |_| true);
+                let (taken, state) = follow(system, steps, |_, _| true);
                 Some((taken, recoverability::steps_until_stuck(system, &state)?))
             };
             self.shrink_while(|system, steps| Some(until_stuck(system, steps)?.0));
@@ -36,6 +38,28 @@ impl Finding {
             let last = until_stuck(&system, &self.trace.steps).map(|(_, last)| last);
             self.trace.steps.extend(last.into_iter().flatten());
         }
+    }
+
+    /// The same for a violation of a user's own `property`.
+    pub fn shrink_own(&mut self, property: &Arc<dyn Condition>) {
+        let own = Own {
+            always: vec![Arc::clone(property)],
+            only: Vec::new(),
+        };
+        self.shrink_while(|system, steps| {
+            let is_violated =
+                |state: &State, last: Option<&Action>| own.violated_in(system, state, last) == Ok(Some(0));
+            let (taken, state) = follow(system, steps, |state, last| !is_violated(state, last));
+            is_violated(&state, taken.last()).then_some(taken)
+        });
+    }
+
+    /// The path, with the question that it answers.
+    pub fn claimed(&self) -> Claimed {
+        if properties::ALL.iter().any(|known| known.name == self.property) {
+            return self.trace.clone().into();
+        }
+        Claimed::new(self.trace.clone(), Question::Always(self.property.to_owned()))
     }
 
     /// `violates` returns those of the steps that lead to the violation.
@@ -85,13 +109,13 @@ fn smaller(value: &Value, base: &Value) -> Vec<Value> {
 
 /// Follows `steps` as nearly as it can, for as long as it `goes_on`, and returns those that it has taken. Without an earlier step,
 /// later messages have other numbers in them. So a step that is not possible stands for one of its kind, or else for none.
-fn follow(system: &System, steps: &[Action], goes_on: impl Fn(&State) -> bool) -> (Vec<Action>, State) {
-    let outline = |action: &Action| match action {
-        Action::Deliver { from, to, .. } => (kind(action), *from, *to),
-        _ => (kind(action), action.node(), action.node()),
-    };
+fn follow(
+    system: &System,
+    steps: &[Action],
+    goes_on: impl Fn(&State, Option<&Action>) -> bool,
+) -> (Vec<Action>, State) {
     let (mut state, mut taken, mut steps) = (system.initial(), Vec::new(), steps.iter());
-    while goes_on(&state)
+    while goes_on(&state, taken.last())
         && !interrupt::requested()
         && let Some(wanted) = steps.next()
     {

@@ -181,8 +181,16 @@ pub(super) fn decisive(msg: &Msg, receiver: &Replica) -> u8 {
     }
 }
 
+/// The same for actions of one kind between the same nodes.
+pub(crate) fn outline(action: &Action) -> (u64, NodeId, NodeId) {
+    match action {
+        Action::Deliver { from, to, .. } => (kind(action), *from, *to),
+        _ => (kind(action), action.node(), action.node()),
+    }
+}
+
 /// The same number for actions that differ only in their details.
-pub(super) fn kind(action: &Action) -> u64 {
+fn kind(action: &Action) -> u64 {
     match action {
         Action::Deliver { msg, .. } => kind_of_message(msg),
         Action::Timeout { timer, .. } => digest(&(discriminant(action), timer)),

@@ -3,6 +3,7 @@
 use katakv_core::NodeId;
 use katakv_model_lib::{Action, Scope, State, System};
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// What a condition sees.
@@ -44,6 +45,16 @@ pub trait Condition: Send + Sync {
     /// Evaluates it.
     fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble>;
 
+    /// The parts that make it as true or as false as it is, with their values. Only for a moment at which it can be evaluated.
+    fn why(&self, _moment: &Moment<'_>) -> Option<String> {
+        None
+    }
+
+    /// A digest of what it can see of the last step.
+    fn sees_of(&self, _last: Option<&Action>) -> u64 {
+        0
+    }
+
     /// Switches off the reductions that would hide something from it.
     fn fit(&self, _scope: &mut Scope) {}
 
@@ -51,4 +62,16 @@ pub trait Condition: Send + Sync {
     fn never_applied(&self) -> Option<&str> {
         None
     }
+}
+
+/// Something whose value at a moment is shown, as text.
+pub type Shown = Arc<dyn Fn(&Moment<'_>) -> Result<String, Trouble> + Send + Sync>;
+
+/// Reads what users write. An error says what is wrong with the text.
+pub trait Language {
+    /// If `text` is words and no expression, the error suggests one of `names`.
+    fn condition(&self, text: &str, names: &[&str]) -> Result<Arc<dyn Condition>, String>;
+
+    /// An expression of any type.
+    fn value(&self, text: &str) -> Result<Shown, String>;
 }

@@ -7,19 +7,19 @@ mod bounds;
 mod condition;
 
 pub(crate) use bounds::Spent;
-pub use condition::{Condition, Moment, Trouble};
+pub use condition::{Condition, Language, Moment, Shown, Trouble};
 
 use crate::scope_report::Verdict;
 use crate::{shortest, shrink};
 use katakv_model_lib::system::observed::Watcher;
 use katakv_model_lib::{Action, Scope, State, System};
-use katakv_model_trace::Trace;
+use katakv_model_trace::{Claimed, Trace};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 /// How long one evaluation may take where the search has no limit, and how long a shorter path is looked for.
-const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Among so many states, a shortest counterexample is looked for.
 const SHORTEST_AMONG: usize = 300_000;
@@ -47,14 +47,34 @@ pub struct Outcome {
     pub verdict: Verdict,
     /// Whether each of its conditions has applied somewhere.
     pub is_exercised: bool,
-    /// The verdict in words. A counterexample follows them as a trace.
+    /// The verdict in words.
     pub text: String,
-    /// That counterexample.
-    pub trace: Option<Trace>,
+    /// A counterexample. If the verdict is another, a run that could not be decided.
+    pub path: Option<Claimed>,
+    /// That path as text.
+    pub path_text: String,
     /// Unique states.
     pub unique: usize,
     /// How long the search took.
     pub seconds: f64,
+}
+
+impl Outcome {
+    /// The path, if the property is violated on it.
+    pub fn counterexample(&self) -> Option<&Claimed> {
+        self.path.as_ref().filter(|_| self.verdict == Verdict::Fails)
+    }
+
+    /// The verdict in words, and below them the path.
+    pub fn with_path(&self) -> String {
+        format!("{}\n{}", self.text, self.path_text).trim_end().to_owned()
+    }
+}
+
+/// The first form of [`Outcome::path_text`]. Whoever can evaluate the claim replaces it by one that says why.
+pub(crate) fn path_text(path: Option<&Claimed>) -> String {
+    let text = path.and_then(|path| path.with_violations(&[]).ok());
+    text.unwrap_or_default()
 }
 
 impl Own {

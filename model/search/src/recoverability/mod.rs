@@ -100,6 +100,11 @@ pub fn analyze(
 /// asks for recoverability.
 pub(crate) fn steps_until_stuck(system: &System, state: &State) -> Option<Vec<Action>> {
     system.scope.recoverability.then_some(())?;
+    without_repair(system, state)
+}
+
+/// The same in any scope.
+pub(crate) fn without_repair(system: &System, state: &State) -> Option<Vec<Action>> {
     let (steps, state) = match state.network.kind() {
         NetworkKind::Duplicating => (Vec::new(), state.clone()),
         _ => drained(system, state.clone()),

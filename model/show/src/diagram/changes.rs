@@ -24,6 +24,8 @@ pub(super) enum Kind {
     Role,
     /// A crash or a refusal.
     Fault,
+    /// What a mutant does wrong.
+    Mistake,
     /// A record was appended, and is not synced yet.
     Appended,
     /// A record was synced.
@@ -43,7 +45,7 @@ impl Change {
     /// The change in full.
     pub(super) fn text(&self) -> String {
         let verb = match self.kind {
-            Kind::Memory | Kind::Role | Kind::Fault => "",
+            Kind::Memory | Kind::Role | Kind::Fault | Kind::Mistake => "",
             Kind::Appended => "appended, not synced: ",
             Kind::Synced => "synced: ",
             Kind::Lost => "lost: ",
@@ -112,12 +114,12 @@ pub(super) fn of_recorded(step: &RecordedStep) -> Vec<Change> {
     changes.0
 }
 
-/// Marks the step in which a mutant first departs from the sound protocol.
+/// Marks a step in which a mutant departs from the sound protocol, and which the violation needs.
 pub(super) fn mistake() -> Change {
     Change {
-        kind: Kind::Fault,
+        kind: Kind::Mistake,
         label: "the mistake".to_owned(),
-        details: ": the sound protocol does something else here".to_owned(),
+        details: String::new(),
     }
 }
 

@@ -12,6 +12,9 @@ pub fn page(trace_steps: &TraceSteps) -> String {
             "description": step.description,
             "changes": step.changes.iter().map(|change| change.text()).collect::<Vec<_>>(),
             "sends": step.sends,
+            "mistakes": step.told.mistakes,
+            "notes": ([&step.told.values[..], &step.told.marks, &step.told.remarks].concat()),
+            "grid": step.told.grid,
             "violations": step.violations,
             "state": step.state_table,
         })
@@ -30,7 +33,8 @@ pub fn page(trace_steps: &TraceSteps) -> String {
     format!(
         include_str!("page.html"),
         title = escape(&trace_steps.title),
-        css = include_str!("page.css").replace("PICTURE", &format!("{}px", width(trace_steps))),
+        css = include_str!("page.css").replace("PICTURE", &format!("{}px", width(trace_steps)))
+            + super::GRID_STYLE,
         heads = heads(trace_steps),
         picture = picture(trace_steps),
         members = trace_steps

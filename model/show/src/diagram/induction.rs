@@ -1,7 +1,7 @@
 //! A counterexample of the proof, prepared for drawing like a trace: a row for each node's state, and one for the action.
 
 use super::changes::{Change, Kind};
-use super::trace_steps::{BandRole, DrawnStep, TraceSteps};
+use super::trace_steps::{BandRole, DrawnStep, Told, TraceSteps};
 use katakv_model_lib::MEMBERS;
 use katakv_model_lib::words::state_table::StateTable;
 use katakv_model_proof::Counterexample;
@@ -54,6 +54,7 @@ impl TraceSteps {
             changes,
             band_roles: [0, 1, 2].map(|node| role(rows, node)).into(),
             violations: Vec::new(),
+            told: Told::default(),
             state_table: StateTable::of_rows(
                 rows.iter().map(|row| row.1.to_vec()).collect(),
                 found.facts.clone(),

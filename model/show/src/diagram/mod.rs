@@ -4,17 +4,19 @@
 //! Time goes down, a row for each step. Each replica has a lane, with its disk beside it: next to the lane
 //! stands what changed in memory, next to the disk which records were appended, synced or lost. An arrow is a
 //! message, from the step that sent it to the step that delivered it. A coloured band is a leadership. Where
-//! a property is violated, the row says why.
+//! a property is violated, the row says why, in red. Faults and the mistakes of a mutant are amber.
 //!
 //! `recorded` prepares the steps of real nodes in the same way, and `induction` a counterexample of the proof.
 //!
 //! ```text
 //! Trace -> trace_steps -> svg   the picture            -> html   the page
-//!          |- changes           what a step changed       |- page.{js,css}, state_table.html
+//!          |- changes           what a step changed       |- page.{html,js,css}
+//!          |- grid              the logs at a glance
 //!          '- sent_messages     what became of messages
 //! ```
 
 mod changes;
+mod grid;
 mod html;
 mod induction;
 mod recorded;
@@ -23,11 +25,11 @@ mod svg;
 mod text;
 mod trace_steps;
 
+pub(crate) use grid::{Grid, STYLE as GRID_STYLE};
 pub use html::page;
 pub use recorded::{RecordedStep, effect_text};
-pub(crate) use svg::heads;
+pub(crate) use svg::compact;
 pub use svg::{Point, Svg, picture};
 pub(crate) use text::escape;
 pub use text::wrap;
-pub(crate) use trace_steps::build_steps;
 pub use trace_steps::{Divergence, TraceSteps};

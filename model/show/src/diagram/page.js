@@ -50,16 +50,20 @@ const rows = data.rows.map((name, place) => [name, place]).filter(([, place]) =>
 
 function show(step) {
   now = Math.min(Math.max(step, 0), end);
-  const { description, changes, sends, violations, state } = data.steps[now];
+  const { description, changes, sends, notes, mistakes, violations, grid, state } = data.steps[now];
   const before = now > 0 ? data.steps[now - 1].state : undefined;
   byId("place").textContent = `step ${now} of ${end}`;
   byId("description").textContent = description;
-  fill(byId("changes"), changes.concat(sends));
-  byId("violations").replaceChildren(...violations.map((line) => {
-    const box = document.createElement("div");
-    box.textContent = line;
-    return box;
-  }));
+  fill(byId("changes"), changes.concat(sends, notes));
+  for (const [id, lines] of Object.entries({ mistakes, violations })) {
+    byId(id).replaceChildren(...lines.map((line) => {
+      const box = document.createElement("div");
+      box.textContent = line;
+      return box;
+    }));
+  }
+  // `grid.rs` has escaped all text in it.
+  byId("grid").innerHTML = grid;
   byId("divergence").hidden = !divergence || now !== end;
   byId("rows").replaceChildren(...rows.map(([name, place]) => {
     const row = document.createElement("tr");

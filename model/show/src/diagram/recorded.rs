@@ -3,7 +3,7 @@
 use super::changes;
 use super::sent_messages::SentMessages;
 use super::text::shortened;
-use super::trace_steps::{BandRole, DrawnStep, TraceSteps, sends};
+use super::trace_steps::{BandRole, DrawnStep, Told, TraceSteps, sends};
 use katakv_core::{Effect, Input, NodeId, REPLICAS};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::process::text::joined;
@@ -95,6 +95,7 @@ impl TraceSteps {
                 .map(|node| node.map_or(BandRole::Follower, BandRole::of))
                 .collect(),
             violations: Vec::new(),
+            told: Told::default(),
             state_table: StateTable::of_nodes(nodes),
         };
         let mut steps = vec![drawn(&nodes)];

@@ -2,15 +2,17 @@
 //! reasons why properties are violated.
 
 use super::changes::{self, Change};
+use super::grid::Grid;
 use super::sent_messages::{SentMessage, SentMessages};
-use katakv_core::{NodeId, Role, SessionRead, Sound, Store};
+use katakv_core::{NodeId, Role, SessionRead, Store};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::words::state_table::{ROWS, StateTable};
 use katakv_model_lib::world::nodes::NODES;
-use katakv_model_lib::{Ack, Action, CLIENT, State, System, mutants, properties};
-use katakv_model_search::liveness::Cycle;
-use katakv_model_trace::{ReplayError, Trace};
+use katakv_model_lib::{Ack, CLIENT, State, System, mutants, properties};
+use katakv_model_search::explain::{Explained, Explainer};
+use katakv_model_search::liveness;
+use katakv_model_trace::{Claimed, FairRun, ReplayError, Trace};
 use serde::Serialize;
 
 /// A trace, prepared for drawing.
@@ -57,8 +59,24 @@ pub(super) struct DrawnStep {
     pub(super) band_roles: Vec<BandRole>,
     /// Why properties are violated after it that held before.
     pub(super) violations: Vec<String>,
+    pub(super) told: Told,
     /// The whole state after it.
     pub(super) state_table: StateTable,
+}
+
+/// What only a step of the model has.
+#[derive(Default)]
+pub(super) struct Told {
+    /// What a mutant does wrong in it, and what it should have done.
+    pub(super) mistakes: Vec<String>,
+    /// The values that the user has asked to see.
+    pub(super) values: Vec<String>,
+    /// That the faults end after it, or that a cycle begins.
+    pub(super) marks: Vec<String>,
+    /// After the last step, what else is known.
+    pub(super) remarks: Vec<String>,
+    /// The markup of the grid.
+    pub(super) grid: String,
 }
 
 /// A replica's role, as far as a band shows it.
@@ -90,9 +108,41 @@ impl TraceSteps {
 
     /// Prepares `trace`.
     pub fn of(trace: &Trace) -> Result<TraceSteps, ReplayError> {
-        let system = trace.system()?;
-        let states = trace.replay(&system)?;
-        let (title, about) = match trace.mutant.as_deref().and_then(mutants::find) {
+        let explainer = Explainer::of(trace)?;
+        Ok(TraceSteps::drawn(explainer.system(), &explainer.explain()?, true))
+    }
+
+    /// Prepares a path through `system`. Only a page needs a grid for each step.
+    #[doc(hidden)]
+    pub fn drawn(system: &System, explained: &Explained, has_grids: bool) -> TraceSteps {
+        let Claimed { trace, claim } = &explained.claimed;
+        let mut sent_messages = SentMessages::new(system.scope.network);
+        sent_messages.delivers_latest = claim.run.is_some();
+        let mut steps = Vec::from_iter((0..explained.states.len()).map(|number| {
+            let mut step = state_after(system, explained, number, has_grids);
+            if let Some(action) = trace.steps[..number].last() {
+                let before = &explained.states[number - 1];
+                let transition = system
+                    .perform(before, action)
+                    .expect("the step has led to the next state");
+                let taken = Step {
+                    before,
+                    action,
+                    transition: &transition,
+                };
+                sent_messages.take(number, system, &taken);
+                step.node = Some(action.node());
+                step.description = action.describe(before);
+                step.changes.extend(changes::of(&taken));
+            }
+            step
+        }));
+        let sent_messages = sent_messages.all;
+        for (number, step) in steps.iter_mut().enumerate() {
+            step.sends = sends(sent_messages.iter().filter(|sent| sent.sent == number));
+        }
+        steps[trace.steps.len()].told.remarks = explained.remarks.clone();
+        let (title, mut about) = match trace.mutant.as_deref().and_then(mutants::find) {
             Some(mutant) => (
                 format!("{} in the scope {}", mutant.name, trace.scope),
                 format!("What is wrong with this protocol: {}.", mutant.description),
@@ -102,95 +152,110 @@ impl TraceSteps {
                 system.scope.description.to_owned(),
             ),
         };
-        Ok(build_steps(&system, &states, &trace.steps, title, about))
+        about.extend(
+            claim
+                .question
+                .as_ref()
+                .map(|question| format!(" The question: {question}.")),
+        );
+        TraceSteps {
+            repeats_from: claim.run.and_then(|run| run.cycle_from),
+            is_of_proof: false,
+            title,
+            about,
+            divergence: None,
+            members: explained.states[0]
+                .all()
+                .map(|replica| replica.node().id())
+                .collect(),
+            rows: ROWS.map(|(name, _)| name).into(),
+            has_client: sent_messages.iter().any(SentMessage::is_clients)
+                || steps.iter().any(|step| step.node == Some(CLIENT)),
+            steps,
+            sent_messages,
+        }
     }
-}
 
-/// Prepares the steps between `states`.
-pub(crate) fn build_steps(
-    system: &System,
-    states: &[State],
-    actions: &[Action],
-    title: String,
-    about: String,
-) -> TraceSteps {
-    let mut sent_messages = SentMessages::new(system.scope.network);
-    let cycle = Cycle::of(states, actions);
-    sent_messages.delivers_latest = cycle.is_some();
-    let mut violated_before = 0;
-    let (mut steps, departs) = (Vec::new(), departure(system, states, actions));
-    for (number, state) in states.iter().enumerate() {
-        let violated = properties::violated(system, state);
-        let mut step = DrawnStep {
-            node: None,
-            description: initial_text(state),
-            sends: Vec::new(),
-            changes: Vec::new(),
-            band_roles: state.all().map(|replica| BandRole::of(replica.node())).collect(),
-            violations: properties::reasons(system, state, violated & !violated_before),
-            state_table: StateTable::of(state),
+    /// A title for the last state, and the tables before the last step and after it.
+    pub(crate) fn last_step(&self) -> (String, [&StateTable; 2]) {
+        let last = self.steps.len() - 1;
+        let title = match last {
+            0 => "The start".to_owned(),
+            _ => format!("After step {last}: {}", self.steps[last].description),
         };
-        violated_before = violated;
-        if number > 0 {
-            let (before, action) = (&states[number - 1], &actions[number - 1]);
-            let transition = system
-                .perform(before, action)
-                .expect("the step has led to the next state");
-            let taken = Step {
-                before,
-                action,
-                transition: &transition,
-            };
-            sent_messages.take(number, system, &taken);
-            step.node = Some(action.node());
-            step.description = action.describe(before);
-            step.changes = changes::of(&taken);
-            if departs == Some(number) {
-                step.changes.insert(0, changes::mistake());
-            }
-        }
-        if !step.violations.is_empty() {
-            step.violations.extend(sessions(system, state, violated));
-        }
-        steps.push(step);
-    }
-    let sent_messages = sent_messages.all;
-    for (number, step) in steps.iter_mut().enumerate() {
-        step.sends = sends(sent_messages.iter().filter(|sent| sent.sent == number));
-    }
-    steps[actions.len()]
-        .violations
-        .extend(cycle.as_ref().map(Cycle::to_string));
-    TraceSteps {
-        repeats_from: cycle.map(|cycle| cycle.first),
-        is_of_proof: false,
-        title,
-        about,
-        divergence: None,
-        members: states[0].all().map(|replica| replica.node().id()).collect(),
-        rows: ROWS.map(|(name, _)| name).into(),
-        has_client: sent_messages.iter().any(SentMessage::is_clients)
-            || steps.iter().any(|step| step.node == Some(CLIENT)),
-        steps,
-        sent_messages,
+        (
+            title,
+            [last.saturating_sub(1), last].map(|number| &self.steps[number].state_table),
+        )
     }
 }
 
-/// The number of the first step in which the sound protocol would do something else.
-fn departure(system: &System, states: &[State], actions: &[Action]) -> Option<usize> {
-    let mut sound = System::new(system.scope, &Sound);
-    sound.checks_refinement = system.checks_refinement;
-    let outcome = |system: &System, before, action| {
-        let transition = system.perform(before, action)?;
-        Some((
-            Vec::from_iter(transition.state.all().cloned()),
-            transition.effects,
-        ))
-    };
-    let mut steps = (1..).zip(states.iter().zip(actions));
-    let departs = steps
-        .find(|(_, (before, action))| outcome(system, before, action) != outcome(&sound, before, action));
-    departs.map(|(number, _)| number)
+/// What there is to say about the state after so many steps.
+fn state_after(system: &System, explained: &Explained, number: usize, has_grid: bool) -> DrawnStep {
+    let Explained { states, failures, .. } = explained;
+    let (state, run, previous) = (
+        &states[number],
+        explained.claimed.claim.run,
+        number.checked_sub(1),
+    );
+    let violated = properties::violated(system, state);
+    let violated_before = previous.map_or(0, |before| properties::violated(system, &states[before]));
+    let mut violations = properties::reasons(system, state, violated & !violated_before);
+    if !violations.is_empty() {
+        violations.extend(sessions(system, state, violated));
+    }
+    if previous.is_none_or(|before| failures[before].is_none()) {
+        violations.extend(failures[number].clone());
+    }
+    let grid = has_grid.then(|| {
+        let mut violations = properties::reasons(system, state, violated);
+        violations.extend(failures[number].clone());
+        let grid = Grid {
+            state,
+            stepped: previous.map(|before| explained.claimed.trace.steps[before].node()),
+            away: explained.away_after(number),
+            violations: &violations,
+        };
+        grid.html()
+    });
+    let mistakes = explained.mistakes.iter().filter(|mistake| mistake.step == number);
+    let is_mistaken = mistakes.clone().any(|mistake| mistake.is_in_step);
+    let mistakes = Vec::from_iter(mistakes.map(|mistake| mistake.text.clone()));
+    let mut state_table = StateTable::of(state);
+    if let Some(run) = run.filter(|run| run.faulty_steps < number) {
+        mark_lost(&mut state_table.network, state, &states[run.faulty_steps], run);
+    }
+    DrawnStep {
+        node: None,
+        description: initial_text(state),
+        sends: Vec::new(),
+        changes: Vec::from_iter(is_mistaken.then(changes::mistake)),
+        band_roles: state.all().map(|replica| BandRole::of(replica.node())).collect(),
+        violations,
+        told: Told {
+            mistakes,
+            values: explained.values[number].clone(),
+            marks: run.map(|run| run.before(number + 1)).unwrap_or_default(),
+            remarks: Vec::new(),
+            grid: grid.unwrap_or_default(),
+        },
+        state_table,
+    }
+}
+
+/// The model keeps a lost message in flight. `lines` are those of the messages of `state`, and the faults have ended at `end`.
+fn mark_lost(lines: &mut [String], state: &State, end: &State, run: FairRun) {
+    let mut lost = Vec::from_iter(end.network.envelopes().filter(|it| !liveness::is_repeated(it)));
+    for (line, envelope) in lines.iter_mut().zip(state.network.envelopes()) {
+        let was_in_flight = lost.extract_if(.., |it| *it == envelope).next().is_some();
+        if was_in_flight
+            || run
+                .away
+                .is_some_and(|away| [envelope.from, envelope.to].contains(&away))
+        {
+            *line += " (lost)";
+        }
+    }
 }
 
 /// If a property of sessions is violated: what each session would get from each replica.

@@ -5,11 +5,13 @@
 //! | `variables` | what an expression can see |
 //! | `types`, `typing` | the check of names, types and words before the search |
 //! | `parts` | the text of a part, and probes for the parts that an evaluation reaches |
+//! | `why` | the parts that make an expression true or false, with their values |
 
 mod parts;
 mod types;
 mod typing;
 mod variables;
+mod why;
 
 use cel::common::{types::CelBool, value::CowVal};
 use cel::context::VariableResolver;
@@ -18,12 +20,13 @@ use cel::{Context, IdedExpr, Value};
 use katakv_model_lib::process::{interrupt, panic_guard::guard_panic, suggest};
 use katakv_model_lib::world::digest::digest;
 use katakv_model_lib::{Action, Scope};
-use katakv_model_search::own::{Condition, Moment, Trouble};
+use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 use std::thread;
 use std::time::{Duration, Instant};
+use typing::Kind;
 
 const BYTES_MAX: usize = 1_000;
 const DEPTH_MAX: u16 = 32;
@@ -37,13 +40,34 @@ const SLOTS: usize = 1 << 18;
 
 static FUNCTIONS: LazyLock<Arc<cel::Env>> = LazyLock::new(|| Arc::new(cel::Env::stdlib()));
 
+/// Reads expressions, and checks them for these scopes, or for any scope if there is none.
+pub struct Cel<'a>(pub &'a [Scope]);
+
+impl Language for Cel<'_> {
+    fn condition(&self, text: &str, names: &[&str]) -> Result<Arc<dyn Condition>, String> {
+        Ok(Arc::new(Expression::new(text, self.0, names)?))
+    }
+
+    fn value(&self, text: &str) -> Result<Shown, String> {
+        let expression = Expression::of_kind(text, self.0, &[], Kind::Any)?;
+        Ok(Arc::new(move |moment| {
+            // A whole node may be shown, so it has every field.
+            let value = expression.resolve(expression.values(moment, |_| true), moment.time)?;
+            Ok(why::written(&value))
+        }))
+    }
+}
+
 /// An expression whose names, types and words are right.
 pub struct Expression {
     text: String,
+    parsed: IdedExpr,
     probed: IdedExpr,
     depth: usize,
     variables: Vec<String>,
     tells_replicas_apart: bool,
+    /// Whether it may see more of the last step than its kind.
+    sees_whole_step: bool,
     pub(super) is_negated: bool,
     /// The text of each part that can be skipped, and whether an evaluation has reached it.
     probes: Vec<(String, AtomicBool)>,
@@ -56,6 +80,10 @@ impl Expression {
     /// Parses `text`, and checks it for `scopes`, or for any scope if there is none. If it is words and no expression, the error
     /// suggests one of `names`.
     pub fn new(text: &str, scopes: &[Scope], names: &[&str]) -> Result<Expression, String> {
+        Expression::of_kind(text, scopes, names, Kind::Condition)
+    }
+
+    fn of_kind(text: &str, scopes: &[Scope], names: &[&str], kind: Kind) -> Result<Expression, String> {
         let dense: String = text.split_whitespace().collect();
         let loops: usize = LOOPS.iter().map(|word| dense.matches(word).count()).sum();
         if text.len() > BYTES_MAX || loops > LOOPS_MAX || text.matches(',').count() > COMMAS_MAX {
@@ -63,12 +91,12 @@ impl Expression {
                 "an expression has at most {BYTES_MAX} bytes, {LOOPS_MAX} loops and {COMMAS_MAX} commas"
             ));
         }
-        on_large_stack(|| Expression::parse(text, scopes, names))
+        on_large_stack(|| Expression::parse(text, scopes, names, kind))
             .unwrap_or_else(|| Err("cannot read the expression: the parser has given up".to_owned()))
     }
 
-    fn parse(text: &str, scopes: &[Scope], names: &[&str]) -> Result<Expression, String> {
-        let mut parsed = Parser::new()
+    fn parse(text: &str, scopes: &[Scope], names: &[&str], kind: Kind) -> Result<Expression, String> {
+        let parsed = Parser::new()
             .max_recursion_depth(DEPTH_MAX)
             .parse(text)
             .map_err(|errors| {
@@ -78,17 +106,19 @@ impl Expression {
                 }
             })?;
         let types = variables::types(scopes);
-        let tells_replicas_apart = typing::check(&parsed, types.clone())?;
+        let tells_replicas_apart = typing::check(&parsed, types.clone(), kind)?;
         let variables = types
             .into_iter()
             .map(|(name, _)| name)
             .filter(|name| parsed.references().has_variable(name))
             .collect();
-        let mut probes = Vec::new();
-        let depth = parts::add_probes(&mut parsed, &mut probes);
+        let (mut probed, mut probes) = (parsed.clone(), Vec::new());
+        let depth = parts::add_probes(&mut probed, &mut probes);
         Ok(Expression {
             text: text.to_owned(),
-            probed: parsed,
+            parsed,
+            probed,
+            sees_whole_step: text.replace("last.kind", "").contains("last"),
             depth,
             variables,
             tells_replicas_apart,
@@ -119,13 +149,7 @@ impl Expression {
         digest(&(
             (system.scope.name, state.property_digest(), state.ledger.spent()),
             self.sees("messages").then(|| state.digest()),
-            self.sees("last").then(|| {
-                (
-                    variables::step_kind(*last),
-                    last.map(Action::node),
-                    variables::delivered(*last),
-                )
-            }),
+            self.sees_of(*last),
             away.map(|away| state.canonical_renaming(system.scope.symmetry).name(away)),
         ))
     }
@@ -143,7 +167,38 @@ impl Expression {
         }
     }
 
+    /// The value of each of its variables. A node has the fields that are wanted.
+    fn values(&self, moment: &Moment<'_>, is_wanted: impl Fn(&str) -> bool) -> Vec<serde_json::Value> {
+        self.variables
+            .iter()
+            .map(|name| variables::value(name, moment, &is_wanted))
+            .collect()
+    }
+
+    fn mentions(&self, field: &str) -> bool {
+        self.text.contains(field)
+    }
+
+    fn context<'v>(&self, values: Vec<serde_json::Value>) -> Context<'v, 'v> {
+        let mut context = Context::with_env(Arc::clone(&FUNCTIONS));
+        for (name, json) in self.variables.iter().zip(values) {
+            context.add_variable_from_value(name, value(json));
+        }
+        context
+    }
+
     fn evaluate(&self, values: Vec<serde_json::Value>, time: Duration) -> Result<bool, Trouble> {
+        match self.resolve(values, time)? {
+            Value::Bool(is_true) => Ok(is_true),
+            _ => Err(self.error("it is neither true nor false")),
+        }
+    }
+
+    fn error(&self, why: impl std::fmt::Display) -> Trouble {
+        Trouble::Error(format!("cannot evaluate `{}`: {why}", self.text))
+    }
+
+    fn resolve(&self, values: Vec<serde_json::Value>, time: Duration) -> Result<Value, Trouble> {
         let probes = Probes {
             parts: &self.probes,
             started: Instant::now(),
@@ -151,24 +206,19 @@ impl Expression {
             is_late: AtomicBool::default(),
         };
         let resolve = || {
-            let mut context = Context::with_env(Arc::clone(&FUNCTIONS));
+            let mut context = self.context(values);
             context.set_variable_resolver(&probes);
-            for (name, json) in self.variables.iter().zip(values) {
-                context.add_variable_from_value(name, value(json));
-            }
             context.resolve(&self.probed)
         };
         let result = match self.depth {
             ..=DEPTH_ON_ANY_STACK => guard_panic(resolve),
             _ => on_large_stack(resolve),
         };
-        let why = match result {
-            _ if probes.is_late.load(Relaxed) => return Err(Trouble::Time),
-            Some(Ok(Value::Bool(is_true))) => return Ok(is_true),
-            Some(Err(error)) => error.to_string(),
-            _ => "it is neither true nor false".to_owned(),
-        };
-        Err(Trouble::Error(format!("cannot evaluate `{}`: {why}", self.text)))
+        match result {
+            _ if probes.is_late.load(Relaxed) => Err(Trouble::Time),
+            Some(result) => result.map_err(|error| self.error(error)),
+            None => Err(self.error("it has no value")),
+        }
     }
 }
 
@@ -179,14 +229,25 @@ impl Condition for Expression {
 
     fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble> {
         let is_true = self.remembered(self.digest(moment), || {
-            let values = Vec::from_iter(
-                self.variables
-                    .iter()
-                    .map(|name| variables::value(name, moment, &self.text)),
-            );
+            let values = self.values(moment, |field| self.mentions(field));
             self.remembered(digest(&values), || self.evaluate(values, moment.time))
         })?;
         Ok(is_true != self.is_negated)
+    }
+
+    fn why(&self, moment: &Moment<'_>) -> Option<String> {
+        let values = self.values(moment, |field| self.mentions(field));
+        on_large_stack(|| why::of(&self.parsed, &self.context(values)))?
+    }
+
+    fn sees_of(&self, last: Option<&Action>) -> u64 {
+        if !self.sees("last") {
+            return 0;
+        }
+        let whole = self
+            .sees_whole_step
+            .then(|| (last.map(Action::node), variables::delivered(last)));
+        digest(&(variables::step_kind(last), whole))
     }
 
     fn fit(&self, scope: &mut Scope) {

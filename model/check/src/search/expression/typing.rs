@@ -15,15 +15,26 @@ const SIZE_MAX: usize = 50_000;
 const FUNCTIONS: &str =
     "all exists exists_one filter map has size contains startsWith endsWith int uint double string";
 
+/// What an expression has to be.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Kind {
+    Condition,
+    Any,
+}
+
 /// Returns whether `expression` can tell replicas apart: by their ids, or by their order in a list.
-pub(super) fn check(expression: &IdedExpr, variables: Vec<(String, Type)>) -> Result<bool, String> {
+pub(super) fn check(
+    expression: &IdedExpr,
+    variables: Vec<(String, Type)>,
+    kind: Kind,
+) -> Result<bool, String> {
     let mut typing = Typing {
         variables,
         tells_apart: false,
         wrong_part: None,
     };
     match typing.of(expression) {
-        Ok(Bool) => Ok(typing.tells_apart),
+        Ok(found) if found == Bool || kind == Kind::Any => Ok(typing.tells_apart),
         Ok(other) => Err(format!(
             "`{}` is {other}, so it is neither true nor false",
             text(expression)

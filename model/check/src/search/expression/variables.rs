@@ -101,6 +101,17 @@ pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
                 .collect(),
         )
     };
+    let log = record("log entry", "epoch index", &[("is_write", Bool)]).list(8);
+    let disk = record(
+        "disk",
+        "epoch last unsynced",
+        &[("vote", id(&[""])), ("log", log.clone())],
+    );
+    let follower = record(
+        "follower",
+        "matched next in_flight",
+        &[("id", id(&[])), ("is_probing", Bool)],
+    );
     let node = record(
         "node",
         "epoch last synced commit applied compacted",
@@ -118,10 +129,9 @@ pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
             ("leader", id(&[""])),
             ("members", id(&[]).list(4)),
             ("value", if has_sums { Text(8) } else { written.clone() }),
-            (
-                "log",
-                record("log entry", "epoch index", &[("is_write", Bool)]).list(8),
-            ),
+            ("log", log),
+            ("disk", disk),
+            ("followers", follower.list(3)),
         ],
     );
     let ack = record(
@@ -174,13 +184,18 @@ pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
         .collect()
 }
 
-/// The value of a variable. It is null for a node that the scope does not have. A node has its id, and the fields that occur in `text`.
-pub(super) fn value(name: &str, at: &Moment<'_>, text: &str) -> Value {
+/// The value of a variable. It is null for a node that the scope does not have. A node has its id, and the fields that are wanted.
+pub(super) fn value(name: &str, at: &Moment<'_>, is_wanted: &impl Fn(&str) -> bool) -> Value {
     let mut ids = at.state.all().map(|replica| replica.node().id());
-    let node = |id| {
-        let mut node = facts::node(at.system, at.state, id, |field| {
-            field == "id" || text.contains(field)
-        });
+    let node = |id: NodeId| {
+        let mut node = facts::node(at.system, at.state, id, |field| field == "id" || is_wanted(field));
+        let replica = at.state.replica(id);
+        if is_wanted("disk") {
+            node["disk"] = facts::disk(replica.disk());
+        }
+        if is_wanted("followers") {
+            node["followers"] = facts::followers(replica.node());
+        }
         node["is_away"] = (at.away == Some(id)).into();
         if at.away == Some(id) {
             node["serves"] = false.into();

@@ -3,7 +3,7 @@
 use super::legend;
 use crate::diagram::changes::Change;
 use crate::diagram::text::{shortened, wrap};
-use crate::diagram::trace_steps::{DrawnStep, TraceSteps};
+use crate::diagram::trace_steps::{DrawnStep, Told, TraceSteps};
 use katakv_core::NodeId;
 use katakv_model_lib::CLIENT;
 
@@ -46,10 +46,11 @@ pub(super) struct Row {
     /// Where the first message leaves that is drawn as a stub, and where all others leave.
     pub(super) stubs: i32,
     pub(super) leaves: i32,
-    /// The texts, wrapped. Violations stand below the row.
+    /// The texts, wrapped.
     pub(super) description: Vec<String>,
     pub(super) sends: Vec<String>,
-    pub(super) violations: Vec<String>,
+    /// What stands below the row: the class of each box, and its lines.
+    pub(super) boxes: Vec<(&'static str, Vec<String>)>,
 }
 
 /// The whole picture.
@@ -82,16 +83,26 @@ impl Layout {
             let are_many_left = trace_steps.steps.len() - number > HEADS_EVERY / 2;
             let has_heads = number > 0 && number.is_multiple_of(HEADS_EVERY) && are_many_left;
             top += if has_heads { HEAD_HEIGHT } else { 0 };
+            let Told {
+                mistakes,
+                marks,
+                remarks,
+                ..
+            } = &step.told;
+            let boxes = [
+                ("mistake", mistakes),
+                ("violation", &step.violations),
+                ("remark", marks),
+                ("remark", remarks),
+            ];
+            let boxes = boxes.into_iter().filter(|(_, texts)| !texts.is_empty());
+            let wrapped = |texts: &[String]| texts.iter().flat_map(|text| wrap(text, letters - 6)).collect();
             let row = Row {
                 has_heads,
-                violations: step
-                    .violations
-                    .iter()
-                    .flat_map(|line| wrap(line, letters - 6))
-                    .collect(),
+                boxes: boxes.map(|(class, texts)| (class, wrapped(texts))).collect(),
                 ..row(trace_steps, number, step, top)
             };
-            top += row.height + row.violations_height();
+            top += row.height + row.boxes.iter().map(|(_, lines)| box_height(lines)).sum::<i32>();
             rows.push(row);
         }
         Layout {
@@ -121,14 +132,9 @@ impl Layout {
     }
 }
 
-impl Row {
-    /// The height of the violations below the row.
-    pub(super) fn violations_height(&self) -> i32 {
-        match self.violations.len() {
-            0 => 0,
-            lines => LINE * lines as i32 + 24,
-        }
-    }
+/// The height of a box below a row, with the room around it.
+pub(super) fn box_height(lines: &[String]) -> i32 {
+    LINE * lines.len() as i32 + 24
 }
 
 fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> Row {
@@ -136,6 +142,7 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
     let sends: Vec<String> = step
         .sends
         .iter()
+        .chain(&step.told.values)
         .flat_map(|line| wrap(line, DESCRIPTION_LETTERS + 2))
         .collect();
     let mut messages = trace_steps.sent_messages.iter();
@@ -174,7 +181,7 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
         leaves,
         description,
         sends,
-        violations: Vec::new(),
+        boxes: Vec::new(),
     }
 }
 

@@ -1,9 +1,10 @@
 //! The picture of a trace.
 //!
 //! `layout.rs` says where everything stands. This file draws the frame, the lanes and the bands; `legend.rs`,
-//! `rows.rs` and `arrows.rs` draw the rest with the shapes of `shapes.rs`.
+//! `rows.rs` and `arrows.rs` draw the rest with the shapes of `shapes.rs`. `compact.rs` is the Explorer's picture.
 
 mod arrows;
+mod compact;
 mod layout;
 mod legend;
 mod rows;
@@ -11,6 +12,7 @@ mod shapes;
 
 use super::text::escape;
 use super::trace_steps::{BandRole, TraceSteps};
+pub(crate) use compact::compact;
 use katakv_model_lib::CLIENT;
 use layout::{HEAD_HEIGHT, LINE, Layout, MARGIN, REPLICA_WIDTH, TO_DISK, TO_MEMORY};
 pub use shapes::{Point, Svg};
@@ -31,7 +33,11 @@ pub fn picture(trace_steps: &TraceSteps) -> String {
             row.height,
         );
     }
-    svg.bands(&layout, trace_steps);
+    let ends = layout.rows.last().map(|row| row.top + row.height);
+    let tops = Vec::from_iter(layout.rows.iter().map(|row| row.top).chain(ends));
+    for (place, lane) in trace_steps.lanes().enumerate() {
+        svg.band(trace_steps, place, layout.lane(lane), &tops, REPLICA_WIDTH - 8);
+    }
     let first = layout.rows.first().map_or(0, |row| row.top);
     svg.lanes(&layout, trace_steps, first);
     for row in layout
@@ -56,7 +62,11 @@ pub fn picture(trace_steps: &TraceSteps) -> String {
         );
     }
     if let (Some(first), Some(last)) = (trace_steps.repeats_from, layout.rows.last()) {
-        svg.cycle(&layout, layout.rows[first].top, last.top + last.height);
+        svg.cycle(
+            layout.width - MARGIN / 2,
+            layout.rows[first].top,
+            last.top + last.height,
+        );
     }
     svg.finish()
 }
@@ -67,7 +77,7 @@ pub(super) fn width(trace_steps: &TraceSteps) -> i32 {
 }
 
 /// The names of the lanes alone, as wide as the picture. The page keeps them in sight.
-pub(crate) fn heads(trace_steps: &TraceSteps) -> String {
+pub(super) fn heads(trace_steps: &TraceSteps) -> String {
     let layout = Layout::of(trace_steps);
     let mut svg = Svg::default();
     svg.begin(layout.width, HEAD_HEIGHT, "aria-hidden=\"true\"");
@@ -99,8 +109,7 @@ impl Svg {
     }
 
     /// A frame around the steps that repeat, and an arrow from their end back to their beginning.
-    fn cycle(&mut self, layout: &Layout, top: i32, bottom: i32) {
-        let right = layout.width - MARGIN / 2;
+    fn cycle(&mut self, right: i32, top: i32, bottom: i32) {
         self.put(format_args!(
             "<g class=\"cycle\" style=\"fill:none;stroke:var(--bad)\"><path stroke-dasharray=\"5 4\" d=\"M22 {top}H{right}V{bottom}H22\"/>\
              <path stroke-width=\"2.5\" d=\"M22 {bottom}H8V{top}H22m-7 -5l7 5l-7 5\"/></g>"
@@ -138,39 +147,36 @@ impl Svg {
         }
     }
 
-    /// The role of each replica, from step to step.
-    fn bands(&mut self, layout: &Layout, trace_steps: &TraceSteps) {
-        for (place, node) in trace_steps.lanes().enumerate() {
-            let x = layout.lane(node);
-            let mut rows = layout.rows.iter();
-            for steps in trace_steps
-                .steps
-                .chunk_by(|one, next| one.band_roles[place] == next.band_roles[place])
-            {
-                let rows: Vec<_> = rows.by_ref().take(steps.len()).collect();
-                let (top, last) = (rows[0].top, rows[rows.len() - 1]);
-                let height = last.top + last.height - top;
-                match steps[0].band_roles[place] {
-                    BandRole::Follower => {}
-                    BandRole::PreCandidate => self.rect("class=\"pre-votes\"", (x - 5, top), 10, height),
-                    BandRole::Candidate { epoch } => {
-                        self.rect(
-                            &format!("class=\"campaigns epoch{}\"", epoch % 5),
-                            (x - 5, top),
-                            10,
-                            height,
-                        );
-                    }
-                    BandRole::Leader { epoch } => {
-                        let epoch = epoch % 5;
-                        self.rect(
-                            &format!("class=\"leadership epoch{epoch}\""),
-                            (x - 10, top),
-                            REPLICA_WIDTH - 8,
-                            height,
-                        );
-                        self.rect(&format!("class=\"leads epoch{epoch}\""), (x - 6, top), 12, height);
-                    }
+    /// The role of the replica in the lane at `x`, from step to step. `tops` are the upper edges of the rows, and the lower
+    /// edge of the last one. A leadership also tints so much `width`.
+    fn band(&mut self, trace_steps: &TraceSteps, place: usize, x: i32, tops: &[i32], width: i32) {
+        let mut first = 0;
+        for steps in trace_steps
+            .steps
+            .chunk_by(|one, next| one.band_roles[place] == next.band_roles[place])
+        {
+            let (top, height) = (tops[first], tops[first + steps.len()] - tops[first]);
+            first += steps.len();
+            match steps[0].band_roles[place] {
+                BandRole::Follower => {}
+                BandRole::PreCandidate => self.rect("class=\"pre-votes\"", (x - 5, top), 10, height),
+                BandRole::Candidate { epoch } => {
+                    self.rect(
+                        &format!("class=\"campaigns epoch{}\"", epoch % 5),
+                        (x - 5, top),
+                        10,
+                        height,
+                    );
+                }
+                BandRole::Leader { epoch } => {
+                    let epoch = epoch % 5;
+                    self.rect(
+                        &format!("class=\"leadership epoch{epoch}\""),
+                        (x - 10, top),
+                        width,
+                        height,
+                    );
+                    self.rect(&format!("class=\"leads epoch{epoch}\""), (x - 6, top), 12, height);
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! The row of a step: its description, what it changed, and why properties are violated after it.
 
-use super::layout::{LINE, Layout, MARGIN, Row, TO_DISK, TO_DISK_LABELS, TO_MEMORY, label_lines};
+use super::layout::{LINE, Layout, MARGIN, Row, TO_DISK, TO_DISK_LABELS, TO_MEMORY, box_height, label_lines};
 use super::shapes::Svg;
 use crate::diagram::changes::{Change, Kind};
 use crate::diagram::text::escape;
@@ -17,12 +17,17 @@ impl Svg {
             self.dot("here", (layout.lane(node), row.arrives));
             self.changes(layout.lane(node), row.changes, &step.changes);
         }
-        if !row.violations.is_empty() {
-            let top = row.top + row.height + 4;
-            let (width, height) = (layout.width - MARGIN, row.violations_height() - 8);
-            self.rect("class=\"violations\"", (MARGIN / 2, top), width, height);
-            self.cross((MARGIN + 8, top + LINE - 1));
-            self.lines("violation", (MARGIN + 22, top + LINE + 3), LINE, &row.violations);
+        let mut top = row.top + row.height + 4;
+        for (class, lines) in &row.boxes {
+            let (width, height) = (layout.width - MARGIN, box_height(lines));
+            self.rect(
+                &format!("class=\"{class}s\""),
+                (MARGIN / 2, top),
+                width,
+                height - 8,
+            );
+            self.lines(class, (MARGIN + 8, top + LINE + 3), LINE, lines);
+            top += height;
         }
     }
 
@@ -55,7 +60,7 @@ impl Svg {
             } else {
                 let class = match change.kind {
                     Kind::Role => "change role",
-                    Kind::Fault => "change fault",
+                    Kind::Fault | Kind::Mistake => "change fault",
                     _ => "change",
                 };
                 in_memory = self.lines(

@@ -1,0 +1,253 @@
+//! Whether a trace shows what it claims, and why.
+//!
+//! Nothing that a trace says is believed. Its claim is evaluated again, and its cycle is followed as a fair run.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `claim` | whether the claim is violated, and by which values |
+//! | `mistakes` | which of a mutant's departures from the sound protocol the violation needs |
+//! | `telling` | what such a step does, what it should have done, and where that shows |
+
+mod claim;
+mod mistakes;
+mod telling;
+
+use crate::liveness::{BuiltIn, Liveness, Runs};
+use crate::own::{Condition, Language, Moment, PATIENCE, Shown, Trouble};
+use crate::recoverability;
+use katakv_core::{NodeId, Sound};
+use katakv_model_lib::mutants::{self, Killer, Mutant};
+use katakv_model_lib::properties::witnesses;
+use katakv_model_lib::{Action, State, System};
+use katakv_model_trace::{Claim, Claimed, Question, ReplayError, Trace, comment};
+use std::sync::Arc;
+
+/// Explains a trace, and other paths through its scope.
+pub struct Explainer {
+    claimed: Claimed,
+    test: Test,
+    /// Whether the trace has no claim, and `test` is what should catch its mutant.
+    is_guessed: bool,
+    shown: Vec<Shown>,
+    mutant: Option<&'static Mutant>,
+    /// Under the rules of the trace.
+    runs: Runs,
+    /// Under the sound rules.
+    sound: Runs,
+}
+
+/// How a claim is evaluated.
+enum Test {
+    /// The built-in safety properties, as for every trace.
+    Nothing,
+    Always(Arc<dyn Condition>),
+    Find(Arc<dyn Condition>),
+    Recovers,
+    Eventually(Liveness),
+}
+
+/// A path, and what there is to say about it.
+pub struct Explained {
+    /// The path. Its claim has a cycle only if that is a fair one, on which the goal is never reached.
+    pub claimed: Claimed,
+    /// The first state, and the one after each step.
+    pub states: Vec<State>,
+    /// For each state, why the claim is violated there, if it is.
+    pub failures: Vec<Option<String>>,
+    /// What else is known about the end of the path. None of it is a violation.
+    pub remarks: Vec<String>,
+    /// The departures from the sound protocol that the violation at the end needs.
+    pub mistakes: Vec<Mistake>,
+    /// If the path is a fair run so far, the steps by which it can go on as one.
+    pub fair_next: Option<Vec<Action>>,
+    /// For each state, the values that the user has asked to see.
+    pub values: Vec<Vec<String>>,
+}
+
+/// A step in which a mutant departs from the sound protocol, and without which the violation does not happen.
+#[derive(Clone, Debug)]
+pub struct Mistake {
+    /// Its number. A mistake in an answer, or in what would come next, has that of the last step.
+    pub step: usize,
+    /// Whether the mistake is in that step itself.
+    pub is_in_step: bool,
+    /// Where it is, what happens, and what should have happened.
+    pub text: String,
+}
+
+impl Explainer {
+    /// Reads the expressions of the claim. The error says what is wrong with one, or that the trace names no scope.
+    pub fn new(claimed: Claimed, language: &dyn Language) -> Result<Explainer, String> {
+        let system = claimed.trace.system().map_err(|error| error.to_string())?;
+        let is_witness = |name: &str| witnesses::all().any(|it| it.name.eq_ignore_ascii_case(name.trim()));
+        let test = match &claimed.claim.question {
+            None => Test::Nothing,
+            Some(Question::Always(name)) if name == recoverability::NAME => Test::Recovers,
+            Some(Question::Always(text)) => Test::Always(language.condition(text, &[])?),
+            Some(Question::Find(name)) if is_witness(name) => Test::Nothing,
+            Some(Question::Find(text)) => Test::Find(language.condition(text, &[])?),
+            Some(Question::Eventually { whenever, goal }) => {
+                Test::Eventually(Liveness::new(whenever.as_deref(), goal, language)?)
+            }
+        };
+        let shown = claimed.claim.shown.iter().map(|text| language.value(text));
+        let shown = shown.collect::<Result<_, _>>()?;
+        Ok(Explainer::with(claimed, &system, test, shown))
+    }
+
+    /// For a trace without a claim.
+    pub fn of(trace: &Trace) -> Result<Explainer, ReplayError> {
+        let system = trace.system()?;
+        Ok(Explainer::with(
+            trace.clone().into(),
+            &system,
+            Test::Nothing,
+            Vec::new(),
+        ))
+    }
+
+    /// For a trace and a property that a user has given beside it.
+    pub fn against(trace: &Trace, property: &Arc<dyn Condition>) -> Result<Explainer, ReplayError> {
+        let claimed = Claimed::new(trace.clone(), Question::Always(property.text().to_owned()));
+        let test = Test::Always(Arc::clone(property));
+        Ok(Explainer::with(claimed, &trace.system()?, test, Vec::new()))
+    }
+
+    fn with(mut claimed: Claimed, system: &System, mut test: Test, shown: Vec<Shown>) -> Explainer {
+        let mutant = claimed.trace.mutant.as_deref().and_then(mutants::find);
+        let guessed = mutant
+            .filter(|_| claimed.claim.question.is_none())
+            .and_then(what_catches);
+        let is_guessed = guessed.is_some();
+        if let Some((question, catching)) = guessed {
+            (claimed.claim.question, test) = (Some(question), catching);
+        }
+        // Replicas keep their names here, whatever an expression says about them.
+        let runs = |rules| {
+            let mut named = System::new(system.scope.without_symmetry(), rules);
+            named.checks_refinement = system.checks_refinement;
+            Runs::new(named, false, Vec::new())
+        };
+        Explainer {
+            claimed,
+            test,
+            is_guessed,
+            shown,
+            mutant,
+            runs: runs(system.rules),
+            sound: runs(&Sound),
+        }
+    }
+
+    /// The system of the trace.
+    pub fn system(&self) -> &System {
+        &self.runs.faulty
+    }
+
+    /// Explains the trace itself. The error names a step that is not possible.
+    pub fn explain(&self) -> Result<Explained, ReplayError> {
+        self.along(&self.claimed.trace.steps)
+    }
+
+    /// Explains other `steps`, with the same question.
+    pub fn along(&self, steps: &[Action]) -> Result<Explained, ReplayError> {
+        let Claimed { trace, claim } = &self.claimed;
+        let path = Trace::new(&trace.scope, trace.mutant.as_deref(), steps.to_vec());
+        let states = path.replay(self.system())?;
+        // A path that leaves the trace before its faults end is still in its first part.
+        let run = claim
+            .run
+            .filter(|run| steps.starts_with(&trace.steps[..run.faulty_steps]));
+        let mut explained = Explained {
+            claimed: Claimed {
+                trace: path,
+                claim: Claim { run, ..claim.clone() },
+            },
+            failures: vec![None; states.len()],
+            states,
+            remarks: Vec::new(),
+            mistakes: Vec::new(),
+            fair_next: None,
+            values: Vec::new(),
+        };
+        if let Err(trouble) = self.judge(&mut explained) {
+            explained
+                .remarks
+                .push(format!("Nothing is known about the claim: {trouble}."));
+        }
+        if self.is_guessed && explained.failure().is_none() {
+            (explained.claimed.claim.question, explained.claimed.claim.run) = (None, None);
+            (explained.remarks, explained.fair_next) = (Vec::new(), None);
+        }
+        self.blame(&mut explained);
+        explained.values = self.values(&explained);
+        Ok(explained)
+    }
+
+    /// What an expression sees after so many steps.
+    fn moment<'a>(&'a self, explained: &'a Explained, steps: usize) -> Moment<'a> {
+        Moment {
+            system: self.system(),
+            state: &explained.states[steps],
+            last: explained.claimed.trace.steps[..steps].last(),
+            away: explained.away_after(steps),
+            time: PATIENCE,
+        }
+    }
+
+    fn values(&self, explained: &Explained) -> Vec<Vec<String>> {
+        let mut values = vec![Vec::new(); explained.states.len()];
+        for (text, shown) in self.claimed.claim.shown.iter().zip(&self.shown) {
+            for (steps, lines) in values.iter_mut().enumerate() {
+                let value = shown(&self.moment(explained, steps));
+                let is_late = matches!(value, Err(Trouble::Time));
+                lines.push(value.map_or_else(|trouble| trouble.to_string(), |it| format!("{text} = {it}")));
+                if is_late {
+                    break;
+                }
+            }
+        }
+        values
+    }
+}
+
+/// The claim of a mutant's counterexample, unless a safety property catches the mutant.
+fn what_catches(mutant: &Mutant) -> Option<(Question, Test)> {
+    if mutant.killed_by == Killer::Stuck {
+        return Some((Question::Always(recoverability::NAME.to_owned()), Test::Recovers));
+    }
+    let property = BuiltIn::catching(mutant)?;
+    Some((property.question(), Test::Eventually(property.property())))
+}
+
+impl Explained {
+    /// Why the claim is violated at the end of the path, if it is.
+    pub fn failure(&self) -> Option<&str> {
+        self.failures.last()?.as_deref()
+    }
+
+    /// The node that is away for good after so many steps.
+    pub fn away_after(&self, steps: usize) -> Option<NodeId> {
+        self.claimed
+            .claim
+            .run
+            .filter(|run| run.faulty_steps < steps)?
+            .away
+    }
+
+    /// The trace as it is printed. Every command reads it again.
+    pub fn text(&self) -> String {
+        let text = self.claimed.with_violations(&self.values);
+        let mut text = text.expect("the steps have been replayed");
+        let mistakes = self.mistakes.iter().map(|mistake| mistake.text.as_str());
+        let remarks = self.remarks.iter().map(String::as_str);
+        text.extend(
+            self.failure()
+                .into_iter()
+                .chain(remarks)
+                .chain(mistakes)
+                .map(comment),
+        );
+        text
+    }
+}

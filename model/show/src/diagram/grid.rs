@@ -1,0 +1,156 @@
+//! The cluster at a glance, as in figure 8 of the Raft paper: a row for each replica, and a cell for each entry of its log.
+
+use super::text::escape;
+use katakv_core::{Entry, EntryId, Index, Log, NodeId, Op, Payload, Progress, Role};
+use katakv_model_lib::mutants::protocol::MemNode;
+use katakv_model_lib::{Replica, State};
+
+pub(crate) const STYLE: &str = include_str!("grid.css");
+
+/// In a longer log a cell has only its epoch.
+const WITH_CONTENT_MAX: u64 = 6;
+
+const LEGEND: &str = "<p class=\"legend\">A colour per epoch. <i class=\"entry epoch1\">synced</i> \
+    <i class=\"entry epoch1 unsynced\">not synced</i> <i class=\"entry epoch1 committed\">committed</i> \
+    <i class=\"entry epoch1 committed applied\">applied</i> <i class=\"entry epoch1 compacted\">compacted</i> \
+    <i class=\"entry absent sent\">sent, not acknowledged</i></p>";
+
+/// What to draw, and what to point at.
+pub(crate) struct Grid<'a> {
+    pub(crate) state: &'a State,
+    /// The replica at which the last step has happened.
+    pub(crate) stepped: Option<NodeId>,
+    pub(crate) away: Option<NodeId>,
+    /// Why properties are violated here. The replicas and the entries that these sentences name are marked.
+    pub(crate) violations: &'a [String],
+}
+
+impl Grid<'_> {
+    /// The markup, for a page that has [`STYLE`].
+    pub(crate) fn html(&self) -> String {
+        let nodes = || self.state.all().map(|replica| replica.node());
+        let length = nodes()
+            .map(|node| node.log().last().index.0)
+            .max()
+            .unwrap_or_default();
+        let indexes =
+            String::from_iter((1..=length).map(|index| format!("<th class=\"index\">{index}</th>")));
+        let leaders = nodes().filter(|node| matches!(node.role(), Role::Leader(_)));
+        let leader = leaders.max_by_key(|node| node.epoch());
+        let window = String::from_iter(leader.map(|leader| format!("window of {}", leader.id())));
+        let rows = String::from_iter(self.state.all().map(|replica| self.row(replica, length, leader)));
+        format!(
+            "<div class=\"grid\"><table><tr><th></th><th>role</th><th>epoch</th><th>vote</th>\
+             {indexes}<th>{window}</th></tr>{rows}</table>{LEGEND}</div>"
+        )
+    }
+
+    fn row(&self, replica: &Replica, length: u64, leader: Option<&MemNode>) -> String {
+        let (node, id) = (replica.node(), replica.node().id());
+        let window = leader.and_then(|leader| leader.followers().find(|(peer, _)| *peer == id));
+        let window = window.map(|(_, progress)| progress);
+        let cells = String::from_iter(
+            (1..=length).map(|index| self.cell(replica, Index(index), length <= WITH_CONTENT_MAX, window)),
+        );
+        let window = String::from_iter(window.map(|it| {
+            let probing = if it.probing { ", probing" } else { "" };
+            format!("matched {}, next {}{probing}", it.matched, it.next)
+        }));
+        let marks = classes([
+            ("stepped", self.stepped == Some(id)),
+            ("named", self.names(&id.to_string())),
+            ("away", self.away == Some(id)),
+        ]);
+        let vote = node.hard().vote.map_or("–".to_owned(), |vote| vote.to_string());
+        format!(
+            "<tr class=\"{marks}\"><th>{id}</th><td>{}</td><td>{}</td><td>{vote}</td>\
+             {cells}<td class=\"window\">{window}</td></tr>",
+            self.role(node),
+            node.epoch().0
+        )
+    }
+
+    fn role(&self, node: &MemNode) -> String {
+        let role = match node.role() {
+            _ if node.is_vacant() => "no member".to_owned(),
+            Role::Follower { leader: Some(leader) } => format!("follows {leader}"),
+            Role::Follower { leader: None } => "follower".to_owned(),
+            Role::PreCandidate { .. } => "pre-candidate".to_owned(),
+            Role::Candidate { .. } => "candidate".to_owned(),
+            Role::Leader(_) if node.serving() => "<b>leader</b>, serves".to_owned(),
+            Role::Leader(_) => "<b>leader</b>".to_owned(),
+        };
+        let more = [
+            (", learner", !node.membership().is_voter() && !node.is_vacant()),
+            (", asks its peers", node.is_recalling()),
+            (", stays away", self.away == Some(node.id())),
+        ];
+        role + &String::from_iter(
+            more.into_iter()
+                .filter_map(|(words, is_so)| is_so.then_some(words)),
+        )
+    }
+
+    fn cell(&self, replica: &Replica, index: Index, has_room: bool, window: Option<&Progress>) -> String {
+        let (node, log) = (replica.node(), replica.node().log());
+        // A leader that probes has sent nothing before `next`.
+        let is_sent = window.is_some_and(|it| {
+            let first = if it.probing { it.next } else { it.matched.next() };
+            first <= index && Some(&index) <= it.in_flight.back()
+        });
+        let Some(epoch) = log.epoch_at(index) else {
+            let sent = if is_sent {
+                "<i class=\"entry absent sent\"></i>"
+            } else {
+                ""
+            };
+            return format!("<td>{sent}</td>");
+        };
+        let (id, entry) = (EntryId::new(epoch, index), log.entry(index));
+        let marks = classes([
+            ("unsynced", replica.disk().log().epoch_at(index) != Some(epoch)),
+            ("committed", index <= node.commit()),
+            ("applied", index <= node.applied().index),
+            ("compacted", entry.is_none()),
+            ("sent", is_sent),
+            ("named", self.names(&id.to_string())),
+        ]);
+        let whole = escape(&entry.map_or(id.to_string(), Entry::to_string));
+        let short = escape(&String::from_iter(
+            entry.filter(|_| has_room).map(|entry| content(&entry.payload)),
+        ));
+        format!(
+            "<td><i class=\"entry epoch{} {marks}\" title=\"{whole}\">{epoch} {short}</i></td>",
+            epoch.0 % 5
+        )
+    }
+
+    /// Whether a violation has this name of a replica or an entry.
+    fn names(&self, name: &str) -> bool {
+        let is_border = |letter: char| !letter.is_alphanumeric() && letter != ':';
+        let mut words = self.violations.iter().flat_map(|why| why.split(is_border));
+        words.any(|word| word.trim_end_matches(':') == name)
+    }
+}
+
+fn classes<const N: usize>(all: [(&str, bool); N]) -> String {
+    Vec::from_iter(
+        all.into_iter()
+            .filter_map(|(class, is_so)| is_so.then_some(class)),
+    )
+    .join(" ")
+}
+
+/// An entry in a word. A barrier has none.
+fn content(payload: &Payload) -> String {
+    match (payload, payload.ops().first()) {
+        (Payload::Barrier, _) => String::new(),
+        (_, Some(Op::Put { value, .. } | Op::PutWithTtl { value, .. })) => value.to_string(),
+        (_, Some(op)) => first_word(op),
+        (payload, None) => first_word(payload),
+    }
+}
+
+fn first_word(of: impl ToString) -> String {
+    of.to_string().split(' ').next().unwrap_or_default().to_owned()
+}

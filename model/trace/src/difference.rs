@@ -1,0 +1,336 @@
+//! How two outcomes of one step differ, in the words of a trace: those of a mutant and of the sound protocol, or those of the
+//! model and of a real node.
+
+use katakv_core::{
+    Base, Effect, EpochHistory, Index, Log, Message, NodeId, Promise, Record, Role, SnapshotData, StoreData,
+    Timer,
+};
+use katakv_model_lib::mutants::protocol::MemNode;
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::words::leadership;
+use katakv_model_lib::words::records::{membership_text, record_text};
+use katakv_model_lib::words::state_table::{ROWS, StateTable, client_record};
+use katakv_model_lib::{Msg, State};
+use std::fmt::Debug;
+
+/// These topics come first, whichever side has them.
+const FOREMOST: [&str; 5] = ["refusal", "record", "message", "reply", "held"];
+
+/// Where the records differ, these topics only say the same again.
+const RECORDED: [&str; 5] = ["epoch", "vote", "life", "members", "log"];
+
+/// Something that a replica does or has.
+#[derive(Clone, PartialEq)]
+struct Phrase {
+    topic: &'static str,
+    /// Words that can follow the replica's name.
+    words: String,
+    /// The receiver of a message. It follows the words.
+    to: Option<NodeId>,
+}
+
+/// What a replica does or has, the most telling first.
+#[derive(Default)]
+pub struct Phrases(Vec<Phrase>);
+
+/// For each topic in which two sides differ, the phrases that only the one has, and those that only the other has.
+pub struct Difference(Vec<(&'static str, [Vec<String>; 2])>);
+
+impl Phrases {
+    fn add(&mut self, topic: &'static str, words: impl ToString) {
+        let (words, to) = (words.to_string(), None);
+        self.0.push(Phrase { topic, words, to });
+    }
+
+    fn add_message(&mut self, topic: &'static str, verb: &str, to: NodeId, message: &Message) {
+        let (words, to) = (format!("{verb} “{}”", Msg::Peer(message.clone())), Some(to));
+        self.0.push(Phrase { topic, words, to });
+    }
+
+    /// Adds what a step has done.
+    pub fn effects<'a>(mut self, effects: impl IntoIterator<Item = &'a Effect>) -> Phrases {
+        for effect in effects {
+            match effect {
+                Effect::Persist(record) => self.record(record),
+                Effect::Send { to, message } => {
+                    self.add_message("message", "sends", *to, message);
+                    if let Message::Snapshot { snapshot, .. } = message {
+                        self.history("the snapshot that it sends", &snapshot.epoch_history);
+                        if let SnapshotData::Inline(data) = &snapshot.state {
+                            self.data("puts", " into the snapshot that it sends", data);
+                        }
+                    }
+                }
+                Effect::Reply { reply, .. } => self.add("reply", format!("answers “{reply}”")),
+                Effect::Arm(timer) => self.add("timer", format!("restarts its {} timer", name(*timer))),
+            }
+        }
+        self
+    }
+
+    fn record(&mut self, record: &Record) {
+        self.add("record", format!("records “{}”", record_text(record)));
+        if let Some(Base::Compacted(history)) = &record.base {
+            self.history("the record of its compaction", history);
+        }
+    }
+
+    /// What stands for the entries that are gone.
+    fn history(&mut self, place: &str, history: &EpochHistory) {
+        self.add("history", format!("puts the epochs “{history}” into {place}"));
+        if let Some(group) = history.group() {
+            self.add(
+                "history",
+                format!("puts the members “{}” into {place}", group.members),
+            );
+        }
+    }
+
+    fn data(&mut self, verb: &str, place: &str, store: &StoreData) {
+        for (key, found) in &store.data {
+            self.add(
+                "data",
+                format!("{verb} {key}={} ({}){place}", found.value, found.version),
+            );
+        }
+        for (id, client) in store.clients.iter() {
+            let client = client_record(*id, client).replace('\n', ", ");
+            self.add("clients", format!("{verb} the client “{client}”{place}"));
+        }
+        for (key, at) in store.deadlines.iter() {
+            self.add("deadlines", format!("{verb} the deadline {at} of {key}{place}"));
+        }
+        self.add("time", format!("{verb} the time {}{place}", store.clock_ms));
+    }
+
+    /// Adds the timer that is armed.
+    pub fn timer(mut self, timer: Option<Timer>) -> Phrases {
+        self.add(
+            "armed",
+            format!("waits for the timer “{}”", timer.map_or("none", name)),
+        );
+        self
+    }
+
+    /// Adds what a replica has in memory.
+    pub fn node(mut self, node: &MemNode) -> Phrases {
+        for (to, message) in node.held_messages() {
+            self.add_message("held", "waits for its disk before it sends", to, message);
+        }
+        self.add("role", role(node));
+        self.add("epoch", format!("goes on in epoch {}", node.epoch().0));
+        match node.hard().vote {
+            Some(vote) => self.add("vote", format!("remembers its vote for {vote}")),
+            None => self.add("vote", "remembers no vote"),
+        }
+        let life = membership_text(node.membership()).unwrap_or_else(|| "voter".to_owned());
+        self.add("life", format!("counts as a {life}"));
+        if node.is_recalling() {
+            self.add("recall", "waits for its peers to say what it had promised");
+        }
+        if let Some(group) = node.group() {
+            self.add("members", format!("takes “{}” for the members", group.members));
+        }
+        self.log(node);
+        self.data("stores", "", node.store().contents());
+        for entry in node.store().in_quarantine() {
+            self.add("quarantine", format!("keeps {entry} in quarantine"));
+        }
+        if let Role::Leader(leader) = node.role() {
+            for note in leadership::describe(node, leader) {
+                self.add("leader", format!("notes “{note}”"));
+            }
+        }
+        for peer in node
+            .peers()
+            .filter(|peer| node.promise_of(*peer) != Promise::default())
+        {
+            self.add(
+                "promises",
+                format!("notes that {peer} has promised “{}”", node.promise_of(peer)),
+            );
+        }
+        self
+    }
+
+    fn log(&mut self, node: &MemNode) {
+        for entry in node.log().all() {
+            self.add("log", format!("keeps “{entry}” in its log"));
+        }
+        self.add("commit", format!("commits up to index {}", node.commit()));
+        self.add(
+            "durable",
+            format!("takes its log for durable up to index {}", node.durable()),
+        );
+        self.add("applied", format!("applies up to index {}", node.applied().index));
+        let compacted = node.log().compacted().index;
+        if compacted > Index::ZERO {
+            let history = node.log().epoch_history(compacted);
+            self.add(
+                "compacted",
+                format!("remembers the epochs “{history}” of its compacted entries"),
+            );
+        }
+        if let Some(staged) = node.staged() {
+            self.add(
+                "snapshot",
+                format!("keeps a snapshot to {} until its disk has it", staged.last()),
+            );
+        }
+    }
+
+    /// Adds what the model has at `node`: a replica's memory, or what the clients know.
+    pub fn state(mut self, state: &State, node: NodeId) -> Phrases {
+        let Some(replica) = state.find(node) else {
+            for fact in StateTable::of(state)
+                .clients
+                .iter()
+                .flat_map(|line| line.split("; "))
+            {
+                self.add("client", format!("notes “{fact}”"));
+            }
+            return self;
+        };
+        if replica.refused() {
+            self.add("refusal", "fails a check of its own");
+        }
+        self.node(replica.node())
+    }
+
+    /// Adds what is on the disk of `node`.
+    pub fn disk(mut self, state: &State, node: NodeId) -> Phrases {
+        for (row, cell) in ROWS {
+            if let Some((part, replica)) = row.strip_prefix("disk: ").zip(state.find(node)) {
+                for line in cell(replica).lines() {
+                    self.add(row, format!("keeps “{line}” on its disk ({part})"));
+                }
+            }
+        }
+        self
+    }
+
+    /// How these differ from `other`. The order of phrases does not count.
+    pub fn against(self, other: Phrases) -> Difference {
+        let (mut own, mut others, mut topics) = (self.0, other.0, Vec::new());
+        for Phrase { topic, .. } in own.iter().chain(&others) {
+            if !topics.contains(topic) {
+                topics.push(*topic);
+            }
+        }
+        topics.sort_by_key(|topic| {
+            FOREMOST
+                .iter()
+                .position(|first| first == topic)
+                .unwrap_or(usize::MAX)
+        });
+        own.retain(|phrase| others.extract_if(.., |other| other == phrase).next().is_none());
+        let differs = |topic: &str| own.iter().chain(&others).any(|phrase| phrase.topic == topic);
+        topics.retain(|topic| differs(topic) && !(differs("record") && RECORDED.contains(topic)));
+        let about = |topic| {
+            let of =
+                |side: &Vec<Phrase>| Phrases(side.iter().filter(|it| it.topic == topic).cloned().collect());
+            (topic, [&own, &others].map(|side| of(side).into_list()))
+        };
+        Difference(topics.into_iter().map(about).collect())
+    }
+
+    /// All of them, in their order. A message to several replicas is one.
+    pub fn into_list(self) -> Vec<String> {
+        let is_same_message = |one: &Phrase, next: &Phrase| one.to.is_some() && one.words == next.words;
+        let text = |same: &[Phrase]| match same[0].to {
+            Some(_) => format!(
+                "{} to {}",
+                same[0].words,
+                joined(same.iter().flat_map(|it| it.to), " and ")
+            ),
+            None => same[0].words.clone(),
+        };
+        self.0.chunk_by(is_same_message).map(text).collect()
+    }
+}
+
+impl Difference {
+    /// The last resort, where no phrase tells two values apart: the first field that does.
+    pub fn of_fields(values: [&dyn Debug; 2]) -> Difference {
+        let [one, other] = values.map(|value| format!("{value:#?}"));
+        let first = field_paths(&one)
+            .zip(field_paths(&other))
+            .find(|(one, other)| one != other);
+        let phrases = |fields| <[String; 2]>::from(fields).map(|field| vec![format!("ends with `{field}`")]);
+        Difference(Vec::from_iter(first.map(|fields| ("field", phrases(fields)))))
+    }
+
+    /// Whether nothing tells the sides apart.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Only the topics in which the sides did not differ in the same way `before`.
+    pub fn since(mut self, before: &Difference) -> Difference {
+        self.0.retain(|topic| !before.0.contains(topic));
+        self
+    }
+
+    /// The phrases of each side, on the first so many `topics`.
+    pub fn sides(&self, topics: usize) -> [Vec<String>; 2] {
+        [0, 1].map(|side| {
+            self.0
+                .iter()
+                .take(topics)
+                .flat_map(|(_, sides)| sides[side].clone())
+                .collect()
+        })
+    }
+}
+
+/// Each line of a value that `Debug` has written with indents, after the names of the fields that it is in.
+fn field_paths(value: &str) -> impl Iterator<Item = String> {
+    let mut open: Vec<&str> = Vec::new();
+    value.lines().map(move |line| {
+        let text = line.trim_start();
+        open.truncate((line.len() - text.len()) / 4);
+        let mut names = Vec::from_iter(open.iter().filter_map(|line| Some(line.split_once(": ")?.0)));
+        open.push(text);
+        let (name, value) = text.split_once(": ").unzip();
+        names.extend(name);
+        format!(
+            "{} = {}",
+            names.join("."),
+            value.unwrap_or(text).trim_end_matches([',', '(', '{', '[', ' '])
+        )
+    })
+}
+
+fn name(timer: Timer) -> &'static str {
+    match timer {
+        Timer::Election => "election",
+        Timer::Heartbeat => "heartbeat",
+    }
+}
+
+fn role(node: &MemNode) -> String {
+    match node.role() {
+        Role::Follower { leader: Some(leader) } => format!("follows {leader}"),
+        Role::Follower { leader: None } => "waits for a leader".to_owned(),
+        Role::PreCandidate { granted } => {
+            format!("asks for pre-votes, with those of [{}]", joined(granted, ", "))
+        }
+        Role::Candidate { votes } => format!("campaigns, with the votes of [{}]", joined(votes, ", ")),
+        Role::Leader(_) if node.serving() => "leads and serves".to_owned(),
+        Role::Leader(_) => "leads without serving".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::Epoch;
+
+    #[test]
+    fn a_field_that_has_no_phrase_is_named() {
+        let [one, other] = [1, 2].map(|epoch| Some(Message::Vote { epoch: Epoch(epoch) }));
+        let sides = Difference::of_fields([&one, &other]).sides(1);
+        assert_eq!(sides, [["ends with `epoch = 1`"], ["ends with `epoch = 2`"]]);
+        assert!(Difference::of_fields([&one, &one]).is_empty());
+    }
+}

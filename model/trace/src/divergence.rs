@@ -1,0 +1,83 @@
+//! Where the model and a real node part: a line for each, with only what differs.
+
+use crate::difference::{Difference, Phrases};
+use katakv_core::{Effect, Timer};
+use katakv_model_lib::mutants::protocol::MemNode;
+use std::fmt::Debug;
+
+/// Between the phrases of a line.
+pub const BETWEEN: &str = "; ";
+
+/// A line has so many phrases at most.
+const PHRASES_MAX: usize = 4;
+
+/// What one side does and the other does not. If they differ only in their order, all that they do.
+pub fn of_effects(sides: [&[Effect]; 2]) -> [String; 2] {
+    let phrases = |effects: &[Effect]| Phrases::default().effects(effects);
+    let difference = phrases(sides[0]).against(phrases(sides[1]));
+    let in_order = sides.map(|effects| phrases(effects).into_list().join(", then "));
+    if difference.is_empty() && in_order[0] != in_order[1] {
+        return in_order;
+    }
+    lines(difference, [&sides[0], &sides[1]])
+}
+
+/// What differs between two replicas, each with its armed timer.
+pub fn of_nodes(sides: [(&MemNode, Option<Timer>); 2]) -> [String; 2] {
+    let [one, other] = sides.map(|(node, timer)| Phrases::default().node(node).timer(timer));
+    lines(one.against(other), [&sides[0], &sides[1]])
+}
+
+/// Where no phrase tells the sides apart, the lines have the first field of `values` that does.
+fn lines(mut difference: Difference, values: [&dyn Debug; 2]) -> [String; 2] {
+    if difference.is_empty() {
+        difference = Difference::of_fields(values);
+    }
+    difference.sides(usize::MAX).map(|mut phrases| {
+        match phrases.len().checked_sub(PHRASES_MAX) {
+            _ if phrases.is_empty() => phrases.push("does not".to_owned()),
+            Some(more @ 1..) => drop(phrases.splice(PHRASES_MAX.., [format!("and {more} more")])),
+            _ => {}
+        }
+        phrases.join(BETWEEN)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{Epoch, Message, NodeId, Sound};
+    use katakv_model_lib::{Action, Scope, System};
+
+    #[test]
+    fn only_the_effects_that_differ_are_told() {
+        let (to, message) = (NodeId(0), Message::Vote { epoch: Epoch(1) });
+        let both = [Effect::Arm(Timer::Election), Effect::Send { to, message }];
+        assert_eq!(
+            of_effects([&both, &both[..1]]),
+            ["sends “Vote e1” to n0", "does not"]
+        );
+        let [_, reversed] = of_effects([&both, &[both[1].clone(), both[0].clone()]]);
+        assert_eq!(
+            reversed,
+            "sends “Vote e1” to n0, then restarts its election timer"
+        );
+    }
+
+    #[test]
+    fn only_the_fields_that_differ_are_told() {
+        let (system, node, timer) = (System::new(Scope::BASE, &Sound), NodeId(0), Timer::Election);
+        let before = system.initial();
+        let after = system
+            .perform(&before, &Action::Timeout { node, timer })
+            .unwrap()
+            .state;
+        let [before, after] = [&before, &after].map(|state| (state.replica(node).node(), Some(timer)));
+        let [quiet, _] = of_nodes([before, after]);
+        assert_eq!(quiet, "waits for a leader; goes on in epoch 0; remembers no vote");
+        assert_eq!(
+            of_nodes([before, (before.0, None)])[1],
+            "waits for the timer “none”"
+        );
+    }
+}
