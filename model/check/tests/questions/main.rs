@@ -4,6 +4,7 @@ mod claims;
 mod expressions;
 mod files;
 mod liveness;
+mod suggested;
 mod two_clients;
 mod verdicts;
 mod why;
