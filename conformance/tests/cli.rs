@@ -188,6 +188,7 @@ fn a_counterexample_is_replayed_with_its_mistake_and_without() {
         "take all 11 steps",
         "n0 and n2 both lead",
         "Sound nodes part from it at step ",
+        "model: records “epoch 1”\n  node:  records “vote n0 in e1”\n",
     ] {
         assert!(out.contains(said), "{said}: {out}");
     }
@@ -195,6 +196,20 @@ fn a_counterexample_is_replayed_with_its_mistake_and_without() {
     assert!(
         junit.contains("name=\"replay\"><failure message=\"DIVERGED"),
         "{junit}"
+    );
+}
+
+#[test]
+fn a_replay_says_what_its_trace_claims() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("cycle.trace");
+    let trace = "scope: base\neventually: n1.serves\nThe faults end: n1 stays away\nn0 hears no leader\n";
+    std::fs::write(&file, trace).unwrap();
+    let (code, out, err) = run(&["replay", "--traces", path(&file)]);
+    assert_eq!(code, 0, "{out}{err}");
+    assert!(
+        out.contains("eventually `n1.serves`") && out.contains("n1 stays away"),
+        "{out}"
     );
 }
 

@@ -8,13 +8,13 @@ use crate::machine::{self, Trouble};
 use crate::replay::harness::{self, Coverage, Divergence, Harness};
 use crate::replay::real::Process;
 use crate::replay::shrink::shrink_on;
-use crate::replay::traces::{Suite, load, save};
+use crate::replay::traces::{Suite, load_with_claims, save};
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
 use katakv_model_lib::{Scope, scopes};
 use katakv_model_search::watchdog;
 use katakv_model_show::report::{Edges, Report};
-use katakv_model_trace::Trace;
+use katakv_model_trace::{Claimed, Question, Trace};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -63,9 +63,13 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
         .as_deref()
         .map(|file| {
             let stop = watchdog::within_free_memory(Scope::BASE.stop);
-            watchdog::within(stop, &file.display().to_string(), 1, || load(file))
+            watchdog::within(stop, &file.display().to_string(), 1, || load_with_claims(file))
         })
         .transpose()?;
+    let numbered = from_file.iter().flatten().enumerate();
+    let chosen = numbered.filter(|(number, _)| selection.trace.is_none_or(|only| only == *number));
+    let claims = Vec::from_iter(chosen.filter_map(claim));
+    let from_file = from_file.map(|all| Vec::from_iter(all.into_iter().map(|claimed| claimed.trace)));
     let scopes = match &from_file {
         Some(traces) => counted_scopes(traces)?,
         None => {
@@ -100,7 +104,8 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
         true => bad_ends(&traces, &data_dir.join("mistakes"))?,
         false => Vec::new(),
     };
-    let mut text: String = ends.iter().map(|end| format!("{end}\n")).collect();
+    let told = claims.iter().chain(&ends);
+    let mut text: String = told.map(|sentence| format!("{sentence}\n")).collect();
     let started = Instant::now();
     let progress = ParallelProgress::new(traces.len(), "traces");
     // A node often waits for its own threads. Then another cluster has the core.
@@ -128,6 +133,17 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     part.text.insert_str(0, &text);
     part.json["counterexamples"] = json!(ends);
     Ok(part)
+}
+
+/// What the trace with this number claims, unless it has only looked for a state. Nodes take its steps, and evaluate no expression.
+fn claim((number, Claimed { trace, claim }): (usize, &Claimed)) -> Option<String> {
+    let question = (claim.question.as_ref()).filter(|it| !matches!(it, Question::Find(_)))?;
+    let mut text = format!("Trace {number} was found for the property: {question}.");
+    for step in 1..=trace.steps.len() + 1 {
+        let marks = claim.run.iter().flat_map(|run| run.before(step));
+        text.extend(marks.map(|mark| format!("\n  {mark}")));
+    }
+    Some(text)
 }
 
 /// Fails if the machine has kept a node from taking its step.

@@ -7,8 +7,8 @@ use katakv_model_lib::{Scope, System, scopes};
 use katakv_model_search::check;
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_search::graph::Graph;
-use katakv_model_trace::Trace;
 use katakv_model_trace::file::ReadError;
+use katakv_model_trace::{Claimed, Trace};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufWriter, Write};
@@ -107,7 +107,15 @@ pub fn save(traces: &[Trace], file: &Path) -> anyhow::Result<()> {
 
 /// Reads the traces of a file or a folder, as text or as JSON.
 pub fn load(file: &Path) -> anyhow::Result<Vec<Trace>> {
-    let traces = Trace::read(file).map_err(|error| match error {
+    Ok(load_with_claims(file)?
+        .into_iter()
+        .map(|claimed| claimed.trace)
+        .collect())
+}
+
+/// The same, each with what it is meant to show.
+pub(crate) fn load_with_claims(file: &Path) -> anyhow::Result<Vec<Claimed>> {
+    let traces = Claimed::read(file).map_err(|error| match error {
         ReadError::Io(..) => {
             anyhow!("{error}; `katakv-conformance generate` and `katakv-model find` write traces")
         }

@@ -12,6 +12,7 @@ use katakv_core::{
     RequestBody, RequestId, Snapshot, SnapshotData, Sound, Timer,
 };
 use katakv_model_lib::{Action, Disks, DynRules, Loss, MEMBERS, Msg, Scope, State, System, Transition};
+use katakv_model_trace::divergence;
 use katakv_node::lockstep::Done;
 use std::collections::BTreeSet;
 use std::fs;
@@ -274,7 +275,7 @@ fn same_effects(node: NodeId, model: &[Effect], real: &[Effect]) -> Result<(), M
     if model == real {
         return Ok(());
     }
-    let (model, real) = (format!("{model:?}"), format!("{real:?}"));
+    let [model, real] = divergence::of_effects([model, real]);
     Err(Mismatch::Effects { node, model, real })
 }
 
@@ -286,10 +287,7 @@ fn compare(real: &mut RealNode, partition: Partition, state: &State, node: NodeI
     if real == model && real_timer == model_timer {
         return Ok(());
     }
-    let (model, real) = (
-        format!("{model:?} {model_timer:?}"),
-        format!("{real:?} {real_timer:?}"),
-    );
+    let [model, real] = divergence::of_nodes([(model, model_timer), (real, real_timer)]);
     Err(Mismatch::State { node, model, real })
 }
 
