@@ -78,7 +78,17 @@ impl Trace {
             return Ok(System::new(scope, &Sound).with_refinement());
         };
         let mutant = mutants::find(name).ok_or_else(|| ReplayError::UnknownMutant(name.clone()))?;
-        Ok(System::new(scope, mutant.rules))
+        let today = System::new(scope, mutant.rules);
+        if scope.limits.recall_attempts == 0 || self.replay(&today).is_ok() {
+            return Ok(today);
+        }
+        // The trace may be from a release whose nodes refused no late message.
+        let former = System::new(scope, mutant.rules).with_former_nodes();
+        Ok(if self.replay(&former).is_ok() {
+            former
+        } else {
+            today
+        })
     }
 
     /// The states along the trace: the initial one, and one after each step.

@@ -16,6 +16,7 @@ use crate::unreadable::{STEPS_MAX, Unreadable};
 use crate::{Claimed, ReplayError, Trace};
 use katakv_model_lib::process::{suggest, text_file};
 use katakv_model_lib::{Action, State, System, mutants, scopes};
+use std::convert::identity;
 use std::iter;
 
 impl Trace {
@@ -186,14 +187,17 @@ fn unnumbered(sentence: &str) -> &str {
     sentence.trim_start_matches(|letter: char| letter.is_ascii_digit() || "-*".contains(letter))
 }
 
-/// A trace may be from an earlier release. Without a mutant it then gets the one with the rules of that release. With one, its sentences may
-/// have other numbers where these rules differ.
+/// A trace may be from an earlier release. Without a mutant it then gets the one with the rules of that release. With one, it may
+/// need the nodes of that release, and its sentences may have other numbers where the rules differ.
 fn parse_one(lines: &[Numbered<'_>]) -> Result<Claimed, Unreadable> {
-    parse_under(lines, None, essence).or_else(|error| {
+    parse_under(lines, None, identity, essence).or_else(|error| {
         let former = match mutant(lines) {
             Ok(None) => (mutants::RELEASED.iter())
-                .find_map(|released| parse_under(lines, Some(released.name), essence).ok()),
-            _ => parse_under(lines, None, essence_in_0_2_0).ok(),
+                .find_map(|released| parse_under(lines, Some(released.name), identity, essence).ok()),
+            _ => parse_under(lines, None, identity, essence_in_0_2_0)
+                .or_else(|_| parse_under(lines, None, System::with_former_nodes, essence))
+                .or_else(|_| parse_under(lines, None, System::with_former_nodes, essence_in_0_2_0))
+                .ok(),
         };
         former.ok_or(error)
     })
@@ -202,8 +206,13 @@ fn parse_one(lines: &[Numbered<'_>]) -> Result<Claimed, Unreadable> {
 /// What is compared of a sentence.
 type Essence = fn(&str) -> String;
 
-/// `rules` is the mutant if the lines name none.
-fn parse_under(lines: &[Numbered<'_>], rules: Option<&str>, essence: Essence) -> Result<Claimed, Unreadable> {
+/// `rules` is the mutant if the lines name none. `adapt` changes the system that they name.
+fn parse_under(
+    lines: &[Numbered<'_>],
+    rules: Option<&str>,
+    adapt: fn(System) -> System,
+    essence: Essence,
+) -> Result<Claimed, Unreadable> {
     let scope = lines.iter().find_map(|(number, line)| match line {
         Line::Scope(name) => Some((*number, *name)),
         _ => None,
@@ -213,7 +222,7 @@ fn parse_under(lines: &[Numbered<'_>], rules: Option<&str>, essence: Essence) ->
     let unknown = |why| Unreadable::instead(scope_line, ReplayError::UnknownScope(name.to_owned()), why);
     let scope = scopes::by_name(name).map_err(unknown)?;
     let mut trace = Trace::new(scope.name, mutant(lines)?.or(rules), Vec::new());
-    let system = trace.system().expect("both names are known");
+    let system = adapt(trace.system().expect("both names are known"));
     let (mut state, mut reader) = (system.initial(), Reader::default());
     let no_claim = |number, why| Unreadable::instead(number, ReplayError::NoTrace, why);
     for (number, line) in lines.iter().copied() {

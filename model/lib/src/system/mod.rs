@@ -44,6 +44,8 @@ pub struct System {
     /// Whether each step is checked against the proved protocol.
     #[doc(hidden)]
     pub checks_refinement: bool,
+    /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know of no founders.
+    pub(crate) has_former_nodes: bool,
     pub(crate) step_cache: StepCache,
     pub(crate) property_cache: PropertyCache,
     #[doc(hidden)]
@@ -59,6 +61,15 @@ impl System {
         System {
             checks_refinement: true,
             step_cache: StepCache::default(),
+            ..self
+        }
+    }
+
+    /// The same system with the nodes of 0.3.0. A mutant's trace from that release may need them.
+    #[doc(hidden)]
+    pub fn with_former_nodes(self) -> System {
+        System {
+            has_former_nodes: true,
             ..self
         }
     }

@@ -38,6 +38,7 @@ impl System {
             wanted_witnesses: witnesses::bits(scope.shows.iter().copied()),
             possible_subjects: subjects::possible(&scope),
             checks_refinement: false,
+            has_former_nodes: false,
             step_cache: StepCache::default(),
             property_cache: PropertyCache::default(),
             watchers: Vec::new(),
@@ -146,7 +147,7 @@ impl System {
         };
         // Without losses nothing depends on it, so those scopes check the replicas of a cluster that an older program has founded.
         let is_founder = MEMBERS.contains(&id) && self.scope.losses.0 > 0 && limits.recall_attempts > 0;
-        let replica = if is_founder {
+        let replica = if is_founder && !self.has_former_nodes {
             replica.into_founder()
         } else {
             replica

@@ -81,6 +81,9 @@ impl System {
 
     /// Drops the messages to `node` that its `incarnations` refuse.
     fn drop_refused(&self, network: &mut Network, node: NodeId, incarnations: &Incarnations) {
+        if self.has_former_nodes {
+            return;
+        }
         network.drop_where(|envelope| match &envelope.msg {
             Msg::Peer(message) if envelope.to == node => !incarnations.admits(
                 self.rules.rules(),
