@@ -151,7 +151,7 @@ impl Runner {
             self.run(Task::whole(promise.name, promise.says), |_| Ok(promise.check()));
         }
         let checks = "Membership changes end: once the faults stop, the replacement of a replica is finished \
-                      or undone.";
+                      or undone. Their safety is checked by `check`, `mix` and `prove`.";
         self.run(Task::whole("moves", checks), |_| Ok(model::moves_end()));
 
         let JobFlags { all, verbose, .. } = self.flags;
@@ -221,8 +221,8 @@ impl Runner {
     }
 
     fn mix(&mut self, data_dir: &Path) {
-        let checks = "Features and faults in combination, such as a membership change with a lost disk: each \
-                      pair in every state of a small scope, each triple on random paths.";
+        let checks = "Features and faults in combination, such as a membership change with a lost disk: \
+                      pairs in every state of a small scope of the model, triples on random paths.";
         let states = number(mix::STATES_SHORT);
         let rest = format!("the pairs with over {states} states, and most random paths");
         let is_long = self.flags.all;

@@ -59,7 +59,9 @@ fn summary(reports: &[ScopeReport]) -> String {
     }
     let idle = count(PropertyVerdict::NotExercised);
     if idle > 0 {
-        text += &format!(" {idle} more are about something that never occurs in these scopes.");
+        text += &format!(
+            " {idle} more are about something that never occurs in these scopes; `--verbose` names them."
+        );
     }
     if reports.iter().all(ScopeReport::passes) {
         let refined = reports.iter().filter(|report| report.refined_edges() > 0).count();
@@ -190,7 +192,7 @@ impl Promise {
         let is_safe = report.verdict() == Verdict::Holds && self.properties.iter().all(holds);
         let states = number(report.unique);
         let safety = if is_safe {
-            format!("Safety holds in all {states} states")
+            format!("In the model, safety holds in all {states} states")
         } else {
             format!("Safety is NOT SHOWN after {states} states")
         };
@@ -244,7 +246,10 @@ fn liveness(name: &str) -> Outcome {
 fn liveness_summary(outcome: &Outcome) -> String {
     let states = number(outcome.unique);
     match outcome.verdict {
-        Verdict::Holds => format!("Liveness holds in every fair run ({states} states)."),
+        Verdict::Holds => format!(
+            "Liveness holds in every fair run of the model, where messages arrive and timers fire \
+             ({states} states of a scope of its own)."
+        ),
         Verdict::NotExhausted => format!("Liveness is NOT SHOWN after {states} states."),
         Verdict::Fails => "Liveness is VIOLATED: a fair run waits for ever.".to_owned(),
     }

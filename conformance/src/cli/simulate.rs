@@ -126,7 +126,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
     let never: Vec<&str> = never.map(|mechanism| mechanism.name()).collect();
     if !never.is_empty() {
         summary += &format!(
-            " They never reached {} of {} rare situations of a server.",
+            " They never reached {} of the {} rare situations that are counted; more clusters reach more.",
             never.len(),
             Mechanism::ALL.len()
         );
