@@ -118,7 +118,8 @@ impl Actors {
             _ => None,
         };
         let next = self.view(&actors);
-        let transition = self.system.complete(&state.view, next, action, step);
+        let taken = action.place_in(&state.view.network);
+        let transition = self.system.complete(&state.view, next, action, taken, step);
         let network = &transition.state.network;
         // The reductions drop messages, and a restart makes messages late. A duplicating network remembers its last
         // delivery, on which nothing depends.

@@ -18,7 +18,7 @@ use crate::system::action::Action;
 use crate::system::step::{Step, Transition};
 use crate::system::step_cache::ReplicaStep;
 use crate::world::client::{CLIENT, SECOND_CLIENT};
-use crate::world::network::{Envelope, Msg};
+use crate::world::network::{Envelope, Msg, Network};
 use crate::world::nodes::IDS;
 use crate::world::replica::Event;
 use crate::world::router::Router;
@@ -30,10 +30,21 @@ impl System {
     /// The transition by `action` from `before`; `None` if the action changes nothing or is not possible.
     #[inline]
     pub fn perform(&self, before: &State, action: &Action) -> Option<Transition> {
+        self.perform_taking(before, action, action.place_in(&before.network))
+    }
+
+    /// The same, where a delivery takes the message at the place `taken`.
+    #[inline]
+    pub(super) fn perform_taking(
+        &self,
+        before: &State,
+        action: &Action,
+        taken: Option<usize>,
+    ) -> Option<Transition> {
         let replica = || before.replica(action.node());
         let (mut next, step);
-        if let Action::Deliver { from, to, msg } = action {
-            let place = before.network.find(*from, *to, msg)?;
+        if let Action::Deliver { from, msg, .. } = action {
+            let place = taken?;
             let input = || Event::Input(msg.input(*from).expect("only the client gets replies"));
             let digest = before.network.delivery_digest(place);
             step = (action.node() != CLIENT).then(|| self.step_by_digest(replica(), digest, input));
@@ -61,7 +72,7 @@ impl System {
             }
             None => self.perform_at_client(&mut next, action),
         }
-        Some(self.complete(before, next, action, step.as_deref()))
+        Some(self.complete(before, next, action, taken, step.as_deref()))
     }
 
     /// The same as a search takes it: see [`System::judge`].
@@ -108,6 +119,7 @@ impl System {
         before: &State,
         mut next: State,
         action: &Action,
+        taken: Option<usize>,
         step: Option<&ReplicaStep>,
     ) -> Transition {
         let effects = step.map_or_else(Arc::default, |step| Arc::clone(&step.effects));
@@ -123,7 +135,7 @@ impl System {
                 .drop_where(|envelope| envelope.msg == *msg && envelope.to != *to);
         }
         let sent = step.map_or(&[][..], |step| &step.sent);
-        if let Some(network) = self.network_across_starts(&before.network, action, sent) {
+        if let Some(network) = self.network_across_starts(&before.network, action, taken, sent) {
             next.network = network;
         }
         if self.scope.drop_dead_messages && next.ledger.losses == self.scope.losses.0 {
@@ -146,6 +158,16 @@ impl System {
         }
         transition.state.update_digest_after(before, self.scope.symmetry);
         transition
+    }
+}
+
+impl Action {
+    /// The place of the message that this action delivers. `None` if it is no delivery, or the message is not in flight.
+    pub(crate) fn place_in(&self, network: &Network) -> Option<usize> {
+        match self {
+            Action::Deliver { from, to, msg } => network.find(*from, *to, msg),
+            _ => None,
+        }
     }
 }
 

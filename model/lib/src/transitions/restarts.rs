@@ -11,11 +11,13 @@ use katakv_core::{Incarnations, Message, NodeId};
 use std::sync::Arc;
 
 impl System {
-    /// The network after `action`, which has sent `sent`. `None` if the action has nothing to do with earlier starts.
+    /// The network after `action`, which has `taken` the message at that place and has sent `sent`.
+    /// `None` if the action has nothing to do with earlier starts.
     pub(crate) fn network_across_starts(
         &self,
         before: &Network,
         action: &Action,
+        taken: Option<usize>,
         sent: &[Arc<Envelope>],
     ) -> Option<Network> {
         match action {
@@ -23,12 +25,10 @@ impl System {
                 Some(self.restarted(before, *node, sent))
             }
             Action::Deliver {
-                from,
-                to,
-                msg: msg @ Msg::Peer(message),
+                msg: Msg::Peer(message),
+                ..
             } if message.is_question() && before.has_late() => {
-                let place = before.find(*from, *to, msg)?;
-                Some(self.asked(before, place, message, sent))
+                Some(self.asked(before, taken?, message, sent))
             }
             _ => None,
         }
@@ -98,4 +98,63 @@ impl System {
 
 fn is_answer(envelope: &Envelope) -> bool {
     matches!(&envelope.msg, Msg::Peer(message) if message.is_answer())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scopes;
+    use katakv_core::Sound;
+    use std::collections::HashSet;
+
+    /// The places of all messages that `action` could mean.
+    fn equal_messages(network: &Network, action: &Action) -> Vec<Option<usize>> {
+        let Action::Deliver { from, to, msg } = action else {
+            return vec![None];
+        };
+        let is_meant = |place: &usize| {
+            let envelope = network.at(*place);
+            network.is_first(*place) && (envelope.from, envelope.to, &envelope.msg) == (*from, *to, msg)
+        };
+        (0..network.envelopes().len())
+            .filter(is_meant)
+            .map(Some)
+            .collect()
+    }
+
+    /// The number of states, and what properties can read in them, if a delivery may take any of `places`.
+    fn search(system: &System, places: fn(&Network, &Action) -> Vec<Option<usize>>) -> (usize, HashSet<u64>) {
+        let mut open = vec![system.initial()];
+        let mut seen = HashSet::from([open[0].digest()]);
+        let mut visible = HashSet::new();
+        while let Some(state) = open.pop() {
+            visible.insert(state.property_digest());
+            let mut actions = Vec::new();
+            system.enabled(&state, &mut actions);
+            for action in &actions {
+                let places = places(&state.network, action).into_iter();
+                let transitions = places.filter_map(|taken| system.perform_taking(&state, action, taken));
+                let states = transitions.map(|transition| transition.state);
+                open.extend(states.filter(|state| seen.insert(state.digest())));
+            }
+        }
+        (seen.len(), visible)
+    }
+
+    #[test]
+    fn delivering_one_of_equal_messages_hides_nothing_from_the_properties() {
+        for network in ["Unordered", "Ordered"] {
+            let scope = scopes::by_name(&format!("restored-late with epochs=1,network={network}")).unwrap();
+            let system = System::new(scope, &Sound);
+            let (fewer, reduced) = search(&system, |network, action| vec![action.place_in(network)]);
+            let (all, whole) = search(&system, equal_messages);
+            assert!(fewer < all, "{network}: {fewer} states of {all}");
+            assert!(
+                reduced == whole,
+                "{network}: properties see {} of {}",
+                reduced.len(),
+                whole.len()
+            );
+        }
+    }
 }

@@ -157,7 +157,7 @@ impl Network {
     }
 
     /// Whether the message at `place` is the first of its connection, or on other networks the first of its copies.
-    fn is_first(&self, place: usize) -> bool {
+    pub(crate) fn is_first(&self, place: usize) -> bool {
         let envelope = &self.envelopes[place];
         match place.checked_sub(1) {
             None => true,
