@@ -79,6 +79,21 @@ fn a_producer_without_records_keeps_no_segment() {
     assert_eq!(kept.last(), records(100..101).last());
 }
 
+/// The second empty checkpoint must release the segment that the first one has kept.
+#[test]
+fn the_log_stays_small_however_long_a_producer_has_no_records() {
+    let test_dir = TestDirectory::new(256);
+    let (handle, _results) = spawn(test_dir.open().0, 2);
+    for _ in 0..5 {
+        handle.append(records(0..40)).unwrap();
+        handle.checkpoint(1, Vec::new()).unwrap();
+        handle.checkpoint(0, records(100..101)).unwrap();
+    }
+    shutdown(handle).unwrap();
+    let kept = test_dir.records().len();
+    assert!(kept < 20, "{kept}");
+}
+
 /// A worker without partitions takes one up when a replica moves to its node.
 #[test]
 fn what_a_producer_appends_after_an_empty_checkpoint_is_kept() {
