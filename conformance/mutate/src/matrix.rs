@@ -26,9 +26,10 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(1200);
 const TRACES: [(&str, usize); 3] = [("takeover", 20), ("tiny", 120), ("compaction", 120)];
 
 /// The packages whose tests look for the bugs.
-const TESTED: [&str; 6] = [
+const TESTED: [&str; 7] = [
     "--package=katakv",
     "--package=katakv-client",
+    "--package=katakv-driver",
     "--package=katakv-net",
     "--package=katakv-node",
     "--package=katakv-server",

@@ -1,6 +1,6 @@
 //! One node: the replicas of its partitions, and the threads around them.
 //!
-//! - `driver` runs the protocol, without sockets and clocks; `worker` is the thread around a driver.
+//! - `worker` is the thread around a `driver`, which runs the protocol and comes from the crate `katakv-driver`.
 //! - `lockstep` is a driver that a test steps.
 //! - `service` is the node's side of the connections that it accepts.
 //! - `inbox` brings events to the workers; `peer_connection` and `reply_slot` take messages and replies away, and
@@ -22,8 +22,6 @@ pub mod config;
 pub mod dial;
 mod directory_watch;
 pub mod disk_space;
-#[warn(missing_docs)]
-pub mod driver;
 pub mod error;
 #[warn(missing_docs)]
 pub mod event_log;
@@ -44,3 +42,5 @@ mod timing;
 pub mod upgrade;
 pub mod worker;
 pub(crate) mod worker_progress;
+
+pub use katakv_driver::driver;

@@ -25,7 +25,7 @@ class Part:
 
 
 PROTOCOL = r"model/core/src/"
-STORE = rf"{PROTOCOL}|impl/(platform|codec|storage|common|client|net|node|server)/src/"
+STORE = rf"{PROTOCOL}|impl/(platform|codec|storage|common|client|net|driver|node|server)/src/"
 PYTHON = r"conformance/python/(katakv_checks/\w+\.|req|run)"
 
 #: What these change may break anything.

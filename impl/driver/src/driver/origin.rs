@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 /// The file's name.
-pub(crate) const FILE: &str = "origin";
+pub const FILE: &str = "origin";
 
 const COMMENT: &str = "# This file tells the node's own directory from a copy. Do not edit or replace it.\n";
 
@@ -70,7 +70,7 @@ pub fn mark(dir: &Path) -> io::Result<()> {
 }
 
 /// Whether `dir` is the directory that was marked, and no copy.
-pub(crate) fn is_marked(dir: &Path) -> io::Result<bool> {
+pub fn is_marked(dir: &Path) -> io::Result<bool> {
     let path = dir.join(FILE);
     let marked = toml::from_str::<Origin>(&disk::read_text(&path)?);
     let now = Origin::of(&*disk().open(&path, Mode::Read)?)?;

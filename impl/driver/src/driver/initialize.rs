@@ -55,7 +55,8 @@ impl Driver {
         Driver::init_with(dir, config, true)
     }
 
-    pub(crate) fn waits_for_all(dir: &Path) -> bool {
+    #[doc(hidden)]
+    pub fn waits_for_all(dir: &Path) -> bool {
         directory::exists(&dir.join(WAITS_FOR_ALL))
     }
 

@@ -14,7 +14,7 @@ const COMMENT: &str =
     "# This file tells this node's cluster from another one with the same id. Do not edit or replace it.\n";
 
 /// The origin of the node that `driver` has opened in `dir`. It is on the disk when this returns.
-pub(crate) fn open(dir: &Path, driver: &Driver) -> Result<Origin, OpenError> {
+pub fn open(dir: &Path, driver: &Driver) -> Result<Origin, OpenError> {
     let stored = read(dir)?;
     let replicas = || driver.partitions().map(|partition| driver.node(partition));
     let pending = |directory, is_rebuilt| {

@@ -55,7 +55,8 @@ pub enum Output {
 
 impl Output {
     /// The size of the keys and values of a reply; 0 for anything else.
-    pub(crate) fn reply_bytes(&self) -> usize {
+    #[doc(hidden)]
+    pub fn reply_bytes(&self) -> usize {
         match self {
             Output::Reply { reply, .. } => reply.bytes(),
             _ => 0,

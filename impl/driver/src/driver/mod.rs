@@ -20,7 +20,7 @@
 //!
 //! # Example
 //! ```
-//! use katakv_node::driver::{Driver, DriverConfig, Output};
+//! use katakv_driver::driver::{Driver, DriverConfig, Output};
 //! use katakv_common::placement::Placement;
 //! use katakv_storage::wal::WalConfig;
 //! use katakv_common::wire::ClusterId;

@@ -33,7 +33,8 @@ pub struct DriverConfig {
 }
 
 impl DriverConfig {
-    pub(crate) fn check(&self) -> Result<(), OpenError> {
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), OpenError> {
         if self.placement.nodes().all(|node| node != self.id) {
             return Err(OpenError::NoSuchNode(self.id));
         }
