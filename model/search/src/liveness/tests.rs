@@ -7,7 +7,7 @@ use super::*;
 use crate::explain::Explainer;
 use crate::mix::dice::Dice;
 use crate::own::Shown;
-use katakv_core::{NodeId, Role};
+use katakv_core::{Log, NodeId, Role};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::scopes;
 use katakv_model_lib::world::digest::digest;
@@ -21,7 +21,7 @@ fn some(at: &Moment<'_>, is_it: impl Fn(&MemNode) -> bool) -> bool {
 }
 
 /// A name that begins with `last` sees the last step, and one with a digit tells replicas apart.
-const ATOMS: [Atom; 12] = [
+const ATOMS: [Atom; 14] = [
     ("true", |_| true),
     ("serves", |at| {
         some(at, |node| node.serving() && Some(node.id()) != at.away)
@@ -46,16 +46,27 @@ const ATOMS: [Atom; 12] = [
     ("last-n2", |at| {
         at.last.is_some_and(|last| last.node() == NodeId(2))
     }),
+    ("last-nothing", |at| at.last.is_none()),
+    // True only at the end of the faults, and in a state to which another last step leads, too.
+    ("last-n1-catches-up", |at| {
+        let is_at_n1 = matches!(at.last, Some(Action::Deliver { to: NodeId(1), .. }));
+        let is_behind = |node: &MemNode| node.epoch().0 > 1 || node.log().last().index.0 != 2;
+        is_at_n1 && at.away == Some(NodeId(0)) && !some(at, is_behind)
+    }),
 ];
 
-/// Two atoms, as in `serves | !lags`.
+/// One atom or two, as in `serves | !lags`.
 struct Drawn(String);
 
 impl Drawn {
     fn new(dice: &mut Dice) -> Drawn {
         let mut literal = || format!("{}{}", ["", "!"][dice.below(2)], ATOMS[dice.below(ATOMS.len())].0);
         let (one, other) = (literal(), literal());
-        Drawn(format!("{one} {} {other}", ["&", "|"][dice.below(2)]))
+        match dice.below(4) {
+            0 => Drawn(format!("{one} & {other}")),
+            1 => Drawn(format!("{one} | {other}")),
+            _ => Drawn(one),
+        }
     }
 
     fn holds(&self, at: &Moment<'_>) -> bool {
@@ -86,7 +97,8 @@ impl Condition for Drawn {
         if !self.0.contains("last") {
             return 0;
         }
-        let node = last.map(Action::node).filter(|_| self.0.contains("last-n2"));
+        let names_a_node = self.0.contains(|letter: char| letter.is_ascii_digit());
+        let node = last.map(Action::node).filter(|_| names_a_node);
         digest(&(last.map(discriminant), node))
     }
 
@@ -194,7 +206,7 @@ fn the_search_agrees_with_a_naive_one_and_its_counterexamples_are_fair_cycles() 
     ]) {
         let scope = scopes::chosen("base with disks=immediate", bounds).unwrap();
         let (naive, mut dice) = (Naive::new(scope, one_stays_away), Dice::new([number]));
-        for draw in 0..100 {
+        for draw in 0..250 {
             let whenever = (draw % 4 > 0).then(|| Drawn::new(&mut dice));
             let goal = Drawn::new(&mut dice);
             let property = Liveness::new(whenever.as_ref().map(Drawn::text), goal.text(), &Drawings);
@@ -225,5 +237,5 @@ fn the_search_agrees_with_a_naive_one_and_its_counterexamples_are_fair_cycles() 
             verdicts[usize::from(is_violated)] += 1;
         }
     }
-    assert!(verdicts.iter().all(|count| *count >= 80), "{verdicts:?}");
+    assert!(verdicts.iter().all(|count| *count >= 200), "{verdicts:?}");
 }
