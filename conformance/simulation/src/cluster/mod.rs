@@ -122,6 +122,7 @@ impl<'a> Cluster<'a> {
             cluster.step();
         }
         cluster.read_final_state();
+        cluster.await_budgets();
         for node in 0..plan.nodes {
             let problem = cluster.hosts[node].check_data();
             cluster.note(node, problem);
@@ -163,6 +164,22 @@ impl<'a> Cluster<'a> {
             if self.now > end {
                 self.problems.push("the last reader has not ended".into());
                 return self.ask_for_status();
+            }
+        }
+    }
+
+    /// The clients have left, so every budget must return to zero.
+    fn await_budgets(&mut self) {
+        let end = self.now + RECOVERED;
+        for number in 0..self.hosts.len() {
+            while let [budget, ..] = self.hosts[number].machine.budgets_in_use()[..] {
+                if self.now > end {
+                    let name = name(number, self.plan.nodes);
+                    return self
+                        .problems
+                        .push(format!("{name} keeps a share of its budget for {budget}"));
+                }
+                self.step();
             }
         }
     }

@@ -61,6 +61,25 @@ fn processes_are_ended_and_start_again() {
 }
 
 #[test]
+fn a_budget_that_stays_taken_is_a_problem() {
+    let mut plan = Plan::new(&Seed::new(1), &LeftOut::new());
+    plan.faults.clear();
+    plan.ends = Duration::ZERO;
+    let record = DataDir::in_memory(None).unwrap();
+    let mut cluster = Cluster::new(&plan, record.path());
+    cluster.operate(Box::pin(async {
+        katakv_platform::current().watch_budget("replies", Box::new(|| 1));
+        Ok(())
+    }));
+    cluster.step();
+    cluster.await_budgets();
+    assert_eq!(
+        cluster.problems,
+        ["the operator keeps a share of its budget for replies"]
+    );
+}
+
+#[test]
 fn the_network_loses_and_delays_packets() {
     let fates = |kind, from, to| {
         let (fault, mut rng) = (fault(kind, 0, Duration::ZERO), StdRng::seed_from_u64(1));

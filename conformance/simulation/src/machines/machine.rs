@@ -50,6 +50,8 @@ pub(super) struct State {
     /// Whether its file system can be written past the page cache.
     pub(super) has_direct_writes: bool,
     pub(super) reached: BTreeSet<Mechanism>,
+    /// Those of its last process, by name. Each says how much of it is taken.
+    pub(super) budgets: BTreeMap<&'static str, Box<dyn Fn() -> usize + Send>>,
 }
 
 thread_local! {
@@ -128,6 +130,7 @@ impl Machine {
                 disk: DiskFaults::NONE,
                 has_direct_writes: seed.is_multiple_of(2),
                 reached: BTreeSet::new(),
+                budgets: BTreeMap::new(),
             }),
         }))
     }
@@ -178,6 +181,13 @@ impl Machine {
     /// What its processes have done.
     pub fn reached(&self) -> BTreeSet<Mechanism> {
         self.0.state.lock().reached.clone()
+    }
+
+    /// The names of the budgets that are not back at zero.
+    pub fn budgets_in_use(&self) -> Vec<&'static str> {
+        let state = self.0.state.lock();
+        let in_use = state.budgets.iter().filter(|(_, taken)| taken() > 0);
+        in_use.map(|(name, _)| *name).collect()
     }
 
     /// Gives it an empty disk.

@@ -78,6 +78,10 @@ impl Platform for Simulated {
         });
     }
 
+    fn watch_budget(&self, name: &'static str, taken: Box<dyn Fn() -> usize + Send>) {
+        current(|machine| machine.budgets.insert(name, taken));
+    }
+
     fn sizes(&self) -> &'static Sizes {
         &SIZES
     }

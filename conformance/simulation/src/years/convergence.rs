@@ -98,6 +98,12 @@ impl World<'_> {
         let (history, layout) = (self.history.clone(), self.converged.1.clone());
         let placement = layout.placement();
         self.ask(async move |client| read_final_state(&client, &placement, &history).await)?;
+        self.until("every budget is back at zero", |world| {
+            world
+                .hosts
+                .iter()
+                .all(|host| host.machine.budgets_in_use().is_empty())
+        })?;
         if let Some(nodes) = self.neighbour.clone() {
             let status =
                 self.ask(async |_| Client::with_nodes(nodes, ClientOptions::default()).status().await)?;
