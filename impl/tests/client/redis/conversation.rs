@@ -263,6 +263,8 @@ async fn the_server_describes_itself() {
     let replication = client.ask("INFO replication").await;
     assert!(replication.starts_with("# Replication\r\n"), "{replication}");
     assert!(!replication.contains("# Server"), "{replication}");
+    // This waits for the first leaders, which the probe of a health check does not.
+    assert_eq!(client.ask("DBSIZE").await, "0");
     // Health checks report these.
     let cluster = client.ask("CLUSTER INFO").await;
     for line in ["cluster_slots_ok:16384", "cluster_slots_fail:0"] {
