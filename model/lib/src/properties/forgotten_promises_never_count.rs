@@ -32,9 +32,19 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         let counts_old_vote =
             is_vote_for_another_log(step) && step.roles().is_some_and(|(before, after)| before != after);
         !counts_old_vote
+            && !(grants_vote(step) && had_forgotten())
             && (!step.sends(promises) || !(has_forgotten(&step.transition.state, node) || had_forgotten()))
     },
 };
+
+/// Whether a replica decides to vote for a peer. The vote leaves only once it is synced, and then it hides the forgotten one.
+fn grants_vote(step: &Step<'_>) -> bool {
+    let Some((from, to, Message::RequestVote { .. })) = step.delivered() else {
+        return false;
+    };
+    let [before, after] = [step.before, &step.transition.state].map(|state| state.replica(to).node().hard());
+    after.vote == Some(from) && before != after
+}
 
 /// Whether a candidate gets a vote of its epoch, for another log than it has.
 fn is_vote_for_another_log(step: &Step<'_>) -> bool {

@@ -90,7 +90,9 @@ pub(super) fn can_win(system: &System, state: &State, candidate: &MemNode, last:
         let may_start_over = state.ledger.has_gone_back(id) || state.newcomer.is_some();
         let starts_over = may_start_over
             && ((node.is_new() && state.ledger.has_gone_back(id)) || !node.membership().is_voter());
-        !(state.ledger.is_rebuilding(id) || has_forgotten(state, id) || starts_over)
+        // A replica that lacks a promise for no such reason has made a false one, and that is no excuse.
+        let may_forget = state.ledger.has_lost_disk(id) || state.newcomer.is_some();
+        !(state.ledger.is_rebuilding(id) || (may_forget && has_forgotten(state, id)) || starts_over)
     };
     let (own, members) = (candidate.id(), candidate.members());
     let electors = system
