@@ -54,8 +54,8 @@ pub enum OpenError {
         dir.display()
     )]
     NotInitialized { dir: PathBuf },
-    /// A part of the directory is missing: synced data is lost. Rebuild the node.
-    #[error("{} is missing: this node has lost data", part.display())]
+    /// A part of the directory is missing or damaged: synced data is lost. Rebuild the node.
+    #[error("{} is missing or damaged: this node has lost data", part.display())]
     MissingPart { part: PathBuf },
     /// The directory is a copy. It lacks what the node has promised since.
     #[error(

@@ -3,13 +3,13 @@
 use super::{Driver, OpenError};
 use katakv_codec as codec;
 use katakv_core::{EntryId, HardState, Log, Origin, Pending};
-use katakv_storage::disk::{self, directory};
+use katakv_storage::disk::small_file;
 use katakv_storage::wal::WalError;
 use rand::Rng;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-const FILE: &str = "founding";
+pub(super) const FILE: &str = "founding";
 const COMMENT: &str =
     "# This file tells this node's cluster from another one with the same id. Do not edit or replace it.\n";
 
@@ -54,7 +54,7 @@ fn as_stored(origin: &Origin) -> Origin {
 
 fn read(dir: &Path) -> Result<Option<Origin>, OpenError> {
     let file = dir.join(FILE);
-    match disk::read_text(&file).map(|text| parse(&text)) {
+    match small_file::read(&file).map(|text| parse(&text)) {
         Ok(Some(origin)) => Ok(Some(origin)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) if error.kind() != ErrorKind::InvalidData => {
@@ -75,10 +75,7 @@ fn parse(text: &str) -> Option<Origin> {
 pub fn write(dir: &Path, origin: &Origin) -> io::Result<()> {
     let mut bytes = codec::encode(&as_stored(origin));
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
-    directory::replace_file(
-        &dir.join(FILE),
-        format!("{COMMENT}{}\n", hex::encode(bytes)).as_bytes(),
-    )
+    small_file::write(&dir.join(FILE), &format!("{COMMENT}{}\n", hex::encode(bytes)))
 }
 
 #[cfg(test)]
@@ -123,11 +120,12 @@ mod tests {
             (committed, "04630003000a010b020c01f7d87325"),
         ] {
             write(dir.path(), &origin).unwrap();
-            let text = std::fs::read_to_string(dir.path().join(FILE)).unwrap();
+            let text = small_file::read(&dir.path().join(FILE)).unwrap();
             assert_eq!(text, format!("{COMMENT}{line}\n"));
             assert_eq!(read(dir.path()).unwrap(), Some(as_stored(&origin)));
         }
-        let text = std::fs::read_to_string(dir.path().join(FILE)).unwrap();
+        // As 0.3.0 has written it, with a checksum only in the last line.
+        let text = small_file::read(&dir.path().join(FILE)).unwrap();
         std::fs::write(dir.path().join(FILE), text.replace("0a", "0b")).unwrap();
         assert!(matches!(read(dir.path()), Err(OpenError::MissingPart { .. })));
     }

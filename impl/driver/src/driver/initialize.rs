@@ -6,13 +6,13 @@
 //! [`Driver::rebuild`]. It must be whole, and no copy of the directory where the node has run (`origin.rs`). If the
 //! operator takes a lost disk for a new one, the node finds out from its peers.
 
-use super::{Driver, DriverConfig, OpenError, origin, version_file};
+use super::{Driver, DriverConfig, OpenError, founding_file, layout_file, origin, version_file};
 use katakv_codec as codec;
 use katakv_core::rebuild;
-use katakv_storage::disk::directory;
-use katakv_storage::disk::disk;
+use katakv_storage::disk::{directory, disk, small_file};
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 impl Driver {
@@ -136,7 +136,8 @@ fn check_parts(dir: &Path) -> Result<(), OpenError> {
     if is_unfinished(dir) || directory::is_empty(dir).map_err(OpenError::directory(dir))? {
         return Err(OpenError::NotInitialized { dir: dir.to_owned() });
     }
-    // First the versions: the directory of another one may have other parts.
+    check_small_files(dir)?;
+    // The versions before the parts: the directory of another one may have other parts.
     version_file::read(dir)?;
     let [wal, store] = ["wal", "store"].map(|part| dir.join(part));
     let has_segment = Wal::exists(&wal)?;
@@ -148,6 +149,23 @@ fn check_parts(dir: &Path) -> Result<(), OpenError> {
         () => return Ok(()),
     };
     Err(OpenError::MissingPart { part: missing })
+}
+
+/// Checks the checksums of the small files that exist in a data directory.
+pub(super) fn check_small_files(dir: &Path) -> Result<(), OpenError> {
+    let files = [
+        founding_file::FILE,
+        layout_file::FILE,
+        origin::FILE,
+        version_file::FILE,
+    ]
+    .map(|name| dir.join(name));
+    let is_damaged =
+        |file: &PathBuf| small_file::read(file).is_err_and(|error| error.kind() == ErrorKind::InvalidData);
+    match files.into_iter().find(is_damaged) {
+        Some(part) => Err(OpenError::MissingPart { part }),
+        None => Ok(()),
+    }
 }
 
 /// Renames the old content of a data directory, so that somebody can examine it.

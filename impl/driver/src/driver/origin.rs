@@ -5,7 +5,7 @@
 //! is another file. A directory that is renamed, or whose disk is mounted elsewhere, keeps its files.
 //! A running node replaces the file from time to time: `directory_watch.rs` says why.
 
-use katakv_storage::disk::{self, File, Mode, disk};
+use katakv_storage::disk::{self, File, Mode, disk, small_file};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
 use std::path::Path;
@@ -61,8 +61,7 @@ pub fn mark(dir: &Path) -> io::Result<()> {
     let unfinished = dir.join("origin.unfinished");
     let mut file = disk().open(&unfinished, Mode::Create)?;
     let text = toml::to_string(&Origin::of(&*file)?).expect("numbers are TOML");
-    file.write_all(COMMENT.as_bytes())?;
-    file.write_all(text.as_bytes())?;
+    file.write_all(small_file::with_checksum(&[COMMENT, &text].concat()).as_bytes())?;
     file.sync_all()?;
     let marked = dir.join(FILE);
     disk().rename(&unfinished, &marked)?;

@@ -6,6 +6,7 @@ use crate::cli::args::security::CredentialsArgs;
 use crate::cli::args::target::nodes_of;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
+use crate::cli::process::shutdown;
 use katakv_client::client::{ClientOptions, Cluster, Error};
 use katakv_common::Address;
 use katakv_common::placement::Placement;
@@ -96,7 +97,11 @@ pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
     let cluster = cluster
         .with_cluster_id(id)
         .with_join(args.join.addresses(file.as_ref()));
-    print_manifest(backup::create(&cluster, &args.dir).await)
+    let stopped = shutdown::requested(false)?;
+    tokio::select! {
+        created = backup::create(&cluster, &args.dir) => print_manifest(created),
+        () = stopped => Err(CliError::failed("the backup was stopped, and its files are removed. Run the command again")),
+    }
 }
 
 pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {

@@ -6,10 +6,14 @@
 //! - `os`: the files of the operating system; `lsm`: the tables there
 //! - `tree`: what the store needs of any tables
 //! - `directory`: directories whose names survive a crash
+//! - `small_file`: text files with a checksum
+//! - `owner`: whose file it is, when a permission is lacking
 
 pub mod directory;
 mod lsm;
 mod os;
+pub(crate) mod owner;
+pub mod small_file;
 pub mod tree;
 
 use std::any::Any;

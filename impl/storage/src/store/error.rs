@@ -1,6 +1,7 @@
 //! The errors of the store, and what to do about each.
 
 use super::layout::FORMAT;
+use crate::disk::owner;
 use crate::wal::Identity;
 use katakv_core::Partition;
 use std::io;
@@ -18,6 +19,7 @@ pub enum StoreError {
         dir.display(),
         match source.kind() {
             io::ErrorKind::Unsupported => "Start the version of the program that wrote it",
+            io::ErrorKind::PermissionDenied => owner::ADVICE,
             _ => "Check the disk and its free space; if it does not open, rebuild this replica from its peers",
         }
     )]
@@ -104,7 +106,7 @@ impl StoreError {
         move |source| StoreError::Engine {
             action,
             dir: dir.to_owned(),
-            source,
+            source: owner::explained(source, dir),
         }
     }
 }

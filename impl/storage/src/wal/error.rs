@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::format::{Identity, Lsn};
+use crate::disk::owner;
 
 /// Why the caller of [`Wal::open`](super::Wal::open) does not accept a record.
 pub type ReplayError = Box<dyn std::error::Error + Send + Sync>;
@@ -21,8 +22,12 @@ pub enum WalError {
     /// From `open`: remove the cause and open again. From `append`, `flush` or `sync`: the log is poisoned.
     /// End the process, because nobody knows which of the records that are not synced the disk has.
     #[error(
-        "cannot {action} {}: {source}. Check the disk and its free space before starting again",
-        file.display()
+        "cannot {action} {}: {source}. {}",
+        file.display(),
+        match source.kind() {
+            io::ErrorKind::PermissionDenied => owner::ADVICE,
+            _ => "Check the disk and its free space before starting again",
+        }
     )]
     Io {
         action: &'static str,
@@ -129,7 +134,7 @@ impl WalError {
         move |source| WalError::Io {
             action,
             file: file.to_owned(),
-            source,
+            source: owner::explained(source, file),
         }
     }
 

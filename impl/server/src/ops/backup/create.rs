@@ -19,10 +19,22 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// acknowledged before. It takes the leader's snapshot if that is possible, otherwise one of another replica.
 ///
 /// # Errors
-/// `Io`, `NotEmpty` or `Unavailable`. Then nothing of the backup is left in `dir`.
+/// `Io`, `NotEmpty` or `Unavailable`. Then nothing of the backup is left in `dir`, nor if the future is dropped.
 pub async fn create(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupError> {
     claim(dir)?;
-    write(cluster, dir).await.inspect_err(|_| remove_files(dir))
+    let mut unfinished = Unfinished(Some(dir));
+    let manifest = write(cluster, dir).await?;
+    unfinished.0 = None;
+    Ok(manifest)
+}
+
+/// Removes the files of a backup that ends before it is whole.
+struct Unfinished<'a>(Option<&'a Path>);
+
+impl Drop for Unfinished<'_> {
+    fn drop(&mut self) {
+        self.0.into_iter().for_each(remove_files);
+    }
 }
 
 /// Makes sure that `dir` is empty, and that no other backup goes there.

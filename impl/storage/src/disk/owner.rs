@@ -1,0 +1,70 @@
+//! Explains "permission denied". The usual cause is a command that another user, such as root, has run in a node's directory.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+/// What to do about it.
+pub(crate) const ADVICE: &str =
+    "Give the whole data directory to the user that runs the node, with `chown -R`";
+
+/// `error`, which has happened at or below `path`. If a permission is lacking, it also names a file that is not this user's.
+pub(crate) fn explained(error: io::Error, path: &Path) -> io::Error {
+    explained_for(rustix::process::geteuid().as_raw(), error, path)
+}
+
+fn explained_for(user: u32, error: io::Error, path: &Path) -> io::Error {
+    let is_denied = error.kind() == ErrorKind::PermissionDenied;
+    // A file that cannot be created or examined is explained by its directory.
+    let visible = || path.ancestors().find(|path| path.exists());
+    match is_denied.then(|| obstacle(user, visible()?)).flatten() {
+        Some(obstacle) => io::Error::new(
+            error.kind(),
+            format!("{error}: {obstacle}, and this process runs as user {user}"),
+        ),
+        None => error,
+    }
+}
+
+/// Describes the first file or directory, at or below `path`, that `user` does not own or cannot read and write.
+fn obstacle(user: u32, path: &Path) -> Option<String> {
+    let metadata = fs::symlink_metadata(path).ok()?;
+    let (owner, mode) = (metadata.uid(), metadata.mode() & 0o777);
+    if owner != user || mode & 0o600 != 0o600 {
+        return Some(format!(
+            "{} belongs to user {owner} with mode {mode:03o}",
+            path.display()
+        ));
+    }
+    let entries = metadata.is_dir().then(|| fs::read_dir(path))?.ok()?;
+    entries.flatten().find_map(|entry| obstacle(user, &entry.path()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wal::WalError;
+    use std::os::unix::fs::PermissionsExt;
+
+    #[test]
+    fn the_file_in_the_way_and_its_owner_are_named() {
+        let dir = tempfile::tempdir().unwrap();
+        let (dir, me) = (dir.path(), rustix::process::geteuid().as_raw());
+        let table = dir.join("tables/7");
+        fs::create_dir(dir.join("tables")).unwrap();
+        fs::write(&table, "").unwrap();
+        let said = |user, kind: ErrorKind, path: &Path| explained_for(user, kind.into(), path).to_string();
+        assert_eq!(said(me, ErrorKind::PermissionDenied, dir), "permission denied");
+
+        let by_another = said(me + 1, ErrorKind::PermissionDenied, &dir.join("new"));
+        let expected = format!("permission denied: {} belongs to user {me} with", dir.display());
+        assert!(by_another.starts_with(&expected), "{by_another}");
+
+        fs::set_permissions(&table, fs::Permissions::from_mode(0o400)).unwrap();
+        assert!(!said(me, ErrorKind::StorageFull, dir).contains("belongs"));
+        let denied = WalError::io("open", dir)(ErrorKind::PermissionDenied.into()).to_string();
+        let expected = format!("{} belongs to user {me} with mode 400", table.display());
+        assert!(denied.contains(&expected) && denied.ends_with(ADVICE), "{denied}");
+    }
+}
