@@ -9,6 +9,7 @@ use crate::failure::Failure;
 use katakv_client::client::Condition;
 use katakv_core::Bytes;
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
+use std::collections::BTreeSet;
 use std::mem;
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -109,23 +110,23 @@ fn watch<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture
         if connection.queue.is_some() {
             return Err(Failure::error("WATCH inside MULTI is not allowed"));
         }
-        for key in &words[1..] {
-            if connection.watched.iter().any(|watched| watched.key == *key) {
-                continue;
-            }
-            if connection.watched.len() >= TRANSACTION_PARTS_MAX {
-                return Err(Failure::error(format_args!(
-                    "at most {TRANSACTION_PARTS_MAX} keys can be watched"
-                )));
-            }
+        let mut all = BTreeSet::from_iter(connection.watched.iter().map(|watched| &watched.key));
+        let new = Vec::from_iter(words[1..].iter().filter(|key| all.insert(key)).cloned());
+        if all.len() > TRANSACTION_PARTS_MAX {
+            return Err(Failure::error(format_args!(
+                "at most {TRANSACTION_PARTS_MAX} keys can be watched"
+            )));
+        }
+        let mut conditions = Vec::new();
+        for key in new {
             let found = connection
                 .client
                 .get_newest(&mut connection.session, key.clone())
                 .await;
             let version = found.map_err(|error| connection.failed(error))?.version;
-            let key = key.clone();
-            connection.watched.push(Condition { key, version });
+            conditions.push(Condition { key, version });
         }
+        connection.watched.extend(conditions);
         Ok(Answer::OK)
     })
 }

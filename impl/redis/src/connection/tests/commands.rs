@@ -286,3 +286,14 @@ async fn a_setting_switches_off_every_command_on_scripts() {
     }
     assert_eq!(connection.ask("PING").await, "+PONG");
 }
+
+/// No node answers.
+#[tokio::test(start_paused = true)]
+async fn too_many_keys_to_watch_are_refused_before_any_is_read() {
+    let (mut connection, _) = connect(None);
+    for (count, answer) in [(1000, "-CLUSTERDOWN"), (1001, "-ERR at most 1000")] {
+        let keys = String::from_iter((0..count).map(|key| format!(" {key} 0")));
+        assert!(connection.ask(&format!("WATCH{keys}")).await.starts_with(answer));
+        assert!(connection.watched.is_empty());
+    }
+}
