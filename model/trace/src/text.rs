@@ -194,9 +194,9 @@ fn parse_one(lines: &[Numbered<'_>]) -> Result<Claimed, Unreadable> {
         let former = match mutant(lines) {
             Ok(None) => (mutants::RELEASED.iter())
                 .find_map(|released| parse_under(lines, Some(released.name), identity, essence).ok()),
-            _ => parse_under(lines, None, identity, essence_in_0_2_0)
+            _ => parse_under(lines, None, identity, former_essence)
                 .or_else(|_| parse_under(lines, None, System::with_former_nodes, essence))
-                .or_else(|_| parse_under(lines, None, System::with_former_nodes, essence_in_0_2_0))
+                .or_else(|_| parse_under(lines, None, System::with_former_nodes, former_essence))
                 .ok(),
         };
         former.ok_or(error)
@@ -318,10 +318,16 @@ fn essence(sentence: &str) -> String {
     letters.filter(|letter| !letter.is_whitespace()).collect()
 }
 
-/// The same without the entry of a promise, and without a rebuild id.
-fn essence_in_0_2_0(sentence: &str) -> String {
+/// The same without what an answer says about promises, and without a rebuild id. Earlier releases have other values there.
+fn former_essence(sentence: &str) -> String {
+    let promise = sentence
+        .split_once(": in e")
+        .filter(|(head, _)| head.contains("Promised"));
+    let sentence = promise
+        .and_then(|(head, rest)| Some(format!("{head} {}", rest.split_once(", last")?.1)))
+        .unwrap_or_else(|| sentence.to_owned());
     let words = Vec::from_iter(sentence.split_whitespace());
-    let differs = |place: usize| matches!(words[..place], [.., "rebuild"] | [.., "durable", "up", "to"]);
+    let differs = |place: usize| matches!(words[..place], [.., "rebuild"]);
     let kept = (0..words.len()).filter(|place| !differs(*place));
     essence(&kept.map(|place| words[place]).collect::<String>())
 }

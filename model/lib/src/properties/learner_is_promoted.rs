@@ -43,7 +43,10 @@ pub(super) fn passed_over(before: &State, action: &Action) -> Option<NodeId> {
         && leader.epoch() == *epoch
         && learner.membership() == Membership::Learner { rebuild_id }
         && progress.rebuild_id == rebuild_id;
-    (is_current && progress.promoted_at <= learner.commit().min(*reached)).then_some(*from)
+    // A learner that has restarted takes another id at the first answer, and then gets another entry. Until then it reports
+    // nothing, so this report is from its earlier start.
+    let keeps_its_id = !learner.is_recalling();
+    (is_current && keeps_its_id && progress.promoted_at <= learner.commit().min(*reached)).then_some(*from)
 }
 
 fn progress(state: &State, leader: NodeId, follower: NodeId) -> Option<&Progress> {

@@ -122,8 +122,9 @@ mod tests {
             .collect()
     }
 
-    /// The number of states, and what properties can read in them, if a delivery may take any of `places`.
+    /// How often there was a choice, and what properties can read in all states, if a delivery may take any of `places`.
     fn search(system: &System, places: fn(&Network, &Action) -> Vec<Option<usize>>) -> (usize, HashSet<u64>) {
+        let mut choices = 0;
         let mut open = vec![system.initial()];
         let mut seen = HashSet::from([open[0].digest()]);
         let mut visible = HashSet::new();
@@ -133,22 +134,23 @@ mod tests {
             system.enabled(&state, &mut actions);
             for action in &actions {
                 let places = places(&state.network, action).into_iter();
+                choices += usize::from(places.len() > 1);
                 let transitions = places.filter_map(|taken| system.perform_taking(&state, action, taken));
                 let states = transitions.map(|transition| transition.state);
                 open.extend(states.filter(|state| seen.insert(state.digest())));
             }
         }
-        (seen.len(), visible)
+        (choices, visible)
     }
 
     #[test]
     fn delivering_one_of_equal_messages_hides_nothing_from_the_properties() {
         for network in ["Unordered", "Ordered"] {
-            let scope = scopes::by_name(&format!("restored-late with epochs=1,network={network}")).unwrap();
+            let scope = scopes::by_name(&format!("restored-late with network={network}")).unwrap();
             let system = System::new(scope, &Sound);
-            let (fewer, reduced) = search(&system, |network, action| vec![action.place_in(network)]);
-            let (all, whole) = search(&system, equal_messages);
-            assert!(fewer < all, "{network}: {fewer} states of {all}");
+            let (_, reduced) = search(&system, |network, action| vec![action.place_in(network)]);
+            let (choices, whole) = search(&system, equal_messages);
+            assert!(choices > 100, "{network}: {choices}");
             assert!(
                 reduced == whole,
                 "{network}: properties see {} of {}",

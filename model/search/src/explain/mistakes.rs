@@ -135,7 +135,8 @@ impl Trial<'_> {
         match (wrong, right) {
             _ if is_allowed(self.mutant) != is_allowed(self.sound) => true,
             (Some(wrong), Some(right)) => {
-                wrong.effects != right.effects || !are_alike(&wrong.state, &right.state)
+                let admits_others = wrong.state.network != right.state.network;
+                admits_others || wrong.effects != right.effects || !are_alike(&wrong.state, &right.state)
             }
             (wrong, right) => wrong.is_some() != right.is_some(),
         }

@@ -6,7 +6,7 @@ use crate::liveness::Point;
 use katakv_core::{AckLevel, Effect, EntryId, Epoch, Index, Log, NodeId, SessionRead, Store};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::words::records::node_name;
-use katakv_model_lib::{Action, State, System};
+use katakv_model_lib::{Action, Envelope, State, System};
 use katakv_model_trace::difference::{Difference, Phrases};
 
 /// In so many topics a difference is told. The later ones mostly follow from the first.
@@ -42,6 +42,16 @@ fn contrast([wrong_one, right_one]: [&str; 2], difference: &Difference) -> Optio
 }
 
 const SOUND: &str = "The sound protocol";
+
+/// A message that can still arrive in the state `wrong`, and not in `right`.
+fn late_message(wrong: &State, right: &State) -> Option<String> {
+    let is_refused = |late: &&Envelope| right.network.envelopes().all(|kept| kept != *late);
+    let Envelope { from, to, msg, .. } = wrong.network.envelopes().find(is_refused)?.clone();
+    let delivery = Action::Deliver { from, to, msg };
+    Some(format!(
+        "{to} stays open to “{delivery}”, which belongs to an earlier start. {SOUND} refuses that message from now on."
+    ))
+}
 
 impl Trial<'_> {
     /// The mistake at `place`, which is one of those that are `needed`.
@@ -95,6 +105,7 @@ impl Trial<'_> {
         let told = differences
             .iter()
             .find_map(|difference| contrast([&subject, SOUND], difference));
+        let told = told.or_else(|| late_message(wrong.0, right.0));
         told.unwrap_or_else(|| format!("{subject} ends in another state than under the sound protocol."))
     }
 
