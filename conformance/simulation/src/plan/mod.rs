@@ -1,6 +1,6 @@
 //! What happens in a run: how many nodes there are, and which faults come when. It follows from the seed.
 //!
-//! No cluster is damaged beyond what the specification promises to survive: see [`Fault::goes_with`].
+//! No cluster is damaged beyond what the specification promises to survive: see `Fault::goes_with`.
 
 mod fault;
 mod lasting;
