@@ -31,9 +31,10 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         };
         let counts_old_vote =
             is_vote_for_another_log(step) && step.roles().is_some_and(|(before, after)| before != after);
-        !counts_old_vote
-            && !(grants_vote(step) && had_forgotten())
-            && (!step.sends(promises) || !(has_forgotten(&step.transition.state, node) || had_forgotten()))
+        let votes_again = grants_vote(step) && had_forgotten();
+        let promises_again =
+            step.sends(promises) && (has_forgotten(&step.transition.state, node) || had_forgotten());
+        !(counts_old_vote || votes_again || promises_again)
     },
 };
 
