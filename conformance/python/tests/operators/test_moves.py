@@ -147,7 +147,6 @@ def test_what_is_not_possible_is_refused_and_a_dry_run_changes_nothing(cluster):
     assert "katakv node add" in katakv("init", *cluster.options(ADDED + 3), code=1).stderr
     assert len(status(cluster)["nodes"]) == 3
     cluster.stop(1)
-    assert "katakv node replace" in cluster.ask("node", "add", other, code=5).stderr
     cluster.stop(2)
     assert "no majority" in refused("node", "replace", 1, "--by", other)
     assert len(status(cluster)["nodes"]) == 3

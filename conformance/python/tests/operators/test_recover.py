@@ -77,7 +77,7 @@ def test_what_cannot_be_recovered_is_refused_and_leaves_nothing(cluster, tmp_pat
     assert "somewhere else" in katakv("recover", data, "--to", data / "a" / "b", code=2).stderr
     assert "data directory" in katakv("recover", tmp_path, "--to", cluster.folder.parent.parent / "unused", code=1).stderr
     assert "not empty" in katakv("recover", data, "--to", cluster.folder / "node1", code=1).stderr
-    with min((data / "wal").glob("*.seg")).open("r+b") as segment:
+    with (data / "wal" / "wal-00000001.seg").open("r+b") as segment:
         segment.seek(4200)
         segment.write(b"\xff" * 64)
     katakv("recover", data, "--to", backup, code=7)
