@@ -1,8 +1,10 @@
 use super::queries::is_member;
 use super::steps::StepProperty;
 use crate::system::step::Step;
+use crate::world::replica::Replica;
 use crate::world::state::State;
 use katakv_core::{HardState, Log, MemLog, Message, NodeId, Promise, Role};
+use std::sync::Arc;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "forgotten promises never count",
@@ -66,7 +68,9 @@ pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
 
 /// The same for a disk with this state and log. It may lack an entry that a later leader has replaced.
 pub(crate) fn lacks_promise(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> bool {
-    state.all().any(|peer| {
+    // Without questions there are no answers, and nothing is remembered.
+    let is_asked = |peer: &&Arc<Replica>| peer.node().config().limits.recall_attempts > 0;
+    state.all().filter(is_asked).any(|peer| {
         let Promise {
             epoch,
             voted,

@@ -128,7 +128,8 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
         let looks_whole = hard != HardState::default() || replica.past().is_founder;
         if looks_whole && lacks_promise(state, id, hard, log) {
             return Some(Mishap::OldDisk);
-        } else if node.is_recalling() {
+        } else if node.is_recalling() || node.unanswered().next().is_some() {
+            // A late answer is compared with the disk as it was at the start, so the replica may still find out.
             return Some(Mishap::LostDisk);
         }
     }
