@@ -41,6 +41,11 @@ impl System {
         self.scope.losses.0 == 0 || self.scope.losses_at_once || self.beyond(state, action).is_none()
     }
 
+    /// Whether it is a system for the traces of an earlier release, whose model let a rollback end sooner.
+    fn is_as_released(&self) -> bool {
+        self.has_former_nodes || self.rules.rules().remembers_void_promises()
+    }
+
     /// The assumption about faults that `action` is beyond in `state`, if there is one.
     #[doc(hidden)]
     pub fn beyond(&self, state: &State, action: &Action) -> Option<&'static str> {
@@ -52,6 +57,9 @@ impl System {
         };
         match *action {
             Action::Crash { node, .. } => overlaps(node, Mishap::Restart).then_some(PEERS_RUN),
+            Action::Lose { node, .. } if !self.is_as_released() && another_may_find_out(state, node) => {
+                Some(ONE_DISK)
+            }
             Action::Lose { node, loss } => match loss {
                 Loss::Disk | Loss::Record | Loss::ALL_RECORDS => {
                     overlaps(node, Mishap::LostDisk).then_some(ONE_DISK)
@@ -78,6 +86,27 @@ impl System {
             _ => None,
         }
     }
+}
+
+/// Whether another replica, whose disk has gone back, can still get an answer after `node` has lost its disk and its memory.
+/// The answer is compared with the disk as it was at the start, so that rollback lasts, whatever the disk has got since.
+fn another_may_find_out(state: &State, node: NodeId) -> bool {
+    let has_answered = |to: NodeId| {
+        let mut envelopes = state.network.envelopes();
+        envelopes.any(|it| {
+            (it.from, it.to) == (node, to) && matches!(&it.msg, Msg::Peer(message) if message.is_answer())
+        })
+    };
+    let mut others = state
+        .all()
+        .map(|replica| replica.node())
+        .filter(|other| other.id() != node);
+    others.any(|other| {
+        state.ledger.has_gone_back(other.id())
+            && other
+                .unanswered()
+                .any(|peer| peer != node || has_answered(other.id()))
+    })
 }
 
 /// Whether the disk of `node` has gone back, and a message from before that is still on its way to `peer`. The peer does not
@@ -128,8 +157,7 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
         let looks_whole = hard != HardState::default() || replica.past().is_founder;
         if looks_whole && lacks_promise(state, id, hard, log) {
             return Some(Mishap::OldDisk);
-        } else if node.is_recalling() || node.unanswered().next().is_some() {
-            // A late answer is compared with the disk as it was at the start, so the replica may still find out.
+        } else if node.is_recalling() {
             return Some(Mishap::LostDisk);
         }
     }
