@@ -133,7 +133,7 @@ impl Runner {
         });
     }
 
-    /// The same for a part of which the short run takes a sample, and leaves out `rest`.
+    /// A task for a part of which the short run takes a sample, and leaves out `rest`.
     fn run_sample(
         &mut self,
         task: Task,

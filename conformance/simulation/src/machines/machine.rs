@@ -50,7 +50,7 @@ pub(super) struct State {
     /// Whether its file system can be written past the page cache.
     pub(super) has_direct_writes: bool,
     pub(super) reached: BTreeSet<Mechanism>,
-    /// Those of its last process, by name. Each says how much of it is taken.
+    /// The budgets of its last process, by name. Each says how much of that budget is taken.
     pub(super) budgets: BTreeMap<&'static str, Box<dyn Fn() -> usize + Send>>,
 }
 

@@ -20,7 +20,7 @@ pub enum Fate {
     Arrives(Duration),
     /// It is lost.
     Lost,
-    /// It arrives at this time, and so do the later packets of its connection. Other connections overtake them.
+    /// The packet arrives at this time, and so do the later packets of its connection. Other connections overtake them.
     Stalls { until: Duration },
 }
 
