@@ -50,9 +50,12 @@ pub fn insert(changes: &[Change], source: &str) -> anyhow::Result<String> {
 
 /// The change to which the byte `at` belongs, in a text that [`insert`] has made.
 pub fn change_at(text: &str, at: usize) -> Option<String> {
-    // Only the bodies of a function with changes begin at the left edge.
-    let mut lines = text[..at].lines().rev();
-    let body = lines.find(|line| line.starts_with(['"', '_', '}']))?;
+    // `insert` begins a line for each body of a function with changes, and one after the last body.
+    let is_inserted = |line: &&str| {
+        let is_change = line.starts_with('"') && line.contains("\" => {");
+        is_change || line.starts_with("_ => {") || line.starts_with("} }")
+    };
+    let body = text[..at].lines().rfind(is_inserted)?;
     let (name, _) = body.split_once("\" => {")?;
     let name = syn::parse_str::<syn::LitStr>(&format!("{name}\""));
     Some(name.ok()?.value())
@@ -148,5 +151,19 @@ mod tests {
         let expected = [Some("swapped"), None, None, Some("\"b\" => a")];
         assert_eq!(owners, expected.map(|name| name.map(String::from)));
         assert!(insert(&changes[..1], &source.replace("fn f", "const fn f")).is_err());
+    }
+
+    #[test]
+    fn a_text_that_reaches_the_left_edge_does_not_end_a_change() {
+        let source = "fn f() { page(\"a {\n}\n_\n\"); last() }";
+        let start = source.find("last").unwrap();
+        let change = Change {
+            name: "other".into(),
+            place: start..start + "last".len(),
+            replace: "wrong".into(),
+        };
+        let text = insert(&[change], source).unwrap();
+        let owner = |word| change_at(&text, text.find(word).unwrap());
+        assert_eq!((owner("wrong"), owner("last")), (Some("other".into()), None));
     }
 }

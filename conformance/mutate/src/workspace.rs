@@ -4,6 +4,7 @@ use anyhow::{Context, ensure};
 use serde_json::{Deserializer, Value};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::iter::successors;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -169,13 +170,15 @@ impl CompilerError {
     fn new(message: &Value) -> CompilerError {
         let mut spans: Vec<&Value> = message["spans"].as_array().into_iter().flatten().collect();
         spans.sort_by_key(|span| span["is_primary"] != true);
+        // A place within a macro is followed by the place that has called the macro.
+        let with_callers = |span| successors(Some(span), |span: &&Value| span["expansion"].get("span"));
         let place = |span: &Value| {
             let byte = span["byte_start"].as_u64()?;
             Some((span["file_name"].as_str()?.into(), byte as usize))
         };
         CompilerError {
             text: message["rendered"].as_str().unwrap_or_default().to_owned(),
-            places: spans.into_iter().filter_map(place).collect(),
+            places: spans.into_iter().flat_map(with_callers).filter_map(place).collect(),
         }
     }
 }
@@ -216,4 +219,24 @@ fn files(root: &Path) -> anyhow::Result<BTreeMap<PathBuf, Vec<u8>>> {
         }
     }
     Ok(files)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_within_a_macro_has_the_place_of_the_call() {
+        let dir = tempfile::tempdir().unwrap();
+        let source = "pub fn two() -> [Vec<u8>; 2] { [vec![1]; 2] }";
+        fs::write(dir.path().join("wrong.rs"), source).unwrap();
+        let options = ["--crate-type=lib", "--emit=metadata", "--error-format=json"];
+        let mut rustc = Command::new("rustc");
+        rustc.args(options).arg("wrong.rs").current_dir(&dir);
+        let errors = rustc.output().unwrap().stderr;
+        let first = Deserializer::from_slice(&errors).into_iter().next();
+        let places = CompilerError::new(&first.unwrap().unwrap()).places;
+        let call = (PathBuf::from("wrong.rs"), source.find("vec!").unwrap());
+        assert!(places.contains(&call), "{places:?}");
+    }
 }
