@@ -2,7 +2,7 @@
 
 use crate::{Claim, Claimed, Trace};
 use katakv_core::Sound;
-use katakv_model_lib::mutants::RELEASED;
+use katakv_model_lib::mutants::{Mutant, RELEASED};
 use katakv_model_lib::{System, scopes};
 use serde::Deserialize;
 use serde_json::Value;
@@ -37,7 +37,11 @@ pub(crate) fn under_their_rules(mut traces: Vec<Claimed>) -> Vec<Claimed> {
             // Elsewhere no replica asks about its promises, or chooses an id.
             let scope =
                 scopes::find(&trace.scope).filter(|it| it.limits.recall_attempts > 0 || it.moves > 0)?;
-            let former = RELEASED.map(|mutant| (mutant.name, System::new(scope, mutant.rules)));
+            let systems_of = |mutant: &Mutant| {
+                let system = || System::new(scope, mutant.rules);
+                [system(), system().with_former_nodes()].map(|system| (mutant.name, system))
+            };
+            let former = Vec::from_iter(RELEASED.iter().flat_map(systems_of));
             Some((System::new(scope, &Sound), former))
         });
         if let Some((today, former)) = both

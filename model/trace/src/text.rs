@@ -192,8 +192,11 @@ fn unnumbered(sentence: &str) -> &str {
 fn parse_one(lines: &[Numbered<'_>]) -> Result<Claimed, Unreadable> {
     parse_under(lines, None, identity, essence).or_else(|error| {
         let former = match mutant(lines) {
-            Ok(None) => (mutants::RELEASED.iter())
-                .find_map(|released| parse_under(lines, Some(released.name), identity, essence).ok()),
+            Ok(None) => mutants::RELEASED.iter().find_map(|released| {
+                parse_under(lines, Some(released.name), identity, essence)
+                    .or_else(|_| parse_under(lines, Some(released.name), System::with_former_nodes, essence))
+                    .ok()
+            }),
             _ => parse_under(lines, None, identity, former_essence)
                 .or_else(|_| parse_under(lines, None, System::with_former_nodes, essence))
                 .or_else(|_| parse_under(lines, None, System::with_former_nodes, former_essence))

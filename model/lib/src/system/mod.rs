@@ -45,6 +45,7 @@ pub struct System {
     #[doc(hidden)]
     pub checks_refinement: bool,
     /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know of no founders.
+    /// A rollback also ends as early as in the model of that release.
     pub(crate) has_former_nodes: bool,
     pub(crate) step_cache: StepCache,
     pub(crate) property_cache: PropertyCache,

@@ -41,25 +41,19 @@ impl System {
         self.scope.losses.0 == 0 || self.scope.losses_at_once || self.beyond(state, action).is_none()
     }
 
-    /// Whether it is a system for the traces of an earlier release, whose model let a rollback end sooner.
-    fn is_as_released(&self) -> bool {
-        self.has_former_nodes || self.rules.rules().remembers_void_promises()
-    }
-
     /// The assumption about faults that `action` is beyond in `state`, if there is one.
     #[doc(hidden)]
     pub fn beyond(&self, state: &State, action: &Action) -> Option<&'static str> {
         let overlaps = |node: NodeId, next: Mishap| {
-            let mut lasting = state
-                .all()
-                .filter_map(|replica| Some((replica.node().id(), mishap(state, replica)?)));
-            lasting.any(|lasting| !survives(lasting, (node, next)))
+            state.all().any(|replica| {
+                // The traces of earlier releases are from a model in which a rollback ended sooner.
+                let is_open = || !self.has_former_nodes && may_find_out(state, replica, node);
+                let lasting = mishap(state, replica).or_else(|| is_open().then_some(Mishap::LostDisk));
+                lasting.is_some_and(|lasting| !survives((replica.node().id(), lasting), (node, next)))
+            })
         };
         match *action {
             Action::Crash { node, .. } => overlaps(node, Mishap::Restart).then_some(PEERS_RUN),
-            Action::Lose { node, .. } if !self.is_as_released() && another_may_find_out(state, node) => {
-                Some(ONE_DISK)
-            }
             Action::Lose { node, loss } => match loss {
                 Loss::Disk | Loss::Record | Loss::ALL_RECORDS => {
                     overlaps(node, Mishap::LostDisk).then_some(ONE_DISK)
@@ -88,25 +82,16 @@ impl System {
     }
 }
 
-/// Whether another replica, whose disk has gone back, can still get an answer after `node` has lost its disk and its memory.
-/// The answer is compared with the disk as it was at the start, so that rollback lasts, whatever the disk has got since.
-fn another_may_find_out(state: &State, node: NodeId) -> bool {
-    let has_answered = |to: NodeId| {
+/// Whether the disk of `replica` has gone back, and an answer can still show that after `failing` has lost its memory. The
+/// answer is compared with the disk as it was at the start, so that rollback lasts, whatever the disk has got since.
+fn may_find_out(state: &State, replica: &Replica, failing: NodeId) -> bool {
+    let asker = replica.node().id();
+    let is_answered = || {
         let mut envelopes = state.network.envelopes();
-        envelopes.any(|it| {
-            (it.from, it.to) == (node, to) && matches!(&it.msg, Msg::Peer(message) if message.is_answer())
-        })
+        envelopes.any(|it| (it.from, it.to) == (failing, asker) && it.is_answer())
     };
-    let mut others = state
-        .all()
-        .map(|replica| replica.node())
-        .filter(|other| other.id() != node);
-    others.any(|other| {
-        state.ledger.has_gone_back(other.id())
-            && other
-                .unanswered()
-                .any(|peer| peer != node || has_answered(other.id()))
-    })
+    let mut asked = replica.node().unanswered();
+    state.ledger.has_gone_back(asker) && asked.any(|peer| peer != failing || is_answered())
 }
 
 /// Whether the disk of `node` has gone back, and a message from before that is still on its way to `peer`. The peer does not
@@ -125,8 +110,8 @@ fn may_get_forgotten_promise(state: &State, node: NodeId, peer: NodeId) -> bool 
 }
 
 /// Whether a disk may go back by so many records.
-/// - Not if the replica had led in the epoch to which it goes back: nobody else may know yet what it had on its own disk
-///   (`specs/rebuild.md`).
+/// - Not if it loses an entry that the replica has written as a leader, and that no peer knows to be on that disk
+///   (`specs/fault-model.md`).
 /// - A rebuild's first record stays: without it the disk is an empty one.
 /// - A node is added only to a cluster that has begun.
 /// - A node whose store does not fit its log refuses to start. That is a damaged record.
@@ -137,14 +122,23 @@ fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
     let replica = state.replica(node);
     Loss::Latest(records) == Loss::ALL_RECORDS
         || replica.disk().before(records).is_some_and(|earlier| {
-            let (hard, _) = earlier.state();
+            let (hard, log) = earlier.state();
             let stores = [EntryId::ZERO, replica.flushed().applied()];
-            hard.vote != Some(node)
+            (hard.vote != Some(node) || has_announced(state, node, log.last()))
                 && !(state.ledger.is_rebuilding(node) && hard.membership.is_voter())
                 && stores
                     .into_iter()
                     .any(|applied| earlier.agrees_with(applied).is_ok())
         })
+}
+
+/// Whether a peer knows of all entries after `kept` on the disk of `node`.
+fn has_announced(state: &State, node: NodeId, kept: EntryId) -> bool {
+    let last = state.replica(node).disk().log().last();
+    last == kept
+        || state
+            .all()
+            .any(|peer| peer.node().answer_to(node).durable >= last)
 }
 
 /// What a replica still suffers from.

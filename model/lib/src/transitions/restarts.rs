@@ -49,7 +49,7 @@ impl System {
                     return late;
                 }
                 late.restarts = late.restarts.saturating_add((envelope.from == node).into());
-                late.is_for_earlier_start |= envelope.to == node && is_answer(envelope);
+                late.is_for_earlier_start |= envelope.to == node && envelope.is_answer();
                 late
             });
             self.drop_refused(&mut network, node, &Incarnations::new(Late::PRESENT));
@@ -72,7 +72,7 @@ impl System {
         for envelope in sent {
             network.send(envelope.delayed(Late {
                 restarts: 0,
-                is_for_earlier_start: is_from_earlier_start && is_answer(envelope),
+                is_for_earlier_start: is_from_earlier_start && envelope.is_answer(),
             }));
         }
         self.drop_refused(&mut network, from, &Incarnations::new(Late::PRESENT));
@@ -96,8 +96,11 @@ impl System {
     }
 }
 
-fn is_answer(envelope: &Envelope) -> bool {
-    matches!(&envelope.msg, Msg::Peer(message) if message.is_answer())
+impl Envelope {
+    /// Whether a peer says in it what it remembers of the receiver.
+    pub(super) fn is_answer(&self) -> bool {
+        matches!(&self.msg, Msg::Peer(message) if message.is_answer())
+    }
 }
 
 #[cfg(test)]
