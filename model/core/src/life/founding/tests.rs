@@ -1,4 +1,4 @@
-//! Each rule by one example. `model/check/tests/founding.rs` searches the orders in which they can meet.
+//! Each rule by one example. `model/check/tests/founding/model.rs` searches the orders in which they can meet.
 
 use super::*;
 use Arrival::*;

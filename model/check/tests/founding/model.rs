@@ -1,32 +1,27 @@
 //! A model of the bootstrap. Nodes hear each other, time out, restart and lose their disks, in any order and at any time. The
 //! decisions are those of [`Founding`]. A replica is reduced to the history that it has, if any.
-//!
-//! Three nodes are searched completely. Four and five nodes have too many states, so random walks cover them.
-
-#![allow(clippy::unwrap_used)]
 
 use katakv_core::{Bootstrap, Founding, Mishap, NodeId, Origin, Partition, Pending, survives};
-use stateright::{Checker, HasDiscoveries, Model, Property};
-use std::collections::BTreeSet;
+use stateright::{Model, Property};
 use std::sync::Arc;
 
-const ONCE: &str = "within the fault model there is one founding, and no node stops";
-const NO_EMPTY_VOTER: &str =
+pub const ONCE: &str = "within the fault model there is one founding, and no node stops";
+pub const NO_EMPTY_VOTER: &str =
     "within the fault model no directory is a founder after an earlier one of its node has had data";
-const PROGRESS: &str =
+pub const PROGRESS: &str =
     "within the fault model, once all nodes run, they commit a founding with a quorum of founders";
-const NEVER_MIX: &str = "no node admits a peer that has another history";
-const REFILLED: &str = "a node that has lost its disk has the history again";
-const TWICE: &str = "beyond the fault model, a second founding is begun and stopped";
+pub const NEVER_MIX: &str = "no node admits a peer that has another history";
+pub const REFILLED: &str = "a node that has lost its disk has the history again";
+pub const TWICE: &str = "beyond the fault model, a second founding is begun and stopped";
 
-type Group = [u8; 3];
-const THREE: &[Group] = &[[0, 1, 2]];
+pub type Group = [u8; 3];
+pub const THREE: &[Group] = &[[0, 1, 2]];
 /// n0 and n1 are a quorum of some partitions, and n2 and n3 of another.
-const FOUR: &[Group] = &[[0, 1, 2], [0, 2, 3], [0, 1, 3]];
-const FIVE: &[Group] = &[[0, 1, 2], [1, 2, 3], [2, 3, 4], [0, 3, 4], [0, 1, 4]];
+pub const FOUR: &[Group] = &[[0, 1, 2], [0, 2, 3], [0, 1, 3]];
+pub const FIVE: &[Group] = &[[0, 1, 2], [1, 2, 3], [2, 3, 4], [0, 3, 4], [0, 1, 4]];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Mistake {
+pub enum Mistake {
     /// As in 0.3.0: any two new nodes of a partition found a cluster.
     QuorumOfOnePartition,
     /// As in 0.3.0: with `--wait-for-all`, a partition begins only if all its replicas are founders.
@@ -39,13 +34,13 @@ enum Mistake {
 }
 
 #[derive(Clone, Copy)]
-struct Cluster {
-    groups: &'static [Group],
-    waits_for_all: bool,
-    losses_max: u8,
+pub struct Cluster {
+    pub groups: &'static [Group],
+    pub waits_for_all: bool,
+    pub losses_max: u8,
     /// How many restarts and broken connections there may be.
-    upsets_max: u8,
-    mistake: Option<Mistake>,
+    pub upsets_max: u8,
+    pub mistake: Option<Mistake>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -67,7 +62,7 @@ struct Node {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct State {
+pub struct State {
     nodes: Vec<Arc<Node>>,
     losses: u8,
     upsets: u8,
@@ -77,7 +72,7 @@ struct State {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Action {
+pub enum Action {
     /// The second node hears the origin of the first, and its data if it admits that.
     Tell(u8, u8),
     TellLate(u8, u8),
@@ -124,7 +119,7 @@ impl State {
 }
 
 impl Cluster {
-    const fn of(groups: &'static [Group], waits_for_all: bool) -> Cluster {
+    pub const fn of(groups: &'static [Group], waits_for_all: bool) -> Cluster {
         Cluster {
             groups,
             waits_for_all,
@@ -134,11 +129,11 @@ impl Cluster {
         }
     }
 
-    fn ids(&self) -> impl Iterator<Item = u8> + Clone + use<> {
+    pub fn ids(&self) -> impl Iterator<Item = u8> + Clone + use<> {
         0..=*self.groups.as_flattened().iter().max().unwrap()
     }
 
-    fn pairs(&self) -> impl Iterator<Item = (u8, u8)> + use<> {
+    pub fn pairs(&self) -> impl Iterator<Item = (u8, u8)> + use<> {
         let ids = self.ids();
         let all = self
             .ids()
@@ -259,70 +254,6 @@ impl Cluster {
             group.iter().filter(|id| has_data(id)).count() > 1
                 || pairs.any(|(one, other)| self.may_begin(&state, one, other))
         })
-    }
-
-    /// Takes random walks, and checks the properties with these `names`. Returns the witnesses that occur, or the first property
-    /// that is violated, with its path.
-    fn walk(
-        &self,
-        walks: u64,
-        names: &[&str],
-    ) -> Result<BTreeSet<&'static str>, (&'static str, Vec<Action>)> {
-        let mut properties = self.properties();
-        properties.retain(|property| names.contains(&property.name));
-        let mut shown = BTreeSet::new();
-        for walk in 0..walks {
-            let mut path = Vec::new();
-            let mut random = walk;
-            let mut below = |count: usize| {
-                random = random
-                    .wrapping_mul(6_364_136_223_846_793_005)
-                    .wrapping_add(1_442_695_040_888_963_407);
-                (random >> 33) as usize % count
-            };
-            let mut state = self.init_states().remove(0);
-            let mut sides = Vec::new();
-            let pairs = self.pairs().count();
-            for step in 0..24 * pairs {
-                // From time to time the network splits in another way, or heals.
-                if step % (4 * pairs) == 0 {
-                    let count = 1 + below(2);
-                    sides = self.ids().map(|_| below(count)).collect();
-                }
-                let mut actions = Vec::new();
-                self.actions(&state, &mut actions);
-                // Faults are rare, or few walks would get as far as a commit.
-                let is_calm = below(pairs) >= 6;
-                let drawn = below(if is_calm { 95 } else { 100 });
-                actions.retain(|action| match *action {
-                    Action::Tell(one, other) => {
-                        drawn < 75 && sides[usize::from(one)] == sides[usize::from(other)]
-                    }
-                    Action::Begin(..) | Action::TimeOut(_) | Action::TellLate(..) => {
-                        (75..95).contains(&drawn)
-                    }
-                    Action::Disconnect(..) | Action::Restart(_) => (95..97).contains(&drawn),
-                    Action::Lose { .. } => drawn >= 97,
-                });
-                let Some(&action) = actions.get(below(actions.len().max(1))) else {
-                    continue;
-                };
-                let next = self.next_state(&state, action);
-                let Some(next) = next.filter(|next| *next != state) else {
-                    continue;
-                };
-                state = next;
-                path.push(action);
-                for property in &properties {
-                    match (&property.expectation, (property.condition)(self, &state)) {
-                        (stateright::Expectation::Always, false) => return Err((property.name, path)),
-                        (stateright::Expectation::Sometimes, true) => drop(shown.insert(property.name)),
-                        _ => {}
-                    }
-                }
-            }
-        }
-        Ok(shown)
     }
 }
 
@@ -452,78 +383,5 @@ impl Model for Cluster {
                 foundings(state) > 1 && state.is_stopped()
             }),
         ]
-    }
-}
-
-const GUARANTEES: [&str; 4] = [ONCE, NO_EMPTY_VOTER, PROGRESS, NEVER_MIX];
-
-/// `LONG=1` searches more, for some minutes.
-fn is_long() -> bool {
-    std::env::var_os("LONG").is_some()
-}
-
-#[test]
-fn three_nodes_found_one_cluster_in_every_order() {
-    // With the timeout, one loss at any time makes three million states.
-    for (waits_for_all, losses_max) in [(true, 1), (false, is_long().into())] {
-        let cluster = Cluster {
-            losses_max,
-            upsets_max: 0,
-            ..Cluster::of(THREE, waits_for_all)
-        };
-        let checker = cluster.checker().threads(2).spawn_dfs().join();
-        for property in GUARANTEES {
-            checker.assert_no_discovery(property);
-        }
-        assert_eq!(checker.discovery(REFILLED).is_some(), losses_max > 0);
-    }
-}
-
-#[test]
-fn up_to_five_nodes_found_one_cluster_in_random_orders_with_restarts_and_three_losses() {
-    let names = [&GUARANTEES[..], &[REFILLED]].concat();
-    for groups in [THREE, FOUR, FIVE] {
-        for waits_for_all in [true, false] {
-            let shown = Cluster::of(groups, waits_for_all).walk(if is_long() { 10_000 } else { 100 }, &names);
-            assert_eq!(shown, Ok([REFILLED].into()), "{groups:?}, {waits_for_all}");
-        }
-    }
-}
-
-#[test]
-fn beyond_the_fault_model_two_foundings_stop_and_do_not_mix() {
-    assert_eq!(
-        Cluster::of(THREE, false).walk(2000, &[NEVER_MIX, TWICE]),
-        Ok([TWICE].into())
-    );
-}
-
-#[test]
-fn each_mistake_is_caught_by_a_search_that_knows_nothing_of_it() {
-    let with = |mistake, groups, waits_for_all| Cluster {
-        mistake: Some(mistake),
-        ..Cluster::of(groups, waits_for_all)
-    };
-    for (mistake, groups, broken) in [
-        (Mistake::QuorumOfOnePartition, FOUR, ONCE),
-        (Mistake::AnyFoundingIsAdmitted, THREE, NEVER_MIX),
-    ] {
-        let walked = with(mistake, groups, false).walk(20_000, &[broken]);
-        assert!(walked.is_err(), "{mistake:?}");
-    }
-    for (mistake, broken) in [
-        (Mistake::FoundersWaitForAll, PROGRESS),
-        (Mistake::DirectoriesByName, NO_EMPTY_VOTER),
-        (Mistake::ConnectionsAreNotOrdered, ONCE),
-    ] {
-        let cluster = Cluster {
-            losses_max: 1,
-            upsets_max: 0,
-            ..with(mistake, THREE, true)
-        };
-        let checker = cluster
-            .checker()
-            .finish_when(HasDiscoveries::AnyOf([broken].into()));
-        checker.spawn_bfs().join().assert_any_discovery(broken);
     }
 }
