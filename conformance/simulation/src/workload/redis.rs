@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 pub const REDIS_CLIENTS: std::ops::RangeInclusive<u32> = 13..=16;
 const PAUSE_MS_MAX: u64 = 500;
 /// The last of the clients waits for a pipeline no longer than this.
-const PATIENCE_MS_MAX: u64 = 200;
+const GIVES_UP_MS_MAX: u64 = 200;
 /// Longer than the server tries to execute a command.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 /// Those in which the other clients have no keys.
@@ -104,13 +104,17 @@ impl Client {
             return (vec![on_key("GET", key, Touch::Reads)], None);
         }
         let is_hasty = self.number % 100 == *REDIS_CLIENTS.end();
-        let patience = is_hasty.then(|| Duration::from_millis(self.rng.random_range(1..PATIENCE_MS_MAX)));
+        let gives_up_after =
+            is_hasty.then(|| Duration::from_millis(self.rng.random_range(1..GIVES_UP_MS_MAX)));
         if is_hasty && self.rng.random_bool(0.7) {
             // New keys, so that they show which commands are executed, and when.
             let name: u32 = self.rng.random();
             let keys = [0, 1, 2].map(|place| key_in(PARTITIONS[place % 2], &format!("{name:x}.{place}")));
             self.abandoned = vec![keys[2].clone(), keys[1].clone()];
-            return (keys.map(|key| on_key("INCR", key, Touch::Adds)).into(), patience);
+            return (
+                keys.map(|key| on_key("INCR", key, Touch::Adds)).into(),
+                gives_up_after,
+            );
         }
         // Some pipelines only read, and some only set: the server executes those in ways of their own.
         let kinds = [0..4, 0..4, 4..5, 0..9, 0..9][self.rng.random_range(0..5)].clone();
@@ -118,7 +122,7 @@ impl Client {
             let kind = self.rng.random_range(kinds.clone());
             self.choose(kind)
         });
-        (commands.collect(), patience)
+        (commands.collect(), gives_up_after)
     }
 
     /// `None` if the connection is of no use any more.
@@ -127,7 +131,7 @@ impl Client {
         connection: &mut BufReader<TcpStream>,
         history: &History,
     ) -> Option<()> {
-        let (commands, patience) = self.choose_pipeline();
+        let (commands, gives_up_after) = self.choose_pipeline();
         let mut bytes = String::new();
         for words in commands.iter().flat_map(|command| &command.requests) {
             bytes += &format!("*{}\r\n", words.len());
@@ -151,10 +155,10 @@ impl Client {
             }
             Some(())
         };
-        let Some(patience) = patience else {
+        let Some(gives_up_after) = gives_up_after else {
             return answers.await;
         };
-        let answered = timeout(patience, answers).await;
+        let answered = timeout(gives_up_after, answers).await;
         match answered {
             Ok(_) => self.abandoned.clear(),
             Err(_) => history.abandon_pipeline(first),

@@ -175,7 +175,7 @@ impl Connection {
         };
         let memory = memory.ok_or_else(none)?;
         if !self.has_unread {
-            // It waits for this process, and not the other way round.
+            // The client waits for this process, and not the other way round.
             memory.keep();
         }
         Ok(Some(memory))

@@ -10,7 +10,7 @@
 use super::{Explained, Explainer, Test};
 use crate::liveness::{Followed, Liveness, Point, Runs};
 use crate::mix::schedule::outline;
-use crate::own::{Condition, Moment, PATIENCE};
+use crate::own::{Condition, EVALUATION_TIMEOUT, Moment};
 use crate::recoverability;
 use katakv_model_lib::properties::{self, Property};
 use katakv_model_lib::{Action, State, System, Transition};
@@ -246,7 +246,7 @@ impl Trial<'_> {
                     state: &point.state,
                     last: point.last.as_ref(),
                     away: None,
-                    time: PATIENCE,
+                    time: EVALUATION_TIMEOUT,
                 };
                 condition.is_true(&moment).is_ok_and(|is_true| is_true == value)
             }),

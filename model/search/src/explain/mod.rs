@@ -13,7 +13,7 @@ mod mistakes;
 mod telling;
 
 use crate::liveness::{BuiltIn, Liveness, Runs};
-use crate::own::{Condition, Language, Moment, PATIENCE, Shown, Trouble};
+use crate::own::{Condition, EVALUATION_TIMEOUT, Language, Moment, Shown, Trouble};
 use crate::recoverability;
 use katakv_core::{NodeId, Sound};
 use katakv_model_lib::mutants::{self, Killer, Mutant};
@@ -191,7 +191,7 @@ impl Explainer {
             state: &explained.states[steps],
             last: explained.claimed.trace.steps[..steps].last(),
             away: explained.away_after(steps),
-            time: PATIENCE,
+            time: EVALUATION_TIMEOUT,
         }
     }
 

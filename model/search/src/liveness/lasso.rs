@@ -4,7 +4,7 @@
 
 use super::Liveness;
 use super::fair::{Point, Runs};
-use crate::own::{PATIENCE, Trouble};
+use crate::own::{EVALUATION_TIMEOUT, Trouble};
 use katakv_model_lib::mutants::Mutant;
 use katakv_model_lib::{Action, System, scopes};
 use katakv_model_trace::{Claimed, FairRun, Trace};
@@ -41,9 +41,9 @@ impl<'a> Followed<'a> {
     }
 
     pub(crate) fn push(&mut self, point: Point) -> Result<(), Trouble> {
-        let [_, is_owed] = self
-            .property
-            .debt(self.owed_since.is_some(), self.system, &point, PATIENCE)?;
+        let [_, is_owed] =
+            self.property
+                .debt(self.owed_since.is_some(), self.system, &point, EVALUATION_TIMEOUT)?;
         self.owed_since = is_owed.then(|| self.owed_since.unwrap_or(self.points.len()));
         self.points.push(point);
         Ok(())

@@ -19,7 +19,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 /// How long one evaluation may take where the search has no limit, and how long a shorter path is looked for.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const EVALUATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Among so many states, a shortest counterexample is looked for.
 const SHORTEST_AMONG: usize = 300_000;
@@ -136,7 +136,7 @@ impl Own {
             state: &state,
             last,
             away: None,
-            time: PATIENCE,
+            time: EVALUATION_TIMEOUT,
         };
         match first_false(&self.only, &moment).map_err(|trouble| trouble.to_string())? {
             Some(only) => Err(format!(
@@ -156,11 +156,11 @@ impl Own {
 
     /// A path to a flagged state that is no longer than `steps`: the shortest, if that is near.
     pub fn shorten(&self, system: System, steps: Vec<Action>) -> Vec<Action> {
-        let nearby = self.watch(System::new(system.scope, system.rules), Some(PATIENCE));
+        let nearby = self.watch(System::new(system.scope, system.rules), Some(EVALUATION_TIMEOUT));
         if let Some((shortest, _)) = shortest::search(&nearby, SHORTEST_AMONG, State::is_flagged).found {
             return shortest;
         }
-        let system = self.watch(system, Some(PATIENCE));
+        let system = self.watch(system, Some(EVALUATION_TIMEOUT));
         shrink::fewer_steps(steps, |steps| until_flagged(&system, steps))
     }
 }
@@ -213,9 +213,9 @@ struct Watching {
 
 impl Watcher for Watching {
     fn admits(&self, system: &System, state: &mut State, last: Option<&Action>) -> bool {
-        let time = self
-            .time
-            .map_or(PATIENCE, |time| time.saturating_sub(self.started.elapsed()));
+        let time = self.time.map_or(EVALUATION_TIMEOUT, |time| {
+            time.saturating_sub(self.started.elapsed())
+        });
         let moment = Moment {
             system,
             state,

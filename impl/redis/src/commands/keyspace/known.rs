@@ -20,7 +20,7 @@ pub(crate) struct Value {
     pub(crate) expires_ms: Option<u64>,
 }
 
-/// The same without the bytes.
+/// What is known of a key, without the bytes of its value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Outline {
     pub(crate) length: usize,

@@ -5,8 +5,8 @@
 //! clients may leave.
 
 use super::attempt::{Outcome, Prepared};
+use super::deadline::Deadline;
 use super::jobs::{Job, Kind};
-use super::patience::Patience;
 use super::turns::{Traffic, Turn};
 use super::{Connection, Known};
 use crate::Gateway;
@@ -52,9 +52,9 @@ struct Ticket {
     jobs: Vec<Arc<Job>>,
     slot: u16,
     fork: Box<Connection>,
-    patience: Patience,
+    deadline: Deadline,
     conflicts: u32,
-    done: oneshot::Sender<(Served, Box<Connection>, Patience)>,
+    done: oneshot::Sender<(Served, Box<Connection>, Deadline)>,
 }
 
 /// The answers of the first jobs. Otherwise nothing was done, perhaps because of a failure.
@@ -114,14 +114,14 @@ impl Connection {
         &mut self,
         key: &Bytes,
         jobs: &[Arc<Job>],
-        patience: &mut Patience,
+        deadline: &mut Deadline,
     ) -> Served {
         let (partition, (done, served)) = (Partition::of_key(key), oneshot::channel());
         let ticket = Ticket {
             jobs: jobs.to_vec(),
             slot: slot_of_key(key),
             fork: Box::new(self.fork()),
-            patience: *patience,
+            deadline: *deadline,
             conflicts: 0,
             done,
         };
@@ -141,7 +141,7 @@ impl Connection {
             let unknown = Failure::new("UNKNOWN", "the server is stopping");
             return Ok(vec![Answer::Failed(unknown); jobs.len()]);
         };
-        *patience = left;
+        *deadline = left;
         self.take_over(partition, &fork);
         self.writes_together = fork.writes_together;
         self.reply_memory.extend(fork.reply_memory);
@@ -152,11 +152,11 @@ impl Connection {
 impl Ticket {
     fn end(self, served: Served) {
         // The client may have left.
-        let _ = self.done.send((served, self.fork, self.patience));
+        let _ = self.done.send((served, self.fork, self.deadline));
     }
 
     fn is_over(&self) -> bool {
-        self.done.is_closed() || self.patience.check(&self.fork).is_err()
+        self.done.is_closed() || self.deadline.check(&self.fork).is_err()
     }
 }
 
@@ -213,7 +213,7 @@ impl Lane {
             return false;
         };
         let mut executor = first.fork.fresh();
-        (executor.client, executor.level) = (first.patience.client(&first.fork), self.name.level);
+        (executor.client, executor.level) = (first.deadline.client(&first.fork), self.name.level);
         executor.reads = crate::Reads::Leader;
         let (jobs, began_ms) = (self.first_jobs(), self.gateway.now_ms());
         let prepared = executor.prepare(&jobs, mem::take(&mut self.must_read)).await;
@@ -225,7 +225,7 @@ impl Lane {
             Ok(prepared) if !self.admit(&prepared) => return false,
             Ok(prepared) => {
                 self.look_for_rivals(&jobs, &prepared);
-                executor.client = self.tickets[0].patience.client(&self.tickets[0].fork);
+                executor.client = self.tickets[0].deadline.client(&self.tickets[0].fork);
                 executor.commit(&jobs, prepared).await
             }
             Err(failure) => Outcome::Failed(failure),
@@ -237,7 +237,7 @@ impl Lane {
         };
         self.tickets
             .iter_mut()
-            .for_each(|ticket| ticket.patience.is_contended = serves);
+            .for_each(|ticket| ticket.deadline.is_contended = serves);
         match outcome {
             Outcome::Answered(answers) => {
                 self.answer(answers, &executor, read_at, began_ms);

@@ -2,17 +2,17 @@
 //! client has changed one of the keys in between, they run again.
 //!
 //! - `view.rs`: what a command sees; `reads.rs` gets that as `known.rs`, and `moment.rs` as of one moment
-//! - `jobs.rs`: what several commands do together; `attempt.rs` makes one entry of it, for as long as `patience.rs` allows
+//! - `jobs.rs`: what several commands do together; `attempt.rs` makes one entry of it, for as long as `deadline.rs` allows
 //! - `lanes.rs`: connections share entries; `turns.rs`: servers share a hot slot
 //! - `batches.rs`: pipelines; `split.rs`: commands whose keys are in several partitions
 
 mod attempt;
 mod batches;
+pub(crate) mod deadline;
 mod jobs;
 mod known;
 mod lanes;
 mod moment;
-pub(crate) mod patience;
 mod reads;
 mod split;
 mod turns;
@@ -32,10 +32,10 @@ use crate::commands::state::Connection;
 use crate::failure::Failure;
 use attempt::Outcome;
 use batches::Batches;
+use deadline::Deadline;
 use jobs::Job;
 use katakv_client::client::{Condition, Partition};
 use katakv_core::Bytes;
-use patience::Patience;
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
@@ -96,13 +96,13 @@ impl Connection {
     async fn execute_first(&mut self, mut jobs: &[Arc<Job>]) -> Vec<Answer> {
         let first = &jobs[0];
         let key = first.keys().next().filter(|_| first.watched.is_empty());
-        let (mut patience, mut must_read) = (Patience::new(), false);
+        let (mut deadline, mut must_read) = (Deadline::new(), false);
         let mut joins = first.may_write() && self.one_by_one == 0;
         self.one_by_one = self.one_by_one.saturating_sub(1);
         loop {
             let mut cause = None;
             if let Some(key) = key.filter(|key| joins && self.may_join_lane(Partition::of_key(key))) {
-                match self.join_lane(key, jobs, &mut patience).await {
+                match self.join_lane(key, jobs, &mut deadline).await {
                     Ok(answers) => return answers,
                     Err(failure) => cause = failure,
                 }
@@ -110,14 +110,14 @@ impl Connection {
                 (joins, self.one_by_one) = (false, self.one_by_one.max(jobs.len() - 1));
             } else {
                 jobs = &jobs[..1];
-                match Box::pin(self.attempt_alone(jobs, must_read, patience)).await {
+                match Box::pin(self.attempt_alone(jobs, must_read, deadline)).await {
                     Outcome::Answered(answers) => return answers,
                     Outcome::Failed(failure) => return vec![Answer::Failed(failure)],
-                    Outcome::Conflict(_) => (joins, patience.is_contended) = (true, true),
+                    Outcome::Conflict(_) => (joins, deadline.is_contended) = (true, true),
                     Outcome::MustRead => must_read = true,
                 }
             }
-            if let Err(late) = patience.check(self) {
+            if let Err(late) = deadline.check(self) {
                 return vec![Answer::Failed(cause.unwrap_or(late))];
             }
         }
@@ -130,16 +130,16 @@ impl Connection {
     }
 
     /// An attempt under the session of this connection.
-    async fn attempt_alone(&mut self, jobs: &[Arc<Job>], must_read: bool, patience: Patience) -> Outcome {
-        let (hurried, shares) = (patience.client(self), self.reply_memory.len());
+    async fn attempt_alone(&mut self, jobs: &[Arc<Job>], must_read: bool, deadline: Deadline) -> Outcome {
+        let (hurried, shares) = (deadline.client(self), self.reply_memory.len());
         let client = mem::replace(&mut self.client, hurried);
         let outcome = async {
             let prepared = self.prepare(jobs, must_read).await?;
             self.take_reply_memory(prepared.memory_of(&prepared.plan.answers))?;
             if !prepared.plan.transaction.ops.is_empty() {
-                patience.check(self)?;
+                deadline.check(self)?;
             }
-            self.client = patience.client(self);
+            self.client = deadline.client(self);
             Ok(self.commit(jobs, prepared).await)
         };
         let outcome = outcome.await.unwrap_or_else(Outcome::Failed);

@@ -298,11 +298,11 @@ fn what_is_seen_counts_towards_the_bounds_of_a_transaction() {
 
 #[tokio::test(start_paused = true)]
 async fn a_late_job_is_answered_and_keeps_its_memory_only_if_it_writes_nothing() {
-    let ((mut connection, _), patience) = (connect(None), Patience::new());
+    let ((mut connection, _), deadline) = (connect(None), Deadline::new());
     tokio::time::advance(connection.client.timeout()).await;
     let began = Instant::now();
     for (text, is_answered) in [("EVAL return('a') 0", true), ("SET a 1&GET a", false)] {
-        let outcome = connection.attempt_alone(&jobs(text), false, patience).await;
+        let outcome = connection.attempt_alone(&jobs(text), false, deadline).await;
         assert_eq!(matches!(outcome, Outcome::Answered(_)), is_answered, "{text}");
         assert_eq!(connection.reply_memory.len(), 1, "{text}");
     }

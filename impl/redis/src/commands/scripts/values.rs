@@ -37,7 +37,7 @@ impl Channel {
                 self.put(b'l', items.len() as f64);
                 items.iter().for_each(|item| self.put_answer(item));
             }
-            // Of the others, commands on keys have only the null.
+            // The only other answer of a command on keys is the null.
             _ => self.put(b'z', 0.0),
         }
     }

@@ -1,7 +1,7 @@
 //! Nothing begins long after it was sent. No node answers here, and the clock is a virtual one.
 
 use super::*;
-use crate::commands::keyspace::patience::Patience;
+use crate::commands::keyspace::deadline::Deadline;
 use crate::failure::Failure;
 use tokio::io::BufReader;
 
@@ -74,18 +74,18 @@ async fn only_a_client_that_is_still_there_waits_longer_for_its_turn() {
         (true, false, 18, None, 2),
         (true, false, 20, Some("TRYAGAIN"), 1),
     ] {
-        let mut patience = Patience::new();
-        patience.is_contended = is_contended;
+        let mut deadline = Deadline::new();
+        deadline.is_contended = is_contended;
         connection.may_have_left.store(may_have_left, Ordering::Relaxed);
         tokio::time::advance(Duration::from_secs(seconds)).await;
-        let failure = patience.check(&connection).err();
+        let failure = deadline.check(&connection).err();
         assert_eq!(
             failure.as_ref().and_then(|failure| failure.0.split(' ').next()),
             code,
             "{seconds}"
         );
         assert_eq!(
-            patience.client(&connection).timeout(),
+            deadline.client(&connection).timeout(),
             Duration::from_secs(timeout),
             "{seconds}"
         );

@@ -3,18 +3,18 @@ use crate::commands::keyspace::jobs::run;
 use crate::commands::keyspace::tests::{id, jobs, known, read};
 use crate::connection::tests::connect;
 
-type Waiting = oneshot::Receiver<(Served, Box<Connection>, Patience)>;
+type Waiting = oneshot::Receiver<(Served, Box<Connection>, Deadline)>;
 
 fn ticket(connection: &Connection, text: &str) -> (Ticket, Waiting) {
     let (jobs, (done, waiting)) = (jobs(text), oneshot::channel());
     let slot = slot_of_key(jobs[0].keys().next().unwrap());
-    let (fork, patience) = (Box::new(connection.fork()), Patience::new());
+    let (fork, deadline) = (Box::new(connection.fork()), Deadline::new());
     (
         Ticket {
             jobs,
             slot,
             fork,
-            patience,
+            deadline,
             conflicts: 0,
             done,
         },

@@ -9,7 +9,7 @@ use super::*;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::Write;
 
-/// That of this thread's interpreter.
+/// The process id of this thread's interpreter.
 fn pid() -> Pid {
     assert_eq!(answer("return 1"), Answer::Integer(1));
     let process = KEPT.take().unwrap();

@@ -10,28 +10,28 @@ use tokio::time::Instant;
 const CONTENDED_TIMEOUTS: u32 = 4;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Patience {
+pub(crate) struct Deadline {
     since: Instant,
     /// The partition has answered the last attempt, so only other clients are in the way.
     pub(crate) is_contended: bool,
 }
 
-impl Patience {
-    pub(crate) fn new() -> Patience {
-        Patience {
+impl Deadline {
+    pub(crate) fn new() -> Deadline {
+        Deadline {
             since: Instant::now(),
             is_contended: false,
         }
     }
 
-    fn deadline(self, of: &Connection) -> Instant {
+    fn end(self, of: &Connection) -> Instant {
         let waits = self.is_contended && !of.may_have_left.load(Ordering::Relaxed);
         self.since + of.gateway.client.timeout() * if waits { CONTENDED_TIMEOUTS } else { 1 }
     }
 
     /// Fails if the time is up.
     pub(crate) fn check(self, of: &Connection) -> Result<(), Failure> {
-        match (Instant::now() < self.deadline(of), self.is_contended) {
+        match (Instant::now() < self.end(of), self.is_contended) {
             (true, _) => Ok(()),
             (false, true) => Err(Failure::new("TRYAGAIN", "other clients keep changing these keys")),
             (false, false) => Err(Failure::not_begun()),
@@ -41,7 +41,7 @@ impl Patience {
     /// The connection's client, which gives up at about the deadline. It has at least a fifth of its timeout: a write
     /// that is given up at once has an unknown outcome.
     pub(crate) fn client(self, of: &Connection) -> Client {
-        let (left, fifth) = (self.deadline(of) - Instant::now(), of.client.timeout() / 5);
+        let (left, fifth) = (self.end(of) - Instant::now(), of.client.timeout() / 5);
         match left < 4 * fifth {
             true => of.client.with_timeout(left.max(fifth)),
             false => of.client.clone(),
