@@ -6,7 +6,7 @@
 //! [`Driver::rebuild`]. It must be whole, and no copy of the directory where the node has run (`origin.rs`). If the
 //! operator takes a lost disk for a new one, the node finds out from its peers.
 
-use super::{Driver, DriverConfig, OpenError, founding_file, layout_file, origin, version_file};
+use super::{Driver, DriverConfig, OpenError, data_dir, founding_file, layout_file, origin, version_file};
 use katakv_codec as codec;
 use katakv_core::rebuild;
 use katakv_storage::disk::{directory, disk, small_file};
@@ -61,79 +61,53 @@ impl Driver {
     }
 
     fn init_with(dir: &Path, config: DriverConfig, waits_for_all: bool) -> Result<(), OpenError> {
-        if !is_unfinished(dir) && !directory::is_empty(dir).map_err(OpenError::directory(dir))? {
+        if !data_dir::is_vacant(dir).map_err(OpenError::directory(dir))? {
             return Err(OpenError::AlreadyInitialized { dir: dir.to_owned() });
         }
-        let unfinished = dir.join(UNFINISHED);
-        directory::create(dir)
-            .and_then(|()| disk().write(&unfinished, &[]))
-            .and_then(|()| directory::sync_name(&unfinished))
-            .and_then(|()| directory::remove(&dir.join("wal")))
-            .and_then(|()| directory::remove(&dir.join("store")))
-            .map_err(OpenError::directory(dir))?;
-        Driver::open(dir, config, &mut Vec::new())?;
-        if waits_for_all {
-            let mark = dir.join(WAITS_FOR_ALL);
-            let marked = disk()
-                .write(&mark, &[])
-                .and_then(|()| directory::sync_name(&mark));
-            marked.map_err(OpenError::directory(dir))?;
-        }
-        origin::mark(dir)
-            .and_then(|()| disk().remove_file(&unfinished))
-            .map_err(OpenError::directory(dir))
+        data_dir::make(dir, || {
+            Driver::open(dir, config, &mut Vec::new())?;
+            if waits_for_all {
+                let mark = dir.join(WAITS_FOR_ALL);
+                let marked = disk()
+                    .write(&mark, &[])
+                    .and_then(|()| directory::sync_name(&mark));
+                marked.map_err(OpenError::directory(dir))?;
+            }
+            Ok(())
+        })
     }
 
     /// Makes `dir` the directory of a node that has lost its data: each of its replicas is a learner of
-    /// `rebuild_id`, a number that no earlier rebuild in the cluster had. The old content is renamed, not
-    /// deleted; its new path is returned.
+    /// `rebuild_id`, a number that no earlier rebuild in the cluster had. The old content is not deleted. It is moved
+    /// beside `dir`, or below it if `dir` is a mount point, and that path is returned.
     ///
-    /// If the machine stops during this, `dir` has its old or its new content, or does not exist. Then no node
-    /// serves from it.
+    /// If the machine stops during this, no node serves from `dir` until this is called again.
     ///
     /// # Errors
     /// [`OpenError`]; [`WalError::InUse`](katakv_storage::wal::WalError::InUse) if the node still runs.
     pub fn rebuild(dir: &Path, config: DriverConfig, rebuild_id: u64) -> Result<Option<PathBuf>, OpenError> {
         config.check()?;
-        let new_dir = directory::with_suffix(dir, ".rebuilding");
-        directory::remove(&new_dir)
-            .and_then(|()| directory::create(&new_dir))
-            .map_err(OpenError::directory(&new_dir))?;
-        let (mut wal, _) = Wal::open(&new_dir.join("wal"), config.identity(), config.wal, |_, _, _| {
-            Ok(())
+        let old_dir = data_dir::set_aside(dir)?;
+        data_dir::make(dir, || {
+            let (mut wal, _) = Wal::open(&dir.join("wal"), config.identity(), config.wal, |_, _, _| Ok(()))?;
+            let record = codec::encode(&rebuild(rebuild_id));
+            for partition in config.partitions() {
+                wal.append(partition.0, &record)?;
+            }
+            wal.seal()?;
+            Stores::open(&dir.join("store"), config.identity())?;
+            Ok::<_, OpenError>(())
         })?;
-        let record = codec::encode(&rebuild(rebuild_id));
-        for partition in config.partitions() {
-            wal.append(partition.0, &record)?;
-        }
-        wal.seal()?;
-        drop(wal);
-        Stores::open(&new_dir.join("store"), config.identity())?;
-        origin::mark(&new_dir).map_err(OpenError::directory(&new_dir))?;
-        let old_dir = set_aside(dir)?;
-        // The sync covers both new names.
-        disk()
-            .rename(&new_dir, dir)
-            .and_then(|()| directory::sync_name(dir))
-            .map_err(OpenError::directory(dir))?;
         Ok(old_dir)
     }
 }
 
-/// In a directory that [`Driver::init`] is making.
-const UNFINISHED: &str = "unfinished";
-
 /// In a directory of [`Driver::init_waiting_for_all`].
 const WAITS_FOR_ALL: &str = "waits-for-all";
 
-/// Whether [`Driver::init`] has begun to make `dir`, and has not come to its end. No node has run there.
-fn is_unfinished(dir: &Path) -> bool {
-    directory::exists(&dir.join(UNFINISHED)) && !directory::exists(&dir.join(origin::FILE))
-}
-
 /// Checks that nothing is missing in a data directory.
 fn check_parts(dir: &Path) -> Result<(), OpenError> {
-    if is_unfinished(dir) || directory::is_empty(dir).map_err(OpenError::directory(dir))? {
+    if data_dir::is_vacant(dir).map_err(OpenError::directory(dir))? {
         return Err(OpenError::NotInitialized { dir: dir.to_owned() });
     }
     check_small_files(dir)?;
@@ -166,22 +140,4 @@ pub(super) fn check_small_files(dir: &Path) -> Result<(), OpenError> {
         Some(part) => Err(OpenError::MissingPart { part }),
         None => Ok(()),
     }
-}
-
-/// Renames the old content of a data directory, so that somebody can examine it.
-fn set_aside(dir: &Path) -> Result<Option<PathBuf>, OpenError> {
-    if directory::is_empty(dir).map_err(OpenError::directory(dir))? {
-        return match disk().remove_dir(dir) {
-            Err(error) if directory::exists(dir) => Err(OpenError::directory(dir)(error)),
-            _ => Ok(None),
-        };
-    }
-    // Held until the end, so that this fails if a node still runs there.
-    let _lock = Wal::lock(&dir.join("wal"))?;
-    let old_dir = (1..)
-        .map(|number| directory::with_suffix(dir, &format!(".lost-{number}")))
-        .find(|old_dir| !directory::exists(old_dir))
-        .expect("there are more numbers than directories");
-    disk().rename(dir, &old_dir).map_err(OpenError::directory(dir))?;
-    Ok(Some(old_dir))
 }

@@ -56,6 +56,8 @@
 //! ```
 
 pub(crate) mod checkpoint;
+#[doc(hidden)]
+pub mod data_dir;
 pub(crate) mod error;
 pub(crate) mod follower_lag;
 #[doc(hidden)]

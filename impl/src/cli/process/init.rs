@@ -36,10 +36,10 @@ pub(crate) struct InitArgs {
 
 /// Replace the data directory of a node whose data is lost or damaged
 ///
-/// Stop the node first. Its old data is kept under another name. Then start the node as usual: it copies its
+/// Stop the node first. Its old data is kept in DIR.lost-1, or in DIR/lost-1 if DIR is a mount point.
+/// Then start the node as usual: it copies its
 /// data from the other nodes, and votes again when it has all of it (see `katakv status`). Rebuild one node at
-/// a time: the others must have all their data. The directory is replaced, so it cannot be the mount point of a
-/// disk.
+/// a time: the others must have all their data.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:

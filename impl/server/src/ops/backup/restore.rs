@@ -4,11 +4,10 @@ use super::manifest::FORMAT;
 use super::{BackupError, Manifest, PartitionManifest, files, repartition};
 use katakv_codec as codec;
 use katakv_core::{Base, HardState, Record, Snapshot, SnapshotData};
-use katakv_node::driver::{Driver, DriverConfig, OpenError, origin};
+use katakv_node::driver::{Driver, DriverConfig, OpenError, data_dir};
 use katakv_storage::disk::directory;
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;
-use std::fs;
 use std::path::Path;
 
 /// Reads a whole backup, and checks it against its checksums.
@@ -27,40 +26,36 @@ pub fn verify(backup: &Path) -> Result<Manifest, BackupError> {
 /// or not exist. Restore all nodes of a cluster from the same backup. The cluster may get a new id: then
 /// sessions of the old cluster get an error instead of wrong answers.
 ///
-/// A backup from before 0.1.0 is converted first, which needs as much space again beside `data`. The result is the
+/// A backup from before 0.1.0 is converted first, which needs as much space again in `data`. The result is the
 /// manifest of the converted one.
 ///
 /// # Errors
-/// [`BackupError`]. Then `data` does not exist. What was restored is in a directory with `.unfinished` after
-/// its name.
+/// [`BackupError`]. Then `data` is as it was. If the process is killed, no node serves from `data`, and this may be called again.
 pub fn restore(backup: &Path, data: &Path, config: DriverConfig) -> Result<Manifest, BackupError> {
     // Checks the whole backup before it writes anything.
     let manifest = verify(backup)?;
-    if !directory::is_empty(data).map_err(BackupError::io("list", data))? {
+    if !data_dir::is_vacant(data).map_err(BackupError::io("list", data))? {
         return Err(BackupError::NotEmpty { dir: data.to_owned() });
     }
-    if Manifest::load_with_format(backup)?.1 < FORMAT {
-        let converted = directory::with_suffix(data, ".unfinished-backup");
+    let is_former = Manifest::load_with_format(backup)?.1 < FORMAT;
+    let fill = |backup: &Path, manifest: Manifest| {
+        write(backup, &manifest, data, config)?;
+        compare(&manifest, data, config)?;
+        Ok(manifest)
+    };
+    data_dir::make(data, || {
+        if !is_former {
+            return fill(backup, manifest);
+        }
+        let converted = data.join("unfinished-backup");
         let remove = || directory::remove(&converted).map_err(BackupError::io("remove", &converted));
         remove()?;
         let restored = repartition::format_1(backup, &manifest, &converted)
-            .and_then(|_| restore(&converted, data, config));
+            .and_then(|_| fill(&converted, verify(&converted)?));
         // If it stays, it only takes space.
         let _ = remove();
-        return restored;
-    }
-    let unfinished = directory::with_suffix(data, ".unfinished");
-    directory::remove(&unfinished)
-        .and_then(|()| directory::create(&unfinished))
-        .map_err(BackupError::io("create", &unfinished))?;
-    write(backup, &manifest, &unfinished, config)?;
-    compare(&manifest, &unfinished, config)?;
-    origin::mark(&unfinished).map_err(BackupError::io("mark", &unfinished))?;
-    // Replaces an empty directory.
-    fs::rename(&unfinished, data)
-        .and_then(|()| directory::sync_name(data))
-        .map_err(BackupError::io("rename", &unfinished))?;
-    Ok(manifest)
+        restored
+    })
 }
 
 /// Does what a follower does when it receives snapshots: stages them in the store, and appends records to the
