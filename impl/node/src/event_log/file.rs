@@ -4,8 +4,10 @@
 //! n0-00000001.events    from the first recorded start of node 0 to its end
 //! n0-00000002.events    from its second start
 //!
-//! file  := magic 8 | version 4 | block ...        a block holds encoded events: see `blocks.rs`
+//! file  := magic 8 | version 4 | CRC-32C 4 | block ...        a block holds encoded events: see `blocks.rs`
 //! ```
+//! The checksum is that of magic and version. Files before version 11 lack it.
+//!
 //! A killed process may leave the beginning of a block at the end of the file. Everything else that is wrong
 //! is damage, and the error says where.
 
@@ -15,7 +17,7 @@ use katakv_core::NodeId;
 use katakv_storage::blocks::{self, BlockError};
 use serde::Serialize;
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, BufReader, Read, Write};
+use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -24,7 +26,14 @@ const MAGIC: [u8; 8] = *b"katakvTP";
 const VERSION: u32 = 11;
 /// That of 0.1.0, whose events have the same bytes.
 const VERSION_7: u32 = 7;
-const FILE_HEADER_BYTES: u64 = 12;
+/// Where the checksum of the header begins.
+const CHECKSUM_AT: usize = 12;
+
+/// The header of a file in today's version.
+fn header() -> Vec<u8> {
+    let checked = [&MAGIC[..], &VERSION.to_le_bytes()].concat();
+    [&checked[..], &crc32c::crc32c(&checked).to_le_bytes()].concat()
+}
 
 /// Why an event log cannot be read or created.
 #[derive(Debug, thiserror::Error)]
@@ -118,8 +127,7 @@ impl EventLogWriter {
                 .create_new(true)
                 .mode(0o600)
                 .open(&path)?;
-            file.write_all(&MAGIC)?;
-            file.write_all(&VERSION.to_le_bytes())?;
+            file.write_all(&header())?;
             Ok(file)
         };
         let file = create().map_err(EventLogError::io(&path))?;
@@ -172,10 +180,22 @@ impl EventLogReader {
     pub fn open(path: &Path) -> Result<EventLogReader, EventLogError> {
         let file = File::open(path).map_err(EventLogError::io(path))?;
         let mut file = BufReader::with_capacity(1 << 18, file);
-        let mut header = Vec::new();
-        let read = (&mut file).take(FILE_HEADER_BYTES).read_to_end(&mut header);
+        let (own, mut found) = (header(), Vec::new());
+        let read = (&mut file).take(own.len() as u64).read_to_end(&mut found);
         read.map_err(EventLogError::io(path))?;
-        let version = header
+        let (checked, checksum) = found.split_at(CHECKSUM_AT.min(found.len()));
+        // One damaged byte leaves either half as it was, so the file is not taken for an older one.
+        let offset = match (checked == &own[..CHECKSUM_AT], checksum == &own[CHECKSUM_AT..]) {
+            (true, true) => own.len() as u64,
+            (false, false) => CHECKSUM_AT as u64,
+            _ => {
+                let (file, block, offset) = (path.to_owned(), 0, 0);
+                return Err(EventLogError::Damaged { file, block, offset });
+            }
+        };
+        file.seek(SeekFrom::Start(offset))
+            .map_err(EventLogError::io(path))?;
+        let version = checked
             .strip_prefix(&MAGIC)
             .and_then(|version| version.try_into().ok());
         match version.map(u32::from_le_bytes) {
@@ -183,7 +203,7 @@ impl EventLogReader {
                 version,
                 path: path.to_owned(),
                 file,
-                offset: FILE_HEADER_BYTES,
+                offset,
                 blocks: 0,
                 events: 0,
                 block: Vec::new(),

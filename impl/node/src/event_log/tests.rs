@@ -189,11 +189,11 @@ fn a_file_that_is_cut_anywhere_is_read_up_to_the_last_whole_block() {
     let bytes = fs::read(&file).unwrap();
     let (whole, is_truncated) = read(&file);
     assert!(!is_truncated);
-    let (mut rest, mut block_ends) = (&bytes[12..], vec![12]);
+    let (mut rest, mut block_ends) = (&bytes[16..], vec![16]);
     while blocks::read(&mut rest, u32::MAX).unwrap().is_some() {
         block_ends.push(bytes.len() - rest.len());
     }
-    for length in 12..bytes.len() {
+    for length in 16..bytes.len() {
         fs::write(&file, &bytes[..length]).unwrap();
         let (events, is_truncated) = read(&file);
         assert!(whole.starts_with(&events) && events.len() < whole.len());
@@ -212,7 +212,7 @@ fn a_changed_byte_is_reported_with_its_block() {
     fs::write(&file, bytes).unwrap();
     match EventLogReader::open(&file).unwrap().next_event() {
         Err(EventLogError::Damaged {
-            block: 0, offset: 12, ..
+            block: 0, offset: 16, ..
         }) => {}
         other => panic!("{other:?}"),
     }
@@ -259,4 +259,22 @@ fn all_files_of_a_node_share_the_limit() {
     let bytes: u64 = files.iter().map(|file| fs::metadata(file).unwrap().len()).sum();
     // Each has a header and a last event, however little room there is.
     assert!(bytes <= bytes_max + 64 * files.len() as u64, "{bytes}");
+}
+
+#[test]
+fn any_flipped_bit_of_the_header_is_damage() {
+    let data_dir = tempfile::tempdir().unwrap();
+    recorder(data_dir.path(), 1 << 20).stopped();
+    let file = first_file(data_dir.path());
+    let whole = fs::read(&file).unwrap();
+    for bit in 0..8 * 16 {
+        let mut damaged = whole.clone();
+        damaged[bit / 8] ^= 1 << (bit % 8);
+        fs::write(&file, damaged).unwrap();
+        let error = EventLogReader::open(&file).unwrap_err();
+        assert!(
+            matches!(error, EventLogError::Damaged { offset: 0, .. }),
+            "{bit}: {error}"
+        );
+    }
 }
