@@ -3,16 +3,20 @@
 use crate::Address;
 use crate::connection::backoff::Backoff;
 use crate::connection::endpoint::Endpoint;
+use crate::connection::timeout::Timeout;
 use crate::connection::versions::Answer;
 use crate::options::ClientOptions;
 use crate::placement::{Layout, Nodes};
 use crate::security::{Credentials, Holder};
+use crate::side_by_side::first_success;
 use crate::wire::{ClusterId, Error, UpgradeReply, UpgradeRequest};
 use katakv_core::NodeId;
+use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long one address may take to answer.
-const TIMEOUT: Duration = Duration::from_secs(1);
+/// Stands for a node whose id is not known.
+const ANY: NodeId = NodeId(0);
 
 impl Nodes {
     /// The nodes of a running cluster, from the first of its nodes at `addresses` that answers. `cluster` is its id, if known.
@@ -37,36 +41,38 @@ pub async fn layout(
     credentials: Option<&Credentials>,
     timeout: Duration,
 ) -> Result<(ClusterId, Layout), Error> {
-    let mut backoff = Backoff::new(timeout);
-    loop {
-        let (mut failures, mut refusals) = (Vec::new(), 0);
-        for address in addresses {
-            let why = match ask_stranger(
-                address,
-                cluster,
-                credentials,
-                UpgradeRequest::Layout { later_than: None },
-            )
-            .await
-            {
-                Ok(Answer::Reply(_, UpgradeReply::Layout(cluster, layout))) => return Ok((cluster, *layout)),
-                Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => {
-                    refusals += 1;
-                    if refusals == addresses.len() {
-                        return Err(error);
+    let refusals = Mutex::new(BTreeSet::new());
+    // Asks at one address until it answers, all addresses have refused, or the time is up.
+    let ask = |address| {
+        let (mut backoff, refusals) = (Backoff::new(timeout), &refusals);
+        async move {
+            loop {
+                let (request, attempt) = (UpgradeRequest::Layout { later_than: None }, backoff.attempt(ANY));
+                let why = match ask_stranger(address, cluster, credentials, request, attempt).await {
+                    Ok(Answer::Reply(_, UpgradeReply::Layout(cluster, layout))) => {
+                        return Ok(Ok((cluster, *layout)));
                     }
-                    error.to_string()
+                    Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => {
+                        let mut refusals = refusals.lock();
+                        refusals.insert(address);
+                        if addresses.iter().all(|address| refusals.contains(address)) {
+                            return Ok(Err(error));
+                        }
+                        error.to_string()
+                    }
+                    Ok(_) => "it does not know such a question. Upgrade it".to_owned(),
+                    Err(why) => why,
+                };
+                backoff.note_failure(ANY, attempt);
+                backoff.wait().await;
+                if backoff.remaining().is_none() {
+                    return Err(format!("{address}: {why}"));
                 }
-                Ok(_) => "it does not know such a question. Upgrade it".to_owned(),
-                Err(why) => why,
-            };
-            failures.push(format!("{address}: {why}"));
+            }
         }
-        backoff.wait().await;
-        if backoff.remaining().is_none() {
-            return Err(Error::unanswered(failures.join("; "), false));
-        }
-    }
+    };
+    let found = first_success(addresses.iter().map(ask)).await;
+    found.unwrap_or_else(|failures| Err(Error::unanswered(failures.join("; "), false)))
 }
 
 /// Asks a node whose id is not known. With TLS the first attempt shows whose certificate it has, and the second one checks that.
@@ -75,18 +81,19 @@ pub async fn ask_stranger(
     cluster: Option<ClusterId>,
     credentials: Option<&Credentials>,
     request: UpgradeRequest,
+    within: Timeout,
 ) -> Result<Answer, String> {
     let ask = |node| {
         let security = credentials.map(|credentials| (credentials.clone(), Holder::Node(node)));
         let (endpoint, request) = (Endpoint::new(address.clone(), security), request.clone());
         async move {
             let answer = endpoint
-                .ask_about_upgrades((cluster, None), request, TIMEOUT)
+                .ask_about_upgrades((cluster, None), request, within)
                 .await;
             answer.map_err(|error| error.to_string())
         }
     };
-    match ask(NodeId(0)).await {
+    match ask(ANY).await {
         Err(why) => match (1..u8::MAX)
             .map(NodeId)
             .find(|node| why.contains(&Holder::Node(*node).to_string()))

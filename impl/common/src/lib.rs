@@ -25,6 +25,7 @@ pub mod read_preference;
 pub mod security;
 pub mod session;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
+mod side_by_side;
 pub mod span;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod stream;

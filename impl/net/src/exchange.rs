@@ -5,17 +5,18 @@ use super::bounds;
 use super::capacity::budget::Share;
 use super::capacity::{Capacity, Place};
 use super::handle::ConnectionHandle;
-use super::replies::{self, Permits, Replies, ReplyPermit};
+use super::replies::{self, Permits, Replies, ReplyPermit, Signs};
 use crate::error::ConnectionError;
 use katakv_codec as codec;
 use katakv_common::stream::{ReadHalf, WriteHalf};
 use katakv_common::wire::frame::{self, FrameError};
-use katakv_common::wire::{ClientFrame, ClientReply, ServerFrame};
+use katakv_common::wire::{ClientFrame, ClientReply, ServerFrame, progress};
 use katakv_platform::wait::{self, seldom};
+use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -41,6 +42,11 @@ pub trait Service: Sync {
 
     /// Resolves when connections have to end.
     fn closing(&self) -> impl Future<Output = ()> + Send;
+
+    /// Resolves when all requests that wait for their replies have made progress.
+    fn progress(&self) -> impl Future<Output = ()> + Send {
+        std::future::pending()
+    }
 }
 
 /// Serves a client until it closes the connection, or sends something that ends it.
@@ -69,6 +75,7 @@ pub async fn serve<S: Service>(
     let writing = write(writer, replies);
     tokio::pin!(writing);
     let mut leaving = None;
+    let signs = permits.signs();
     let sends_go_away = tokio::select! {
         biased;
         read = read(&mut reader, permits, (connection, &place), capacity, service, &mut tasks) => {
@@ -83,6 +90,7 @@ pub async fn serve<S: Service>(
             }
             true
         }
+        never = seldom(send_signs(signs, connection, service)) => match never {},
         written = &mut writing => return written.map(drop),
     };
     // No more requests are read. Replies may still be due.
@@ -99,6 +107,17 @@ pub async fn serve<S: Service>(
     };
     drop(leaving);
     ended
+}
+
+/// Tells the client whenever its requests make progress: while they arrive slowly, and when the service says so.
+async fn send_signs(signs: Signs, connection: &ConnectionHandle, service: &impl Service) -> Infallible {
+    loop {
+        tokio::select! {
+            biased;
+            () = connection.inflow.backlog() => signs.send(),
+            () = service.progress() => signs.send_if_awaited(),
+        }
+    }
 }
 
 /// Sends `GoAway` once every request is answered. So the client knows that nothing else was executed, and
@@ -136,11 +155,11 @@ async fn read(
             idle.as_mut().reset(Instant::now() + capacity.idle_timeout);
             tokio::select! {
                 biased;
-                arrived = reader.fill_buf() => arrived?,
+                arrived = connection.inflow.next_frame(reader) => arrived?,
                 () = &mut idle => return Err(ConnectionError::Idle),
             };
         }
-        let Some((frame, memory)) = read_request(reader, connection, capacity).await? else {
+        let Some((frame, memory)) = read_request(reader, &mut permits, connection, capacity).await? else {
             return Ok(());
         };
         if last_progress.elapsed() >= PROGRESS_INTERVAL {
@@ -171,7 +190,8 @@ impl Incoming {
     ) -> Result<(), ConnectionError> {
         let end = self.bytes.len() + length;
         while self.bytes.len() < end {
-            let part = bounds::FRAME_PART_BYTES.min(end - self.bytes.len());
+            let until_next_part = bounds::FRAME_PART_BYTES - self.bytes.len() % bounds::FRAME_PART_BYTES;
+            let part = until_next_part.min(end - self.bytes.len());
             if self.bytes.len() + part > bounds::FRAME_PART_BYTES {
                 self.take(part, connection, capacity).await;
             }
@@ -197,6 +217,7 @@ impl Incoming {
 /// Reads the next request, and takes the memory for it.
 async fn read_request(
     reader: &mut Reader,
+    permits: &mut Permits,
     connection: &Arc<ConnectionHandle>,
     capacity: &Capacity,
 ) -> Result<Option<(ClientFrame, Vec<Share>)>, ConnectionError> {
@@ -208,7 +229,15 @@ async fn read_request(
         let length = frame::read_length(reader, bounds::CLIENT_FRAME_BYTES_MAX).await?;
         let Some(length) = length else { return Ok(None) };
         let mut incoming = Incoming::default();
-        incoming.read(reader, length, connection, capacity).await?;
+        // The id comes first. It says whether the client wants to hear that the rest is arriving.
+        let id_bytes = progress::ID_BYTES.min(length);
+        incoming.read(reader, id_bytes, connection, capacity).await?;
+        if let Ok(id) = codec::decode(&incoming.bytes) {
+            permits.note_id(id);
+        }
+        incoming
+            .read(reader, length - id_bytes, connection, capacity)
+            .await?;
         let frame = codec::decode(&incoming.bytes).map_err(FrameError::Decode)?;
         Ok::<_, ConnectionError>(Some((frame, incoming.memory)))
     };

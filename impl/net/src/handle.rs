@@ -1,6 +1,7 @@
 //! An accepted connection, as the rest of the process sees it: others may close it.
 
 use crate::error::ConnectionError;
+use katakv_common::stream::inflow::Inflow;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::watch;
@@ -25,6 +26,8 @@ pub struct ConnectionHandle {
     pub id: u64,
     /// The other end.
     pub addr: SocketAddr,
+    /// What arrives on it.
+    pub inflow: Inflow,
     closed: watch::Sender<Option<CloseReason>>,
 }
 
@@ -34,6 +37,7 @@ impl ConnectionHandle {
         ConnectionHandle {
             id: LAST_ID.fetch_add(1, Ordering::Relaxed),
             addr,
+            inflow: Inflow::default(),
             closed: watch::Sender::new(None),
         }
     }

@@ -43,7 +43,7 @@ pub async fn open(
         let Some((reader, mut writer, holder)) = stream::accept(socket, credentials).await? else {
             return Ok(None);
         };
-        let mut reader = BufReader::with_capacity(READ_BYTES, reader);
+        let mut reader = BufReader::with_capacity(READ_BYTES, connection.inflow.watch(reader));
         let read = read(&mut reader, &mut writer).await?;
         Ok(read.map(|(greeting, purpose)| Opened {
             reader,

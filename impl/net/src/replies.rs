@@ -3,11 +3,13 @@
 //! A request reserves a place in the queue when it is read. So a reply never waits for room, and a client
 //! that does not read its replies is not read from. Replies with values also take memory from a budget that
 //! all connections share, except a small one that finds the writer idle.
+//!
+//! The queue also holds at most one [sign of progress](progress), which needs no place.
 
 use super::bounds::SMALL_REPLY_BYTES_MAX;
 use super::capacity::budget::{Budget, Share};
 use super::handle::ConnectionHandle;
-use katakv_common::wire::{ClientReply, ServerFrame};
+use katakv_common::wire::{ClientReply, ServerFrame, progress};
 use katakv_platform::wait::Waiter;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -40,6 +42,9 @@ struct State {
     writer: Waiter,
     /// Whether a reply was queued since the writer last had nothing to do.
     is_writer_busy: bool,
+    /// Whether the client has asked for signs of progress, and whether one is to be sent.
+    wants_signs: bool,
+    is_sign_due: bool,
     has_reader_ended: bool,
     has_writer_ended: bool,
 }
@@ -75,9 +80,22 @@ impl Permits {
         .await;
     }
 
+    /// A request with this `id` is arriving. If the id asks for signs of progress, the first sign tells the client that it
+    /// will get them.
+    pub(super) fn note_id(&mut self, id: u64) {
+        self.0.state.lock().note_id(id);
+    }
+
+    /// What sends signs of progress on this connection.
+    pub(super) fn signs(&self) -> Signs {
+        Signs(Arc::clone(&self.0))
+    }
+
     /// Gives a free place to the request `id`.
     pub(super) fn take(&mut self, id: u64) -> ReplyPermit {
-        self.0.state.lock().unanswered += 1;
+        let mut state = self.0.state.lock();
+        state.note_id(id);
+        state.unanswered += 1;
         let queue = Some(Arc::clone(&self.0));
         ReplyPermit { id, queue }
     }
@@ -88,6 +106,24 @@ impl Drop for Permits {
         let mut state = self.0.state.lock();
         state.has_reader_ended = true;
         state.writer.wake();
+    }
+}
+
+/// Sends signs of progress, if the client has asked for them.
+pub(super) struct Signs(Arc<Queue>);
+
+impl Signs {
+    /// The bytes of a request are arriving.
+    pub(super) fn send(&self) {
+        self.0.state.lock().sign();
+    }
+
+    /// The requests that wait for their replies make progress, if there are any.
+    pub(super) fn send_if_awaited(&self) {
+        let mut state = self.0.state.lock();
+        if state.unanswered > 0 {
+            state.sign();
+        }
     }
 }
 
@@ -125,7 +161,25 @@ impl Drop for Replies {
 }
 
 impl State {
+    fn note_id(&mut self, id: u64) {
+        if !self.wants_signs && progress::asks_for_signs(id) {
+            self.wants_signs = true;
+            self.sign();
+        }
+    }
+
+    fn sign(&mut self) {
+        if self.wants_signs {
+            self.is_sign_due = true;
+            self.writer.wake();
+        }
+    }
+
     fn pop(&mut self) -> Option<QueuedReply> {
+        if std::mem::take(&mut self.is_sign_due) {
+            let (frame, memory) = (progress::sign(), None);
+            return Some(QueuedReply { frame, memory });
+        }
         let reply = self.replies.pop_front()?;
         if self.replies.is_empty() {
             // Clearing also makes the next reply use the first place again, which is in the processor's cache.
@@ -149,6 +203,11 @@ impl ReplyPermit {
     pub fn has_room(&self) -> bool {
         let has_room = |queue: &Arc<Queue>| queue.budget.has_room(&queue.connection);
         self.queue.as_ref().is_some_and(has_room)
+    }
+
+    /// Tells the client that its requests make progress.
+    pub fn send_sign(&self) {
+        self.queue.iter().for_each(|queue| queue.state.lock().sign());
     }
 
     /// Queues the reply, or `busy` if there is no memory for it.

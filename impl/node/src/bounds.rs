@@ -68,7 +68,7 @@ pub(crate) const PEER_QUEUE_BYTES_MAX: usize = 16 << 20;
 pub(crate) const RECONNECT_DELAY_MIN: Duration = Duration::from_millis(20);
 /// The longest such pause.
 pub(crate) const RECONNECT_DELAY_MAX: Duration = Duration::from_secs(1);
-/// How long an attempt to connect to an address may take.
+/// How long each stage of an attempt to connect to a peer may take.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// For how long a connection to a peer is new. An older one is replaced when the peer connects to this node. Without
 /// this, two nodes would replace their connections in turn, for ever.

@@ -6,9 +6,10 @@ use super::inbox::Inbox;
 use super::upgrade::Upgrade;
 use crate::peer_connection::PeerConnection;
 use katakv_common::Address;
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::placement::KnownLayout;
 use katakv_common::security::{Credentials, Holder};
-use katakv_common::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
+use katakv_common::stream::{self, ReadHalf, Socket, WriteHalf};
 use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, UPGRADES};
 use katakv_common::wire::health::{self, HealthAnswer};
 use katakv_common::wire::{ClusterId, Hello, LAYOUT_FOLLOWS, frame};
@@ -18,7 +19,6 @@ use katakv_net::error::ConnectionError;
 use katakv_platform as platform;
 use katakv_platform::wait::{self, seldom};
 use rand::Rng;
-use std::collections::BTreeMap;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
@@ -46,15 +46,14 @@ pub async fn run(
         to: connection.peer,
     };
     let _vote = health.clock.vote_of(connection.peer);
-    let (mut lookups, mut accepted_at) = (BTreeMap::<Address, Lookup>::new(), None);
+    let mut accepted_at = None;
     let mut pause = bounds::RECONNECT_DELAY_MIN;
     loop {
         let mut addresses = addresses();
         addresses.sort_by_key(|addr| Some(addr) != accepted_at.as_ref());
-        lookups.retain(|addr, _| addresses.contains(addr));
+        let began = Instant::now();
         for addr in addresses {
-            let lookup = &*lookups.entry(addr.clone()).or_default();
-            let connect = || Socket::connect(&addr, lookup, bounds::CONNECT_TIMEOUT);
+            let connect = || Socket::connect(&addr, stage_timeout());
             match connect().await {
                 Ok(socket) => {
                     tracing::info!(peer = %connection.peer, %addr, "connected");
@@ -85,9 +84,15 @@ pub async fn run(
             }
         }
         let jittered = pause.mul_f64(platform::rng().random_range(0.5..1.0));
-        wait_for_peer(&connection, jittered).await;
+        // Attempts that have waited for a silent network were pause enough.
+        wait_for_peer(&connection, jittered.saturating_sub(began.elapsed())).await;
         pause = (pause * 2).min(bounds::RECONNECT_DELAY_MAX);
     }
+}
+
+/// The timeout of the lookup, of the connection, and of the TLS handshake.
+fn stage_timeout() -> Timeout {
+    Timeout::of(Duration::MAX).or_silence(bounds::CONNECT_TIMEOUT)
 }
 
 /// Waits before the next attempt to connect, or until the peer is reachable.
@@ -117,13 +122,14 @@ async fn serve(
         biased;
         written = writing => written,
         read = seldom(read(connection, reader, health, layout)) => read,
+        () = seldom(connection.silent.notified()) => Err(ConnectionError::Silent),
         () = seldom(peer_restarted(connection)) => Err(ConnectionError::Replaced),
         () = seldom(upgrade.outgrows(version)) => Ok(()),
     }
 }
 
 /// Resolves when the peer connects to this node again. Then it has restarted, or the network was down. After a
-/// power failure the system would notice that only up to a minute later. A new connection stays: the peer may
+/// power failure this node would notice that only by its unanswered questions. A new connection stays: the peer may
 /// connect because of it.
 async fn peer_restarted(connection: &PeerConnection) {
     sleep(bounds::PEER_CONNECTION_NEW_FOR).await;
@@ -132,7 +138,8 @@ async fn peer_restarted(connection: &PeerConnection) {
     connection.reachable.notified().await;
 }
 
-/// All that the peer says on this connection is how it is, or that this node is removed. Resolves when the peer closes.
+/// All that the peer says on this connection is how it is, that it is still reading, or that this node is removed.
+/// Resolves when the peer closes.
 async fn read(
     connection: &PeerConnection,
     reader: ReadHalf,
@@ -141,12 +148,18 @@ async fn read(
 ) -> Result<(), ConnectionError> {
     let (mut reader, mut byte) = (BufReader::with_capacity(health::BYTES_MAX, reader), [0]);
     while reader.read(&mut byte).await? > 0 {
+        connection.link.lock().hear();
         if byte == [LAYOUT_FOLLOWS] {
             if let Some(frame) = frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
                 layout.merge(&frame.decode_as(UPGRADES)?);
             }
         } else if byte != [health::ANSWER_FOLLOWS] {
-            connection.has_low_disk.store(byte != [0], Ordering::Relaxed);
+            // A byte that repeats what is known of the peer's disk is a receipt for more of a backlog.
+            let is_low = byte != [0];
+            if connection.has_low_disk.swap(is_low, Ordering::Relaxed) == is_low {
+                connection.note_receipt();
+                health.backlog_moves.notify_waiters();
+            }
         } else if let Some(frame) = frame::read_any(&mut reader, health::BYTES_MAX).await? {
             let answer: HealthAnswer = frame.decode_as(UPGRADES)?;
             health
@@ -191,8 +204,7 @@ async fn open<F: Future<Output = io::Result<Socket>>>(
     security: Option<&(Credentials, Holder)>,
     upgrade: &Upgrade,
 ) -> Result<Opened, ConnectionError> {
-    let secure =
-        |socket| async move { timeout(bounds::CONNECT_TIMEOUT, stream::connect(socket, security)).await? };
+    let secure = |socket| stream::connect(socket, security, stage_timeout());
     let (mut reader, mut writer) = secure(socket).await?;
     let own = upgrade.greeting();
     let greeted = timeout(net::bounds::HELLO_TIMEOUT, own.exchange(&mut reader, &mut writer)).await;

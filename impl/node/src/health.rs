@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 /// From how wrong on a clock is reported.
@@ -40,6 +41,8 @@ pub struct Health {
     diagnosis: Mutex<Diagnosis>,
     /// When it has last warned of slow disks or links.
     warned: Mutex<Option<Instant>>,
+    /// Notified whenever the backlog of a slow link to or from a peer has moved on.
+    pub(crate) backlog_moves: Notify,
 }
 
 impl Health {
@@ -130,6 +133,31 @@ impl Health {
                 quorum.of_election(replica.awaits_votes().then_some(sync), place.unwrap_or_default())
             }
         })
+    }
+
+    /// Whether what the timer of `replica` has waited for `since` then may be on its way, behind large messages on a slow link.
+    /// For a follower that is the heartbeat of its leader, and for a leader the answer of any follower. A link counts if it has
+    /// moved `within` the last time.
+    pub(crate) fn waits_for_link<L, S>(
+        &self,
+        replica: &Node<L, S>,
+        timer: Timer,
+        since: Instant,
+        within: Duration,
+    ) -> bool {
+        match timer {
+            Timer::Heartbeat => {
+                let mut followers = replica
+                    .members()
+                    .all()
+                    .filter_map(|member| self.peers.get(member));
+                followers.any(|follower| follower.link.lock().is_busy(within))
+            }
+            Timer::Election => {
+                let leader = replica.leader().and_then(|leader| self.peers.get(leader));
+                leader.is_some_and(|leader| leader.link.lock().may_hold_heartbeat(since, within))
+            }
+        }
     }
 
     fn warn_if_slow(&self, Delays { sync, round_trip }: Delays) {

@@ -31,6 +31,7 @@ pub mod inbox;
 pub mod lockstep;
 pub mod metrics;
 pub mod peer_connection;
+mod peer_link;
 pub mod peers;
 pub(crate) mod rates;
 mod recording;

@@ -4,6 +4,7 @@
 //! or if the queue is full, they are dropped: the protocol repeats what matters.
 
 use super::bounds;
+use super::peer_link::{Link, UNANSWERED_MAX, UNANSWERED_MAX_OF_OLDER};
 use katakv_common::placement::{Layout, WholeLayout};
 use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, UPGRADES};
 use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
@@ -31,6 +32,9 @@ pub struct PeerConnection {
     layout: Mutex<Option<Layout>>,
     wake: Notify,
     pub(crate) reachable: Notify,
+    pub(crate) link: Mutex<Link>,
+    /// Notified when too many questions are without an answer.
+    pub(crate) silent: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -90,6 +94,8 @@ impl PeerConnection {
             layout: Mutex::default(),
             wake: Notify::new(),
             reachable: Notify::new(),
+            link: Mutex::default(),
+            silent: Notify::new(),
         }
     }
 
@@ -131,12 +137,28 @@ impl PeerConnection {
         queue.version.is_some()
     }
 
-    /// Asks the peer how it is, unless it would not understand, or does not keep up.
+    /// Asks the peer how it is, unless it would not understand. If the peer does not keep up, the question only counts.
     pub(crate) fn ask(&self, question: HealthQuestion) {
         let mut queue = self.queue.lock();
-        if queue.version >= Some(UPGRADES) && queue.frames.len() < bounds::PEER_QUEUE_BYTES_MAX {
+        let unanswered_max = match queue.version {
+            None | Some(FIRST) => return,
+            Some(version) if version < BOOTSTRAPS => UNANSWERED_MAX_OF_OLDER,
+            Some(_) => UNANSWERED_MAX,
+        };
+        if self.link.lock().ask() > unanswered_max {
+            self.silent.notify_waiters();
+        }
+        if queue.frames.len() < bounds::PEER_QUEUE_BYTES_MAX {
             frame::encode_as(UPGRADES, &mut queue.frames, &PeerNote::Health(question));
             self.wake.notify_one();
+        }
+    }
+
+    /// The peer has said that it is still reading what this node has sent. Its last answer stays true meanwhile.
+    pub(crate) fn note_receipt(&self) {
+        self.link.lock().note_backlog();
+        if let Some((at, _)) = &mut self.queue.lock().answer {
+            *at = Instant::now();
         }
     }
 
@@ -212,6 +234,7 @@ impl PeerConnection {
         let mut queue = self.queue.lock();
         queue.version = Some(version);
         queue.connections += 1;
+        self.link.lock().hear();
     }
 
     /// The peer has said how it is.

@@ -1,11 +1,13 @@
-//! Ways to wait that cost less than the usual ones, for the path that every request takes.
+//! Ways to wait that cost less than the usual ones: on the path that every request takes, or in the build.
 
+use crate::tcp::BoxFuture;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
+use tokio::sync::oneshot;
 use tokio::time::error::Elapsed;
 
 /// As [`tokio::time::timeout`], for a future that is mostly ready at once. Then it needs no clock and no timer.
@@ -35,6 +37,24 @@ pub async fn seldom<F: Future>(future: F) -> F::Output {
         future.as_mut().poll(&mut Context::from_waker(&waker))
     })
     .await
+}
+
+/// Runs a server, and tells it when `stop` has resolved.
+///
+/// The crate that awaits an `async fn` compiles it, and a generic one once for each type. So a server returns a boxed future from
+/// a function that is neither, and only this is compiled by its callers.
+pub async fn serve_until<T>(
+    stop: impl Future<Output = ()>,
+    server: impl FnOnce(BoxFuture<'static, ()>) -> BoxFuture<'static, T>,
+) -> T {
+    let (stopping, stopped) = oneshot::channel::<()>();
+    let mut serving = server(Box::pin(async { drop(stopped.await) }));
+    tokio::select! {
+        biased;
+        () = stop => drop(stopping),
+        ended = &mut serving => return ended,
+    }
+    serving.await
 }
 
 /// Wakes a task, and remembers that.

@@ -39,6 +39,7 @@ use katakv_net::capacity::Capacity;
 use katakv_net::closing::Closing;
 use katakv_net::listener::Listener;
 use katakv_platform as platform;
+use katakv_platform::tcp::BoxFuture;
 use rand::Rng;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -100,9 +101,13 @@ impl Gateway {
     }
 
     /// Serves until connections have to end, and returns when they have.
-    pub async fn run(self, settings: RedisSettings, listener: Listener) {
-        let gateway = Arc::new(Gateway { settings, ..self });
-        let serve = |socket, handle, place| connection::serve(socket, handle, place, Arc::clone(&gateway));
-        accept::run(listener, &gateway.capacity.places, gateway.closing.begun(), serve).await;
+    pub fn run(self, settings: RedisSettings, listener: Listener) -> BoxFuture<'static, ()> {
+        // In a box, so that this crate alone compiles the commands.
+        Box::pin(Arc::new(Gateway { settings, ..self }).accept(listener))
+    }
+
+    async fn accept(self: Arc<Self>, listener: Listener) {
+        let serve = |socket, handle, place| connection::serve(socket, handle, place, Arc::clone(&self));
+        accept::run(listener, &self.capacity.places, self.closing.begun(), serve).await;
     }
 }

@@ -1,5 +1,7 @@
 //! An operation's deadline, and its pauses between two rounds of attempts.
 
+use super::timeout::{LONGEST, Timeout};
+use katakv_core::NodeId;
 use katakv_platform as platform;
 use rand::Rng;
 use std::time::Duration;
@@ -8,8 +10,8 @@ use tokio::time::{Instant, sleep_until};
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
 const BACKOFF_MAX: Duration = Duration::from_millis(250);
 
-/// No operation takes longer. A caller may mean "for ever" by any larger number.
-const BUDGET_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+/// For how long a node may be silent before an operation turns to another one, or to a new connection.
+pub const SILENCE: Duration = Duration::from_millis(500);
 
 /// One operation's deadline and pauses. Each pause is about twice as long as the one before, up to a bound.
 /// Jitter keeps clients from retrying all at once after the same failure.
@@ -17,19 +19,39 @@ const BUDGET_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 pub struct Backoff {
     deadline: Instant,
     delay: Duration,
+    /// The node of each attempt that has run long.
+    slow: Vec<NodeId>,
 }
 
 impl Backoff {
     pub fn new(budget: Duration) -> Backoff {
         Backoff {
-            deadline: Instant::now() + budget.min(BUDGET_MAX),
+            deadline: Instant::now() + budget.min(LONGEST),
             delay: BACKOFF_MIN,
+            slow: Vec::new(),
         }
     }
 
     /// The time that is left, if any.
     pub fn remaining(&self) -> Option<Duration> {
         Some(self.deadline.saturating_duration_since(Instant::now())).filter(|left| !left.is_zero())
+    }
+
+    /// How long `node` may be silent in the next attempt. A node may be slow rather than dead, so that doubles with each of
+    /// its attempts that has run long.
+    pub fn silence_of(&self, node: NodeId) -> Duration {
+        let slow = self.slow.iter().filter(|slow| **slow == node);
+        slow.fold(SILENCE, |silence, _| silence.saturating_mul(2))
+    }
+
+    /// The timeout of the next attempt at `node`.
+    pub fn attempt(&self, node: NodeId) -> Timeout {
+        Timeout::of(self.remaining().unwrap_or_default()).or_silence(self.silence_of(node))
+    }
+
+    /// The `attempt` at `node` has had no answer.
+    pub fn note_failure(&mut self, node: NodeId, attempt: Timeout) {
+        self.slow.extend(attempt.has_run_long().then_some(node));
     }
 
     /// Waits before the next round, but not past the deadline.
@@ -56,5 +78,17 @@ mod tests {
         }
         assert!(pauses > 5, "{pauses}");
         assert!(began.elapsed() < Duration::from_millis(1010));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_node_that_was_silent_gets_more_time() {
+        let mut backoff = Backoff::new(Duration::from_secs(60));
+        for (node, silent_for) in [(0, 1), (1, 0), (0, 1), (2, 1), (0, 2)] {
+            let attempt = backoff.attempt(NodeId(node));
+            tokio::time::advance(silent_for * SILENCE).await;
+            backoff.note_failure(NodeId(node), attempt);
+        }
+        let silences = [0, 1, 2].map(|node| backoff.silence_of(NodeId(node)));
+        assert_eq!(silences, [4, 1, 2].map(|times| times * SILENCE));
     }
 }

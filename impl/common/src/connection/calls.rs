@@ -1,8 +1,10 @@
 //! The calls of one connection: the requests that wait to be sent, and those that wait for a reply.
 
 use super::IN_FLIGHT_MAX;
+use super::timeout::Timeout;
+use crate::stream::inflow::Inflow;
 use crate::wire::frame::FRAME_BYTES_MAX;
-use crate::wire::{ClientReply, ServerFrame};
+use crate::wire::{ClientReply, ServerFrame, progress};
 use katakv_platform::wait::Waiter;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -12,6 +14,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout_at};
 
 /// Why a request got no reply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -60,6 +63,7 @@ type ReplySender = oneshot::Sender<Result<ClientReply, CallError>>;
 #[derive(Debug, Default)]
 pub(crate) struct PendingCalls {
     state: Mutex<State>,
+    pub(crate) inflow: Inflow,
 }
 
 #[derive(Debug, Default)]
@@ -75,6 +79,8 @@ struct State {
     broken: Option<String>,
     /// Whether the other end has shown that it speaks this version, or is being asked about that.
     is_version_checked: bool,
+    /// When the last sign of progress has come.
+    sign_at: Option<Instant>,
 }
 
 impl State {
@@ -97,6 +103,23 @@ impl State {
 }
 
 impl PendingCalls {
+    /// The calls of a connection whose first request has this `id`.
+    pub(crate) fn beginning_at(id: u64) -> PendingCalls {
+        let calls = PendingCalls::default();
+        calls.state.lock().next = id;
+        calls
+    }
+
+    /// Whether the other end has sent a sign of progress.
+    pub(crate) fn has_had_sign(&self) -> bool {
+        self.state.lock().sign_at.is_some()
+    }
+
+    /// When the calls have last made progress: the other end has said so, or replies are arriving over a slow link.
+    fn progress_at(&self) -> Option<Instant> {
+        self.inflow.backlog_at().max(self.state.lock().sign_at)
+    }
+
     /// Begins a call. If there are too many, its request waits for earlier ones.
     pub(crate) fn begin(self: &Arc<Self>) -> Call {
         self.begin_in(&mut self.state.lock())
@@ -151,6 +174,9 @@ impl PendingCalls {
             return Err(format!("a reply to request {}, which was never made", frame.id));
         }
         state.is_version_checked = true;
+        if frame.id == progress::SIGN {
+            state.sign_at = Some(Instant::now());
+        }
         let sender = state.finish(frame.id);
         drop(state);
         if let Some(sender) = sender {
@@ -201,9 +227,9 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Has `frame` sent, and waits for the reply, `within` at most.
-    pub(crate) async fn send(self, frame: Vec<u8>, within: Duration) -> Result<ClientReply, CallError> {
-        let (sender, reply) = oneshot::channel();
+    /// Has `frame` sent, and waits for the reply.
+    pub(crate) async fn send(self, frame: Vec<u8>, timeout: Timeout) -> Result<ClientReply, CallError> {
+        let (sender, mut reply) = oneshot::channel();
         {
             let mut state = self.calls.state.lock();
             if let Some(why) = state.broken.clone() {
@@ -212,14 +238,19 @@ impl Call {
             state.unsent.insert(self.id, (frame, sender));
             state.wake_writer();
         }
-        match tokio::time::timeout(within, reply).await {
-            Ok(reply) => reply.expect("only the end of this call drops its sender"),
-            Err(_) => {
-                // If it is still there, it will never be sent: the writer takes the same lock.
-                let sent = self.calls.state.lock().unsent.remove(&self.id).is_none();
-                Err(CallError::TimedOut { sent, within })
+        let (mut end, mut within) = timeout.end_of_reply(Instant::now());
+        loop {
+            if let Ok(reply) = timeout_at(end, &mut reply).await {
+                return reply.expect("only the end of this call drops its sender");
+            }
+            match self.calls.progress_at().map(|at| timeout.end_of_reply(at)) {
+                Some(later) if later.0 > end => (end, within) = later,
+                _ => break,
             }
         }
+        // If it is still there, it will never be sent: the writer takes the same lock.
+        let sent = self.calls.state.lock().unsent.remove(&self.id).is_none();
+        Err(CallError::TimedOut { sent, within })
     }
 }
 

@@ -3,18 +3,21 @@
 //! the node to wait use only a part of the connections.
 
 use super::calls::{Call, CallError};
-use super::versions::{self, Answer, PROBE_TIMEOUT};
+use super::timeout::Timeout;
+use super::versions::{self, Answer};
 use crate::Address;
 use crate::connection::Connection;
 use crate::security::{Credentials, Holder};
-use crate::stream::{Lookup, ReadHalf, WriteHalf};
-use crate::wire::{AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeRequest};
-use katakv_platform::wait;
-use std::pin::pin;
+use crate::stream::{ReadHalf, WriteHalf};
+use crate::wire::{
+    AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeRequest, progress,
+};
+use katakv_platform::tcp::BoxFuture;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::Mutex;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 
 /// How long a failure to connect also fails further calls. Without it, calls to a node that does not even
 /// refuse would run into the connection's timeout one after the other.
@@ -30,10 +33,10 @@ const WAITING_CONNECTIONS_MAX: usize = CONNECTIONS_MAX / 2;
 #[derive(Debug)]
 pub struct Endpoint {
     address: Address,
-    lookup: Lookup,
     /// This process's credentials, and who must be at the other end.
     security: Option<(Credentials, Holder)>,
     connections: [Mutex<State>; CONNECTIONS_MAX],
+    has_had_sign: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -51,9 +54,9 @@ impl Endpoint {
     pub fn new(address: Address, security: Option<(Credentials, Holder)>) -> Endpoint {
         Endpoint {
             address,
-            lookup: Lookup::default(),
             security,
             connections: Default::default(),
+            has_had_sign: AtomicBool::new(false),
         }
     }
 
@@ -71,28 +74,34 @@ impl Endpoint {
         self.security.as_ref()?.0.token()
     }
 
-    /// Sends one request and waits for the reply, `within` at most, connecting included.
+    /// Whether the server has shown that it sends signs of progress. Those before 0.4.0 do not.
+    pub fn sends_signs(&self) -> bool {
+        self.has_had_sign.load(Ordering::Relaxed)
+    }
+
+    /// Sends one request and waits for the reply. It connects first if it has to.
     pub async fn call(
         &self,
         cluster: Option<ClusterId>,
         token: Option<AccessToken>,
         mut request: ClientRequest,
-        within: Duration,
+        within: Timeout,
     ) -> Result<ClientReply, CallError> {
-        let began = Instant::now();
-        let (connection, call) = match wait::timeout(within, pin!(self.begin_call(&mut request))).await {
-            Ok(begun) => begun?,
-            Err(_) => return Err(CallError::TimedOut { sent: false, within }),
-        };
-        let left = within.saturating_sub(began.elapsed());
-        let result = super::send(call, (cluster, token), request, left).await;
+        let (connection, call) = self.begin_call(&mut request, within).await?;
+        let result = super::send(call, (cluster, token), request, within).await;
+        if !self.sends_signs() && connection.calls.has_had_sign() {
+            self.has_had_sign.store(true, Ordering::Relaxed);
+        }
         match result {
-            Err(CallError::TimedOut { .. }) => self.discard(&connection),
+            Err(CallError::TimedOut { .. }) => self.discard(|other| Arc::ptr_eq(other, &connection)),
             // A program that cannot read the hello closes the connection, and has executed nothing.
             Err(CallError::Broken { sent: true, .. }) if connection.calls.take_doubt_about_version() => {
-                let left = within.saturating_sub(began.elapsed()).min(PROBE_TIMEOUT);
-                let probe = async { versions::probe(self.connect().await.ok()?).await };
-                if let Ok(Some(mismatch)) = Box::pin(timeout(left, probe)).await {
+                let within = within
+                    .or_silence(super::CONNECT_TIMEOUT)
+                    .with_wait(Duration::ZERO);
+                let probe = async { versions::probe(self.connect(within).await.ok()?).await };
+                let (end, _) = within.end_of_reply(Instant::now());
+                if let Ok(Some(mismatch)) = Box::pin(timeout_at(end, probe)).await {
                     return Ok(ClientReply::Failed(mismatch.into()));
                 }
             }
@@ -101,61 +110,72 @@ impl Endpoint {
         result
     }
 
-    /// Sends a request about upgrades on a connection of its own, and waits for the answer, `within` at most.
+    /// Sends a request about upgrades on a connection of its own, and waits for the answer.
     pub async fn ask_about_upgrades(
         &self,
         (cluster, token): (Option<ClusterId>, Option<AccessToken>),
         request: UpgradeRequest,
-        within: Duration,
+        within: Timeout,
     ) -> Result<Answer, CallError> {
         let frame = UpgradeFrame {
             cluster,
             token,
             request,
         };
-        let answer = timeout(within, async {
-            versions::ask(self.connect().await?, &frame).await
-        })
-        .await;
+        let connected = self.connect(within).await?;
+        let (end, within) = within.end_of_reply(Instant::now());
+        let answer = timeout_at(end, versions::ask(connected, &frame)).await;
         answer.unwrap_or(Err(CallError::TimedOut { sent: true, within }))
     }
 
-    async fn connect(&self) -> Result<(ReadHalf, WriteHalf), CallError> {
-        super::connect(&self.address, &self.lookup, self.security.as_ref()).await
+    /// In a box, because it is large: the future of every call would have room for it, and every crate would compile it.
+    fn connect(&self, within: Timeout) -> BoxFuture<'_, Result<(ReadHalf, WriteHalf), CallError>> {
+        Box::pin(super::connect(&self.address, self.security.as_ref(), within))
     }
 
     /// Begins a call on a connection with room for `request`. If too many requests wait at the node already, this one no
     /// longer asks it to wait. If every connection is full, the request queues up behind those that are answered at once.
-    async fn begin_call(&self, request: &mut ClientRequest) -> Result<(Arc<Connection>, Call), CallError> {
+    async fn begin_call(
+        &self,
+        request: &mut ClientRequest,
+        within: Timeout,
+    ) -> Result<(Arc<Connection>, Call), CallError> {
         for (place, connection) in self.connections.iter().enumerate() {
             if place == WAITING_CONNECTIONS_MAX
                 && let ClientRequest::Partition { wait_ms, .. } = request
             {
                 *wait_ms = 0;
             }
-            let connection = self.open(connection).await?;
+            let connection = self.open(connection, within).await?;
             if let Some(call) = connection.calls.try_begin() {
                 return Ok((connection, call));
             }
         }
-        let connection = self.open(&self.connections[WAITING_CONNECTIONS_MAX]).await?;
+        let connection = self
+            .open(&self.connections[WAITING_CONNECTIONS_MAX], within)
+            .await?;
         let call = connection.calls.begin();
         Ok((connection, call))
     }
 
-    async fn open(&self, state: &Mutex<State>) -> Result<Arc<Connection>, CallError> {
+    async fn open(&self, state: &Mutex<State>, within: Timeout) -> Result<Arc<Connection>, CallError> {
         // Held while connecting: other calls wait for the same connection.
-        let mut state = state.lock().await;
+        let mut state = match state.try_lock() {
+            Ok(state) => state,
+            Err(_) => {
+                let what = || format!("the wait for a connection to {}", self.address);
+                let locked = Box::pin(within.stage(what, async { Ok(state.lock().await) })).await;
+                locked.map_err(|why| CallError::Unreachable(why.to_string()))?
+            }
+        };
         match &*state {
             State::Connected(connection) if connection.is_open() => return Ok(connection.clone()),
             State::Failed(at, error) if at.elapsed() < RECONNECT_AFTER => return Err(error.clone()),
             _ => {}
         }
-        // In a box, because it is large: the future of every call would have room for it.
-        let open = Connection::open_secured(&self.address, &self.lookup, self.security.as_ref());
-        match Box::pin(open).await {
-            Ok(connection) => {
-                let connection = Arc::new(connection);
+        match self.connect(within).await {
+            Ok(connected) => {
+                let connection = Arc::new(Connection::over(connected, progress::FIRST_ID));
                 *state = State::Connected(connection.clone());
                 Ok(connection)
             }
@@ -166,13 +186,18 @@ impl Endpoint {
         }
     }
 
-    /// A connection that leaves a request unanswered may be dead. Later calls get a new one. Calls that are
-    /// on it stay there.
-    fn discard(&self, connection: &Arc<Connection>) {
+    /// The `attempt` has had no reply, here or at another endpoint. What has killed its connection may have killed all, as when a
+    /// firewall forgets them. So connections that have been silent for as long are not used again.
+    pub fn discard_silent(&self, attempt: Timeout) {
+        self.discard(|connection| connection.calls.inflow.heard_at() < Some(attempt.began()));
+    }
+
+    /// Later calls get new connections in place of those that `may_be_dead`. Calls that are on these stay there.
+    fn discard(&self, may_be_dead: impl Fn(&Arc<Connection>) -> bool) {
         for state in &self.connections {
             // Where another call is connecting, this connection is not. That may take longer than the caller waits.
             if let Ok(mut state) = state.try_lock()
-                && matches!(&*state, State::Connected(current) if Arc::ptr_eq(current, connection))
+                && matches!(&*state, State::Connected(current) if may_be_dead(current))
             {
                 *state = State::Idle;
             }
@@ -189,7 +214,12 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("socket");
         let endpoint = Endpoint::new(Address::Unix(path.clone()), None);
-        let opens = async || endpoint.open(&endpoint.connections[0]).await.is_ok();
+        let opens = async || {
+            endpoint
+                .open(&endpoint.connections[0], Timeout::of(Duration::MAX))
+                .await
+                .is_ok()
+        };
         assert!(!opens().await);
         let _listener = tokio::net::UnixListener::bind(path).unwrap();
         assert!(!opens().await);

@@ -8,13 +8,15 @@ pub mod attempts;
 pub mod backoff;
 pub mod calls;
 pub mod endpoint;
+pub mod timeout;
 pub mod versions;
 
 use crate::Address;
 use crate::connection::calls::{Call, CallError, PendingCalls};
+use crate::connection::timeout::Timeout;
 use crate::security::{Credentials, Holder};
 use crate::span::Span;
-use crate::stream::{self, Lookup, ReadHalf, Socket, WriteHalf};
+use crate::stream::{self, ReadHalf, Socket, WriteHalf};
 use crate::wire::frame::{self, FRAME_BYTES_MAX, FrameError};
 use crate::wire::{AccessToken, ClientFrame, ClientReply, ClientRequest, ClusterId, Hello, ServerFrame};
 use std::io;
@@ -22,12 +24,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::task::AbortHandle;
-use tokio::time::timeout;
 
 /// How many requests one connection has in flight. Further ones wait.
 pub const IN_FLIGHT_MAX: usize = 128;
 
-/// How long an attempt to connect to an address may take, and then the TLS handshake.
+/// How long [`Connection::open`] may take to look up a name, and then to connect.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// What is read at a time.
@@ -46,19 +47,15 @@ pub struct Connection {
 impl Connection {
     /// Connects to `address`, without encryption.
     pub async fn open(address: impl Into<Address>) -> Result<Connection, CallError> {
-        Connection::open_secured(&address.into(), &Lookup::default(), None).await
+        let within = Timeout::of(2 * CONNECT_TIMEOUT).or_silence(CONNECT_TIMEOUT);
+        Ok(Connection::over(connect(&address.into(), None, within).await?, 0))
     }
 
-    /// Connects to `address`, to which `lookup` belongs. With credentials, the given holder must be there.
-    pub(crate) async fn open_secured(
-        address: &Address,
-        lookup: &Lookup,
-        security: Option<&(Credentials, Holder)>,
-    ) -> Result<Connection, CallError> {
-        let (from, to) = connect(address, lookup, security).await?;
+    /// A connection whose first request has the id `first_id`.
+    fn over((from, to): (ReadHalf, WriteHalf), first_id: u64) -> Connection {
         let mut hello = Vec::new();
         frame::encode(&mut hello, &Hello::Client);
-        let calls = Arc::new(PendingCalls::default());
+        let calls = Arc::new(PendingCalls::beginning_at(first_id));
         let writer = tokio::spawn(write_requests(to, hello, calls.clone())).abort_handle();
         let reader = tokio::spawn({
             let (calls, writer) = (calls.clone(), writer.clone());
@@ -69,10 +66,10 @@ impl Connection {
             }
         });
         let reader = reader.abort_handle();
-        Ok(Connection {
+        Connection {
             calls,
             tasks: [reader, writer],
-        })
+        }
     }
 
     /// Sends `request`, which is for `cluster` if that is known, and waits for the reply, `within` at most.
@@ -82,7 +79,7 @@ impl Connection {
         request: ClientRequest,
         within: Duration,
     ) -> Result<ClientReply, CallError> {
-        send(self.calls.begin(), (cluster, None), request, within).await
+        send(self.calls.begin(), (cluster, None), request, Timeout::of(within)).await
     }
 
     /// Whether it can still be used.
@@ -99,28 +96,25 @@ impl Drop for Connection {
     }
 }
 
-/// Connects to `address`, and sends nothing yet.
+/// Connects to `address`, and sends nothing yet. With credentials, the given holder must be there.
 async fn connect(
     address: &Address,
-    lookup: &Lookup,
     security: Option<&(Credentials, Holder)>,
+    within: Timeout,
 ) -> Result<(ReadHalf, WriteHalf), CallError> {
     let unreachable = |why: io::Error| CallError::Unreachable(why.to_string());
-    let socket = Socket::connect(address, lookup, CONNECT_TIMEOUT).await;
-    let connect = stream::connect(socket.map_err(unreachable)?, security);
-    timeout(CONNECT_TIMEOUT, connect)
+    let socket = Socket::connect(address, within).await.map_err(unreachable)?;
+    stream::connect(socket, security, within)
         .await
-        .map_err(io::Error::from)
-        .flatten()
         .map_err(unreachable)
 }
 
-/// Sends `request` with `call`, for a cluster and with an access token. Waits for the reply, `within` at most.
+/// Sends `request` with `call`, for a cluster and with an access token. Waits for the reply.
 async fn send(
     call: Call,
     (cluster, token): (Option<ClusterId>, Option<AccessToken>),
     request: ClientRequest,
-    within: Duration,
+    within: Timeout,
 ) -> Result<ClientReply, CallError> {
     let span = match request {
         ClientRequest::Partition { .. } => Span::here("request"),
@@ -145,9 +139,13 @@ async fn send(
 
 async fn read_replies(from: ReadHalf, calls: Arc<PendingCalls>) {
     // One system call reads several replies.
-    let mut from = BufReader::with_capacity(READ_BYTES, from);
+    let mut from = BufReader::with_capacity(READ_BYTES, calls.inflow.watch(from));
     loop {
-        let why = match frame::read_buffered::<ServerFrame>(&mut from).await {
+        let read = match calls.inflow.next_frame(&mut from).await {
+            Ok(true) => frame::read_buffered::<ServerFrame>(&mut from).await,
+            ended => ended.map(|_| None).map_err(FrameError::Io),
+        };
+        let why = match read {
             Ok(Some(ServerFrame {
                 reply: ClientReply::GoAway,
                 ..

@@ -1,6 +1,5 @@
 //! Connections that are about versions: one for a request about upgrades, and one that finds out why another was closed.
 
-use super::CONNECT_TIMEOUT;
 use super::calls::CallError;
 use crate::stream::{ReadHalf, WriteHalf};
 use crate::wire::frame::{self, FRAME_BYTES_MAX, FrameError};
@@ -25,9 +24,6 @@ pub const NEEDED: Greeting = Greeting {
     },
     ..Greeting::OWN
 };
-
-/// How long a process may take to greet, if it is asked only for that.
-pub(super) const PROBE_TIMEOUT: std::time::Duration = CONNECT_TIMEOUT;
 
 /// The oldest version that a release speaks, and in it a client's hello and a request for the status.
 const OLDEST_RELEASED: WireVersion = WireVersion(3);

@@ -1,18 +1,18 @@
 //! The layout of a running cluster: its nodes, their addresses, and which of them hold each partition.
 //!
-//! It is data of the cluster. Each partition has its members in its own log, and [`LISTING`] also has the list of nodes. A [`Layout`]
+//! It is data of the cluster. Each partition has its members in its own log, and [`LISTING`](super::LISTING) also has the list of nodes. A [`Layout`]
 //! is a copy of what is committed there. Each part has a version, so copies can be merged in any order.
 
-use super::notes::{self, LISTING};
+mod known;
+
+pub use known::KnownLayout;
+
 use super::{Nodes, Placement};
 use crate::Address;
 use katakv_core::node_list::{self, ListedNode, NodeList, Noted, Remarks};
-use katakv_core::{Group, Index, Members, Move, NodeId, PARTITIONS, Partition, REPLICAS};
-use katakv_platform::Watched;
-use parking_lot::RwLockReadGuard;
+use katakv_core::{Index, Members, Move, NodeId, PARTITIONS, Partition, REPLICAS};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Arc;
 
 /// How many ids a cluster can give to nodes. An id is never given twice.
 pub const IDS_MAX: usize = node_list::IDS_MAX;
@@ -149,6 +149,12 @@ impl Layout {
         &mut self.list
     }
 
+    /// Lets this copy say that the members of `partition` are from the entry `at`, as damage could.
+    #[doc(hidden)]
+    pub fn imagine_changed_at(&mut self, partition: Partition, at: Index) {
+        self.partitions[usize::from(partition.0)].at = at;
+    }
+
     /// Whether `node` was a node of the cluster, and is none any more.
     pub fn is_removed(&self, node: NodeId) -> bool {
         self.list.is_removed(node)
@@ -237,46 +243,11 @@ impl Layout {
     }
 }
 
-/// The latest layout of which a process knows. Clones share it.
-#[derive(Clone, Debug)]
-#[doc(hidden)]
-pub struct KnownLayout(Arc<Watched<Layout>>);
-
-impl KnownLayout {
-    pub fn new(nodes: &Nodes) -> KnownLayout {
-        KnownLayout(Arc::new(Watched::new(Layout::of(nodes))))
-    }
-
-    /// Nobody can change it while the result is kept.
-    pub fn now(&self) -> RwLockReadGuard<'_, Layout> {
-        self.0.now()
-    }
-
-    /// Resolves when `holds` is true of the layout.
-    pub async fn until(&self, holds: impl FnMut(&Layout) -> bool) {
-        self.0.until(holds).await;
-    }
-
-    pub fn merge(&self, other: &Layout) {
-        self.0.change(|own| own.merge(other));
-    }
-
-    /// A replica of `partition` has committed `group`.
-    pub fn committed(&self, partition: Partition, group: &Group) {
-        let Members { replicas, moving } = group.members;
-        let list = (partition == LISTING).then(|| notes::list_of(group)).flatten();
-        let noted = notes::marks_of(partition, Some(group)).version;
-        self.0.change(|own| {
-            let at = group.at;
-            let is_news = own.merge_partition(partition.0.into(), Held { at, replicas, moving }, noted);
-            list.is_some_and(|list| own.list.merge(&list)) || is_news
-        });
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::placement::{LISTING, notes};
+    use katakv_core::Group;
 
     fn address(node: u16) -> Address {
         format!("db:{}", node + 1).parse().unwrap()
@@ -403,5 +374,25 @@ mod tests {
             layout.imagine().add(address(1), None).unwrap();
             assert_eq!(layout.node_at(&address(1)), Some(NodeId(4)));
         }
+    }
+
+    #[test]
+    fn two_copies_that_differ_under_one_version_are_disputed() {
+        let (known, other) = (founded(), founded());
+        let disputed = || (known.disputed().list, known.disputed().partitions[0]);
+        known.committed(LISTING, &group(5, [0, 2, 3], 2));
+        other.committed(LISTING, &group(4, [0, 1, 2], 1));
+        known.merge(&other.now());
+        known.committed(LISTING, &group(5, [0, 2, 3], 2));
+        assert_eq!(disputed(), (None, None));
+        other.committed(LISTING, &group(5, [0, 1, 3], 2));
+        known.merge(&other.now());
+        assert_eq!(disputed(), (None, Some(Index(5))));
+        known.committed(LISTING, &group(6, [0, 2, 3], 2));
+        assert_eq!(
+            disputed(),
+            (Some(2), Some(Index(5))),
+            "the address for Redis differs"
+        );
     }
 }

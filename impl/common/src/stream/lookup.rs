@@ -1,46 +1,116 @@
-//! Looks up the addresses of a host name.
+//! Looks up the addresses of host names.
+//!
+//! A lookup cannot be cancelled, and takes five seconds for each name server that is down. So a process has one lookup of a name
+//! at a time, on a thread that does not hold up its exit. A caller that gives up loses nothing: the next one waits for the same
+//! lookup. While a lookup is slow, the result of the one before serves.
 
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
-use tokio::sync::Mutex;
-use tokio::task::{JoinHandle, spawn_blocking};
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::timeout;
 
-/// The lookup of one host name. There is one at a time, because it cannot be cancelled: while no name server answers,
-/// each would keep a thread for many seconds. If a caller gives up, the next one waits for the same lookup.
+/// For so long a caller waits for fresh addresses if there are earlier ones.
+const SLOW_AFTER: Duration = Duration::from_millis(100);
+
+/// The error is a text, because several callers get it.
+type Found = Result<Vec<SocketAddr>, String>;
+
 #[derive(Debug, Default)]
-pub struct Lookup(Mutex<Option<JoinHandle<io::Result<Vec<SocketAddr>>>>>);
+struct Name {
+    /// Where the result of the lookup that runs will be.
+    running: Option<watch::Receiver<Option<Found>>>,
+    earlier: Option<Vec<SocketAddr>>,
+}
 
-impl Lookup {
-    /// The result of the lookup that runs, or else of `look_up`.
-    pub(super) async fn addresses(
-        &self,
-        look_up: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
-    ) -> io::Result<Vec<SocketAddr>> {
-        let mut running = self.0.lock().await;
-        let found = running.get_or_insert_with(|| spawn_blocking(look_up)).await;
-        *running = None;
-        found?
+/// The addresses of the host `name`, with `port`.
+pub(super) async fn addresses(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    /// Each name is from a configuration or from the list of nodes, so there are few.
+    static NAMES: Mutex<BTreeMap<(String, u16), Arc<Mutex<Name>>>> = Mutex::new(BTreeMap::new());
+    let server = (name.to_owned(), port);
+    let known = Arc::clone(NAMES.lock().entry(server.clone()).or_default());
+    let look_up = move || server.to_socket_addrs().map(Vec::from_iter);
+    find(&known, look_up).await
+}
+
+/// The result of the lookup that runs, or else of `look_up`.
+async fn find(
+    name: &Arc<Mutex<Name>>,
+    look_up: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
+) -> io::Result<Vec<SocketAddr>> {
+    let (mut running, earlier) = {
+        let mut known = name.lock();
+        let running = match known.running.clone() {
+            Some(running) => running,
+            None => known.running.insert(begin(Arc::clone(name), look_up)?).clone(),
+        };
+        (running, known.earlier.clone())
+    };
+    let fresh = async {
+        let found = running
+            .wait_for(Option::is_some)
+            .await
+            .map_err(io::Error::other)?;
+        found
+            .clone()
+            .expect("it was waited for")
+            .map_err(io::Error::other)
+    };
+    match earlier {
+        Some(earlier) => timeout(SLOW_AFTER, fresh).await.unwrap_or(Ok(earlier)),
+        None => fresh.await,
     }
+}
+
+fn begin(
+    name: Arc<Mutex<Name>>,
+    look_up: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
+) -> io::Result<watch::Receiver<Option<Found>>> {
+    let (result, running) = watch::channel(None);
+    thread::Builder::new().name("lookup".into()).spawn(move || {
+        let found = look_up().map_err(|error| error.to_string());
+        let mut name = name.lock();
+        name.running = None;
+        name.earlier = found.clone().ok().or(name.earlier.take());
+        result.send_replace(Some(found));
+    })?;
+    Ok(running)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::sync::mpsc;
-    use std::time::Duration;
-    use tokio::time::timeout;
 
     #[tokio::test]
-    async fn while_no_name_server_answers_there_is_one_lookup() {
-        let lookup = Lookup::default();
-        let (name_server, answer) = mpsc::channel();
-        let first = lookup.addresses(move || answer.recv().map_err(io::Error::other));
-        assert!(timeout(Duration::from_millis(1), first).await.is_err());
-        let found = vec![SocketAddr::from(([127, 0, 0, 1], 1))];
-        name_server.send(found.clone()).unwrap();
-        let second = lookup.addresses(|| panic!("the first one has not ended"));
-        assert_eq!(second.await.unwrap(), found);
-        let third = lookup.addresses(|| Ok(Vec::new()));
-        assert!(third.await.unwrap().is_empty(), "it is looked up again");
+    async fn while_no_name_server_answers_there_is_one_lookup_and_the_earlier_addresses_serve() {
+        let name = Arc::default();
+        let [old, new] = [1, 2].map(|port| vec![SocketAddr::from(([127, 0, 0, 1], port))]);
+        let slow = || {
+            let (name_server, answer) = mpsc::channel();
+            (name_server, move || answer.recv().map_err(io::Error::other))
+        };
+        let (name_server, look_up) = slow();
+        assert!(timeout(2 * SLOW_AFTER, find(&name, look_up)).await.is_err());
+        let second = find(&name, || panic!("the first lookup has not ended"));
+        let (found, _) = tokio::join!(biased; second, async { name_server.send(old.clone()) });
+        assert_eq!(found.unwrap(), old);
+
+        let (name_server, look_up) = slow();
+        assert_eq!(find(&name, look_up).await.unwrap(), old);
+        let mut running = name.lock().running.clone().unwrap();
+        name_server.send(new.clone()).unwrap();
+        running.changed().await.unwrap();
+        let (name_server, look_up) = slow();
+        assert_eq!(find(&name, look_up).await.unwrap(), new);
+
+        let mut running = name.lock().running.clone().unwrap();
+        drop(name_server);
+        running.changed().await.unwrap();
+        assert_eq!(name.lock().earlier, Some(new), "a failure forgets nothing");
     }
 }

@@ -1,12 +1,13 @@
 //! The two halves of a connection: encrypted if this process has credentials, otherwise plain.
 
+pub mod inflow;
 mod lookup;
 mod socket;
 
 pub use katakv_platform::tcp::{ReadHalf, WriteHalf};
-pub use lookup::Lookup;
 pub use socket::Socket;
 
+use crate::connection::timeout::Timeout;
 use crate::security::{Credentials, Holder};
 use std::io;
 use std::mem;
@@ -58,14 +59,14 @@ pub async fn accept_anyone(
 pub async fn connect(
     socket: Socket,
     security: Option<&(Credentials, Holder)>,
+    within: Timeout,
 ) -> io::Result<(ReadHalf, WriteHalf)> {
     let Some((credentials, holder)) = security else {
         return socket.into_split();
     };
     let connector = TlsConnector::from(credentials.client());
-    let connected = connector
-        .connect(holder.server_name(), socket.into_duplex()?)
-        .await;
+    let handshake = connector.connect(holder.server_name(), socket.into_duplex()?);
+    let connected = within.stage(|| "the handshake".into(), handshake).await;
     let failed = |error: io::Error| io::Error::new(error.kind(), format!("no TLS with {holder}: {error}"));
     Ok(encrypted(connected.map_err(failed)?))
 }

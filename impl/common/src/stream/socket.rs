@@ -1,15 +1,20 @@
 //! A connection as the operating system gives it: over TCP, or through a Unix socket.
 
-use super::lookup::Lookup;
-use super::{ReadHalf, WriteHalf};
+use super::{ReadHalf, WriteHalf, lookup};
 use crate::Address;
+use crate::connection::timeout::Timeout;
+use crate::side_by_side::first_success;
 use katakv_platform as platform;
 use katakv_platform::tcp::{Duplex, TcpStream};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
+
+/// After so long without an answer, an attempt to connect is begun anew. The system would try less and less often, and so notice
+/// late that the network is back.
+const CONNECT_AGAIN_AFTER: Duration = Duration::from_secs(2);
 
 pub enum Socket {
     Tcp(Box<dyn TcpStream>),
@@ -17,24 +22,22 @@ pub enum Socket {
 }
 
 impl Socket {
-    /// Connects to a server. A host name is resolved now, by `lookup`, which belongs to `address`. Its addresses are
-    /// tried in order. The lookup and each attempt may take as long as `within`.
-    pub async fn connect(address: &Address, lookup: &Lookup, within: Duration) -> io::Result<Socket> {
+    /// Connects to a server. A host name is resolved now, and its addresses are tried side by side.
+    pub async fn connect(address: &Address, within: Timeout) -> io::Result<Socket> {
+        let connecting = || format!("connecting to {address}");
         let addresses = match address {
             Address::Ip(address) => vec![*address],
             Address::Name(name, port) => {
-                let server = (name.clone(), *port);
-                let look_up = move || server.to_socket_addrs().map(Vec::from_iter);
-                timeout(within, lookup.addresses(look_up)).await??
+                let found = lookup::addresses(name, *port);
+                within.stage(|| format!("the lookup of {name}"), found).await?
             }
             Address::Unix(path) => {
-                let connected = timeout(within, UnixStream::connect(path)).await??;
-                return Ok(Socket::Unix(connected));
+                let connected = within.stage(connecting, UnixStream::connect(path)).await;
+                return connected.map(Socket::Unix);
             }
         };
-        let connected =
-            first_reachable(addresses, within, |address| platform::current().connect(address)).await?;
-        Ok(Socket::Tcp(connected))
+        let connected = within.stage(connecting, first_reachable(addresses)).await;
+        connected.map(Socket::Tcp)
     }
 
     /// How the ends of a Unix socket are called where an IP address is needed.
@@ -74,47 +77,16 @@ impl Socket {
     }
 }
 
-/// Connects to the first address that can be reached. Each attempt may take as long as `within`.
-async fn first_reachable<T, F: Future<Output = io::Result<T>>>(
-    addresses: Vec<SocketAddr>,
-    within: Duration,
-    connect: impl Fn(SocketAddr) -> F,
-) -> io::Result<T> {
-    let mut result = Err(io::Error::other("the host name has no address"));
-    for address in addresses {
-        result = timeout(within, connect(address))
-            .await
-            .map_err(io::Error::from)
-            .flatten();
-        if result.is_ok() {
-            break;
-        }
-    }
-    result
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::future::pending;
-
-    /// The first one is often of IPv6, and a network may drop that.
-    #[tokio::test(start_paused = true)]
-    async fn an_address_that_does_not_answer_leaves_time_for_the_next_one() {
-        let [silent, closed, open] = [1, 2, 3].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
-        let connect = |address: SocketAddr| async move {
-            match address {
-                address if address == silent => pending().await,
-                address if address == closed => Err(io::Error::from(io::ErrorKind::ConnectionRefused)),
-                address => Ok(address),
+/// Connects to the first address that answers. Returns an error only if all have one.
+async fn first_reachable(addresses: Vec<SocketAddr>) -> io::Result<Box<dyn TcpStream>> {
+    let connect = |address| async move {
+        loop {
+            if let Ok(result) = timeout(CONNECT_AGAIN_AFTER, platform::current().connect(address)).await {
+                return result;
             }
-        };
-        let within = Duration::from_secs(1);
-        let reached = first_reachable(vec![silent, closed, open], within, connect).await;
-        assert_eq!(reached.unwrap(), open);
-        let error = first_reachable(vec![closed, silent], within, connect)
-            .await
-            .unwrap_err();
-        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-    }
+        }
+    };
+    let connected = first_success(addresses.into_iter().map(connect)).await;
+    let no_address = || io::Error::other("the host name has no address");
+    connected.map_err(|mut errors| errors.pop().unwrap_or_else(no_address))
 }

@@ -9,7 +9,7 @@
 //! can give (`access_token.rs`). `error.rs` says why an operation failed, `status.rs` how a node is.
 //! [`Items`] are the rows of a snapshot. `limits.rs` bounds messages and records, `frame.rs` the frames.
 //! [`greeting`] says how two programs agree on a version, and `upgrade.rs` what an operator asks about that.
-//! `layout.rs` has what is said about nodes and placement.
+//! `layout.rs` has what is said about nodes and placement, and `progress.rs` how a server says that requests are under way.
 
 mod access_token;
 mod cluster_id;
@@ -22,6 +22,8 @@ mod hello;
 mod layout;
 pub mod limits;
 mod peer;
+#[doc(hidden)]
+pub mod progress;
 mod reply;
 mod request;
 mod role;

@@ -86,7 +86,9 @@ async fn an_old_connection_ends_when_the_peer_connects_again() {
         }
     };
     let serving = async {
-        let (reader, writer) = stream::connect(Socket::Unix(socket), None).await.unwrap();
+        let (reader, writer) = stream::connect(Socket::Unix(socket), None, stage_timeout())
+            .await
+            .unwrap();
         let upgrade = Upgrade::fixed_at(FIRST);
         let (health, layout) = (Health::default(), three_nodes());
         let serving = serve(

@@ -101,3 +101,20 @@ fn the_starts_are_named_when_they_change_and_only_in_version_15() {
         assert_eq!(connection.queue.lock().frames, expected, "{version}");
     }
 }
+
+#[test]
+fn a_peer_is_silent_after_some_questions_and_an_older_program_after_many() {
+    for (version, expected) in [(FIRST, None), (FOUNDINGS, Some(51)), (BOOTSTRAPS, Some(9))] {
+        let connection = PeerConnection::new(NodeId(1));
+        connection.agreed(version);
+        let mut silent = pin!(connection.silent.notified());
+        let is_silent = |_: &u32| {
+            connection.ask(HealthQuestion { asked_ms: 0 });
+            silent
+                .as_mut()
+                .poll(&mut Context::from_waker(Waker::noop()))
+                .is_ready()
+        };
+        assert_eq!((1..99).find(is_silent), expected, "{version}");
+    }
+}

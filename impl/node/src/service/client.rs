@@ -71,6 +71,11 @@ impl Service for NodeService<'_> {
     fn closing(&self) -> impl Future<Output = ()> + Send {
         self.shared.closing.begun()
     }
+
+    /// Requests that need the followers wait for these links.
+    fn progress(&self) -> impl Future<Output = ()> + Send {
+        self.shared.health.backlog_moves.notified()
+    }
 }
 
 /// The error for a request that neither the certificate of the connection nor the access token allows.

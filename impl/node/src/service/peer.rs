@@ -13,10 +13,15 @@ use katakv_core::{EntryId, Message, NodeId, PARTITIONS};
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;
 use katakv_net::handle::{CloseReason, ConnectionHandle};
+use katakv_platform::wait::seldom;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::io;
 use std::sync::Arc;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::io::AsyncWriteExt;
+use tokio::sync;
 
 /// The connection of each peer that this node has accepted last. A peer has one at a time. An earlier one is dead, and this
 /// node has not heard of that: it is closed, or dead connections would add up.
@@ -37,22 +42,71 @@ impl InboundPeers {
     }
 }
 
+/// The way back to a peer. The reader of its messages and the sender of receipts share it.
+struct WayBack {
+    writer: sync::Mutex<WriteHalf>,
+    /// What the peer was last told about this node's disk.
+    is_low: AtomicBool,
+}
+
+impl WayBack {
+    /// Says whether this node's disk is nearly full.
+    async fn send_disk_state(&self) -> io::Result<()> {
+        let mut writer = self.writer.lock().await;
+        writer.write_u8(self.is_low.load(Ordering::Relaxed).into()).await
+    }
+}
+
 /// Reads until the peer closes the connection or sends something invalid. Tells the peer when this node's
 /// disk is nearly full, and when it has space again, and answers its questions about this node's health.
 pub(crate) async fn read(
-    (mut reader, mut writer): (Reader, WriteHalf),
+    (reader, writer): (Reader, WriteHalf),
     from: NodeId,
     connection: &Arc<ConnectionHandle>,
     shared: &Shared,
 ) -> Result<(), ConnectionError> {
     shared.peers.set(from, connection);
     shared.inbox.connected(from);
-    let mut was_low = false;
+    let back = WayBack {
+        writer: sync::Mutex::new(writer),
+        is_low: AtomicBool::new(false),
+    };
+    tokio::select! {
+        biased;
+        read = read_frames(reader, &back, from, connection, shared) => read,
+        Err(error) = seldom(send_receipts(&back, from, connection, shared)) => Err(error.into()),
+    }
+}
+
+/// While the peer's messages queue up on a slow link, the answers to its questions are late, too. So this node says again and
+/// again that bytes arrive: it repeats the byte about its disk, which every program reads.
+async fn send_receipts(
+    back: &WayBack,
+    from: NodeId,
+    connection: &ConnectionHandle,
+    shared: &Shared,
+) -> io::Result<Infallible> {
+    loop {
+        connection.inflow.backlog().await;
+        let peer = shared.peer_connections.get(from);
+        peer.inspect(|peer| peer.link.lock().note_backlog());
+        shared.health.backlog_moves.notify_waiters();
+        back.send_disk_state().await?;
+    }
+}
+
+async fn read_frames(
+    mut reader: Reader,
+    back: &WayBack,
+    from: NodeId,
+    connection: &Arc<ConnectionHandle>,
+    shared: &Shared,
+) -> Result<(), ConnectionError> {
     let (mut is_peer, mut is_introduced) = (false, false);
     let mut starts = Starts::default();
     let standing = &shared.health.standing;
     let hear = |origin, has_changed| standing.hear(from, connection.id, origin, has_changed);
-    while !reader.fill_buf().await?.is_empty() {
+    while connection.inflow.next_frame(&mut reader).await? {
         let frame: NodeFrame = match frame::decode_buffered(&mut reader, frame::FRAME_BYTES_MAX) {
             Some(frame) => frame.map_err(frame::FrameError::from)?,
             None => match frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
@@ -80,7 +134,9 @@ pub(crate) async fn read(
                         PeerNote::Health(question) => {
                             let mut bytes = vec![ANSWER_FOLLOWS];
                             frame::encode_as(UPGRADES, &mut bytes, &shared.health.answer(question));
-                            writer.write_all(&bytes).await?;
+                            back.writer.lock().await.write_all(&bytes).await?;
+                            let peer = shared.peer_connections.get(from);
+                            peer.inspect(|peer| peer.link.lock().note_question());
                         }
                         _ if standing.is_stranger(from) => {}
                         PeerNote::Layout(layout) => shared.layout.merge(&layout),
@@ -104,9 +160,8 @@ pub(crate) async fn read(
             hear(None, false).await?;
         }
         let is_low = shared.disk_space.is_low();
-        if is_low != was_low {
-            writer.write_all(&[u8::from(is_low)]).await?;
-            was_low = is_low;
+        if back.is_low.swap(is_low, Ordering::Relaxed) != is_low {
+            back.send_disk_state().await?;
         }
         let (partition, bytes) = match &frame {
             // A snapshot comes page by page, in `SnapshotPart`s.

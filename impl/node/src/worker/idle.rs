@@ -10,7 +10,7 @@
 //! ```
 //! The protocol makes no assumption about timers. If leader and follower disagree, that costs a pre-vote.
 
-use super::patience::Patience;
+use super::stretch::Stretch;
 use super::timers::{Pace, Timers};
 use crate::driver::{Driver, Replica};
 use crate::health::Health;
@@ -71,17 +71,17 @@ fn is_at_rest(node: &Replica, leadership: &Leadership) -> bool {
 pub(super) struct PacedTimers {
     timers: Timers,
     activity: [Activity; PARTITIONS as usize],
-    patience: [Patience; PARTITIONS as usize],
+    stretches: [Stretch; PARTITIONS as usize],
 }
 
 impl PacedTimers {
     pub(super) fn new(timers: Timers) -> PacedTimers {
         let activity = [Activity::new(Instant::now()); PARTITIONS as usize];
-        let patience = [Patience::new(Instant::now()); PARTITIONS as usize];
+        let stretches = [Stretch::new(Instant::now()); PARTITIONS as usize];
         PacedTimers {
             timers,
             activity,
-            patience,
+            stretches,
         }
     }
 
@@ -102,18 +102,28 @@ impl PacedTimers {
         };
         self.timers.arm(partition, timer, pace, now);
         if timer == Timer::Election {
-            self.patience[usize::from(partition.0)] = Patience::new(now);
+            self.stretches[usize::from(partition.0)] = Stretch::new(now);
         }
     }
 
-    /// What the replica gets for a timer that was due, and has to run for `needed`. `None` if it runs on.
-    pub(super) fn input(&mut self, partition: Partition, timer: Timer, needed: Duration) -> Option<Input> {
-        let now = Instant::now();
-        let patience = &mut self.patience[usize::from(partition.0)];
-        let input = patience.input(timer, needed, now);
+    /// What the `replica` of `partition` gets for a timer that was due. `None` if the timer runs on.
+    pub(super) fn input(
+        &mut self,
+        partition: Partition,
+        replica: &Replica,
+        timer: Timer,
+        health: &Health,
+    ) -> Option<Input> {
+        let (now, election_min) = (Instant::now(), self.timers.election_min());
+        let stretch = &mut self.stretches[usize::from(partition.0)];
+        let mut needed = health.time_needed(replica, timer);
+        if health.waits_for_link(replica, timer, stretch.since, election_min) {
+            needed = needed.max(now + election_min - stretch.since);
+        }
+        let input = stretch.input(timer, needed, now);
         if input.is_none() {
             self.timers
-                .postpone_election(partition, patience.since + needed, now);
+                .postpone_election(partition, stretch.since + needed, now);
         }
         input
     }

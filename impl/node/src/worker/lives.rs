@@ -91,9 +91,7 @@ impl Worker {
             () if standing.stops(partition) => Vec::new(),
             () if replica.is_new() && !standing.lets_new_replicas_go_on() => replica.unanswered().collect(),
             () => {
-                let input = self
-                    .timers
-                    .input(partition, timer, self.health.time_needed(replica, timer));
+                let input = self.timers.input(partition, replica, timer, &self.health);
                 input.map_or(Ok(()), |input| self.handle(partition, input))?;
                 return self.ask_if_dismissed(partition);
             }

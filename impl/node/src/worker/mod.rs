@@ -15,9 +15,10 @@
 //! `start.rs` starts the workers. `timers.rs` are the replicas' timers, `ttl.rs` expires keys, and
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
-//! `lag.rs` knows whether a follower is far behind. `patience.rs` stretches timeouts on slow disks.
+//! `lag.rs` knows whether a follower is far behind. `stretch.rs` lengthens timeouts on slow disks and links.
 //! `lives.rs` holds back replicas that may not go on.
 //! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
+//! `wrong_copies.rs` corrects damaged copies of the layout.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
 //! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
 //! partitions, and `backpressure.rs` slows down clients that the node cannot keep up with.
@@ -35,17 +36,18 @@ mod lag;
 mod leaders;
 mod lives;
 mod moves;
-mod patience;
 mod repeated_acks;
 mod requests;
 mod scans;
 mod spans;
 mod start;
+mod stretch;
 #[cfg(test)]
 mod tests;
 mod timers;
 mod transfer_leadership;
 mod ttl;
+mod wrong_copies;
 
 pub use start::{WorkerContext, panicked, run};
 
@@ -145,7 +147,7 @@ impl Worker {
         // After the effects, because these restart timers: a heartbeat that was received in this
         // iteration has to postpone an election, however long it was queued. A request deferred above may
         // be ready now.
-        self.fire_timers()?;
+        let has_fired = self.fire_timers()?;
         self.retry_deferred()?;
         self.expire_keys()?;
         self.report_ttl_keys();
@@ -153,6 +155,9 @@ impl Worker {
         self.hand_over_if_sick()?;
         self.balance_leaders()?;
         self.note_marks()?;
+        if has_fired {
+            self.outrank_wrong_copies()?;
+        }
         self.execute_effects()?;
         self.moves.held.send(&self.driver, &self.peer_connections);
         self.publish_groups();
@@ -256,13 +261,15 @@ impl Worker {
         }
     }
 
-    fn fire_timers(&mut self) -> Result<(), ServeError> {
-        let now = Instant::now();
+    /// Returns whether any timer was due.
+    fn fire_timers(&mut self) -> Result<bool, ServeError> {
+        let (now, mut has_fired) = (Instant::now(), false);
         while let Some((partition, timer)) = self.timers.pop_due(now) {
             self.fire(partition, timer)?;
+            has_fired = true;
         }
         self.report_doubts();
-        Ok(())
+        Ok(has_fired)
     }
 
     /// Submits deferred requests again if they may be answered now, or if their time is up.

@@ -89,6 +89,11 @@ impl Timers {
         self.deadlines[usize::from(partition.0)] = Some((deadline, Timer::Election, Pace::Normal));
     }
 
+    /// The shortest election timeout.
+    pub(super) fn election_min(&self) -> Duration {
+        self.timing.election_min
+    }
+
     /// Whether the partition's next heartbeat comes at the pace of an idle one.
     pub(super) fn has_idle_heartbeat(&self, partition: Partition) -> bool {
         matches!(

@@ -14,8 +14,14 @@ use katakv_net::exchange::{self, Service};
 use katakv_net::handle::ConnectionHandle;
 use katakv_net::opening::{self, Opened, Purpose};
 use katakv_net::replies::ReplyPermit;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+/// How often a router tells a client that it still works on a request. Otherwise the client would take the connection for dead.
+const SIGN_EVERY: Duration = Duration::from_millis(250);
 
 /// How many requests one connection may have in flight. Further ones are read when there are replies. A client opens
 /// another connection before that: so requests that wait for long do not hold up the others.
@@ -97,7 +103,13 @@ impl Service for RouterService {
         memory.iter().for_each(Share::keep);
         let nodes = self.cluster.for_client(token);
         tasks.spawn(async move {
-            let answer = span.run(nodes.send(cluster, request)).await;
+            let mut answering = pin!(span.run(nodes.send(cluster, request)));
+            let answer = loop {
+                match timeout(SIGN_EVERY, &mut answering).await {
+                    Ok(answer) => break answer,
+                    Err(_) => reply.send_sign(),
+                }
+            };
             drop((memory, permit));
             reply.send(answer.unwrap_or_else(ClientReply::Failed), no_memory);
         });

@@ -27,6 +27,8 @@ use katakv_net::capacity::{BoundTooSmall, Capacity};
 use katakv_net::closing::Closing;
 use katakv_net::listener::{ListenError, Listener};
 use katakv_node::worker::panicked;
+use katakv_platform::tcp::BoxFuture;
+use katakv_platform::wait::serve_until;
 use katakv_redis::{Gateway, RedisSettings};
 use std::future::{Future, pending};
 use std::io;
@@ -171,6 +173,15 @@ impl Router {
     /// # Errors
     /// [`RouterError::Panicked`].
     pub async fn run(self, stop: impl Future<Output = ()>) -> Result<(), RouterError> {
+        serve_until(stop, |stop| self.boxed(stop)).await
+    }
+
+    /// [`Router::serve`], compiled in this crate alone.
+    fn boxed(self, stop: BoxFuture<'static, ()>) -> BoxFuture<'static, Result<(), RouterError>> {
+        Box::pin(self.serve(stop))
+    }
+
+    async fn serve(self, stop: BoxFuture<'static, ()>) -> Result<(), RouterError> {
         let Router {
             config,
             credentials,

@@ -62,6 +62,8 @@ use katakv_node::service::peer::InboundPeers;
 use katakv_node::upgrade::Upgrade;
 use katakv_node::worker::{self, WorkerContext};
 use katakv_node::{addresses, bounds, snapshots};
+use katakv_platform::tcp::BoxFuture;
+use katakv_platform::wait::serve_until;
 use katakv_redis::{Gateway, RedisNodes};
 pub use katakv_redis::{Reads, RedisSettings};
 use std::future::Future;
@@ -103,7 +105,7 @@ pub async fn serve_joining(
 ) -> Result<(), ServeError> {
     config.read_layout()?;
     let listeners = Listener::bind_all(config.listen()?).await?;
-    run(config, redis, join, listeners, stop).await
+    serve_until(stop, |stop| boxed(config, redis, join, listeners, stop)).await
 }
 
 /// As [`serve`], with a listener that is already bound, so that the operating system can choose the port.
@@ -112,14 +114,22 @@ pub async fn serve_on(
     listener: TcpListener,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
-    run(
-        config,
-        RedisSettings::default(),
-        Vec::new(),
-        vec![Listener::Tcp(Box::new(listener))],
-        stop,
-    )
+    let listeners = vec![Listener::Tcp(Box::new(listener))];
+    serve_until(stop, |stop| {
+        boxed(config, RedisSettings::default(), Vec::new(), listeners, stop)
+    })
     .await
+}
+
+/// [`run`], compiled in this crate alone.
+fn boxed(
+    config: ServerConfig,
+    redis_settings: RedisSettings,
+    join: Vec<Address>,
+    listeners: Vec<Listener>,
+    stop: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, Result<(), ServeError>> {
+    Box::pin(run(config, redis_settings, join, listeners, stop))
 }
 
 async fn run(
@@ -127,7 +137,7 @@ async fn run(
     redis_settings: RedisSettings,
     join: Vec<Address>,
     listeners: Vec<Listener>,
-    stop: impl Future<Output = ()>,
+    stop: BoxFuture<'static, ()>,
 ) -> Result<(), ServeError> {
     let layout = config.read_layout()?;
     config.check()?;

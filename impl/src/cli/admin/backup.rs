@@ -4,6 +4,7 @@ use crate::cli::args::config_file::ConfigFileArg;
 use crate::cli::args::join::JoinArg;
 use crate::cli::args::security::CredentialsArgs;
 use crate::cli::args::target::nodes_of;
+use crate::cli::args::timeout::TimeoutArg;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use crate::cli::process::shutdown;
@@ -37,6 +38,8 @@ pub(crate) struct BackupArgs {
     join: JoinArg,
     #[command(flatten)]
     config: ConfigFileArg,
+    #[command(flatten)]
+    timeout: TimeoutArg,
     #[command(flatten)]
     credentials: CredentialsArgs,
 }
@@ -74,7 +77,7 @@ pub(crate) struct RestoreArgs {
     /// The backup
     #[arg(value_name = "DIR")]
     dir: PathBuf,
-    /// The node's data directory: new or empty. It is replaced, so it cannot be the mount point of a disk
+    /// The node's data directory: new or empty
     #[arg(long, value_name = "DIR", requires = "id")]
     data: Option<PathBuf>,
     /// The node's id
@@ -92,8 +95,14 @@ pub(crate) struct RestoreArgs {
 pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
     let file = args.config.load()?;
     let credentials = args.credentials.open(file.as_ref())?;
-    let (id, nodes) = nodes_of(&args.node, &args.join, file.as_ref(), || Ok(credentials.clone()))?;
-    let cluster = Cluster::new(nodes, ClientOptions::default()).with_credentials(credentials);
+    let options = ClientOptions {
+        timeout: args.timeout.get(),
+        ..ClientOptions::default()
+    };
+    let (id, nodes) = nodes_of(&args.node, &args.join, file.as_ref(), options.timeout, || {
+        Ok(credentials.clone())
+    })?;
+    let cluster = Cluster::new(nodes, options).with_credentials(credentials);
     let cluster = cluster
         .with_cluster_id(id)
         .with_join(args.join.addresses(file.as_ref()));

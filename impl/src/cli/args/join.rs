@@ -1,13 +1,16 @@
 //! `--join` and `--cluster`: which cluster is meant, and how to find its nodes by asking one of them.
 
 use crate::cli::exit::{CliError, Code};
-use katakv_client::client::ClientOptions;
 use katakv_common::Address;
 use katakv_common::placement::Nodes;
 use katakv_common::security::Credentials;
 use katakv_common::wire::ClusterId;
 use katakv_server::config::ConfigFile;
+use std::time::Duration;
 use tokio::runtime::Builder;
+
+/// How long a node or a router that starts tries to ask a running node for the others. It outlasts a name server that is down.
+pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct JoinArg {
@@ -42,6 +45,7 @@ impl JoinArg {
         file: Option<&ConfigFile>,
         cluster: Option<ClusterId>,
         credentials: Option<Credentials>,
+        timeout: Duration,
     ) -> Result<(ClusterId, Nodes), CliError> {
         let mut addresses = self.addresses(file);
         addresses.extend(file.into_iter().flat_map(|file| file.nodes().addresses));
@@ -54,7 +58,7 @@ impl JoinArg {
                 &addresses,
                 cluster,
                 credentials.as_ref(),
-                ClientOptions::default().timeout,
+                timeout,
             ));
             let found = found.map(|(cluster, layout)| (cluster, layout.to_nodes()));
             found.map_err(|error| match CliError::from(error.clone()) {

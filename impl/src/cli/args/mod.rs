@@ -19,5 +19,6 @@ pub(crate) mod node;
 pub(crate) mod security;
 pub(crate) mod session;
 pub(crate) mod target;
+pub(crate) mod timeout;
 pub(crate) mod ttl;
 pub(crate) mod typed;

@@ -1,7 +1,7 @@
 //! Which node a process is, and where its data is: for `serve`, `init` and `rebuild`.
 
 use super::config_file::ConfigFileArg;
-use super::join::JoinArg;
+use super::join::{JOIN_TIMEOUT, JoinArg};
 use super::security::CredentialsArgs;
 use crate::cli::exit::CliError;
 use crate::cli::print;
@@ -42,7 +42,7 @@ impl NodeArgs {
         let (id, no_node) = (config.id, "is not one of the nodes that the configuration names");
         let found = self
             .join
-            .find(file, Some(config.cluster), credentials.open(file)?);
+            .find(file, Some(config.cluster), credentials.open(file)?, JOIN_TIMEOUT);
         (_, config.nodes) = found.map_err(|error| match config.nodes.addresses.is_empty() {
             true => error,
             false => CliError::failed(format_args!(

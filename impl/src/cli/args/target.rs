@@ -3,7 +3,7 @@
 use super::config_file::ConfigFileArg;
 use super::join::JoinArg;
 use super::security::CredentialsArgs;
-use crate::cli::args::typed;
+use super::timeout::TimeoutArg;
 use crate::cli::exit::CliError;
 use katakv_client::client::{Client, ClientOptions, ReadPreference};
 use katakv_common::Address;
@@ -34,9 +34,8 @@ pub(crate) struct Target {
     #[command(flatten)]
     config: ConfigFileArg,
 
-    /// How long to try each request, in milliseconds. Some commands send several: `scan` sends one for each page
-    #[arg(long, value_name = "MS", value_parser = typed::ms, default_value_t = 5000)]
-    timeout_ms: u32,
+    #[command(flatten)]
+    timeout: TimeoutArg,
 
     #[command(flatten)]
     credentials: CredentialsArgs,
@@ -46,7 +45,7 @@ impl Target {
     /// A client of the cluster. Its reads ask the replica that they `prefer` first.
     pub(crate) fn client(&self, prefer: Option<ReadPreference>) -> Result<Client, CliError> {
         let options = ClientOptions {
-            timeout: Duration::from_millis(self.timeout_ms.into()),
+            timeout: self.timeout.get(),
             prefer: prefer.unwrap_or_default(),
             ..ClientOptions::default()
         };
@@ -67,7 +66,9 @@ impl Target {
                 .with_cluster_id(self.join.cluster(file.as_ref()))),
             None => {
                 let (cluster, nodes) =
-                    nodes_of(&self.node, &self.join, file.as_ref(), || Ok(credentials.clone()))?;
+                    nodes_of(&self.node, &self.join, file.as_ref(), options.timeout, || {
+                        Ok(credentials.clone())
+                    })?;
                 options.prefer.check(&nodes.placement).map_err(CliError::usage)?;
                 let client = Client::with_nodes(nodes, options).with_credentials(credentials);
                 Ok(client
@@ -84,6 +85,7 @@ pub(crate) fn nodes_of(
     addresses: &[Address],
     join: &JoinArg,
     file: Option<&ConfigFile>,
+    timeout: Duration,
     credentials: impl FnOnce() -> Result<Option<Credentials>, CliError>,
 ) -> Result<(Option<ClusterId>, Nodes), CliError> {
     let cluster = join.cluster(file);
@@ -91,7 +93,7 @@ pub(crate) fn nodes_of(
         ([], Some(nodes)) if join.join.is_empty() && !nodes.addresses.is_empty() => nodes,
         ([], _) => {
             return join
-                .find(file, cluster, credentials()?)
+                .find(file, cluster, credentials()?, timeout)
                 .map(|(cluster, nodes)| (Some(cluster), nodes));
         }
         (_, nodes) => with_addresses(

@@ -1,7 +1,7 @@
 //! `router`: runs a router.
 
 use crate::cli::args::config_file::ConfigFileArg;
-use crate::cli::args::join::JoinArg;
+use crate::cli::args::join::{JOIN_TIMEOUT, JoinArg};
 use crate::cli::args::security::ServerSecurityArgs;
 use crate::cli::args::target::nodes_of;
 use crate::cli::args::typed;
@@ -76,9 +76,6 @@ impl Args {
         &self,
         file: Option<&ConfigFile>,
     ) -> Result<(Option<ClusterId>, RouterConfig), CliError> {
-        let (cluster, nodes) = nodes_of(&self.node, &self.join, file, || {
-            self.security.credentials.open(file)
-        })?;
         let connections = file.map(|file| file.connections).unwrap_or_default();
         let section = file.map(|file| file.router.clone()).unwrap_or_default();
         let security = file.map(|file| file.security.clone()).unwrap_or_default();
@@ -87,6 +84,13 @@ impl Args {
             options.timeout = Duration::from_millis(ms.into());
         }
         options.prefer = self.prefer.unwrap_or(section.prefer);
+        let (cluster, nodes) = nodes_of(
+            &self.node,
+            &self.join,
+            file,
+            options.timeout.max(JOIN_TIMEOUT),
+            || self.security.credentials.open(file),
+        )?;
         let config = RouterConfig {
             listen: match self.listen.is_empty() {
                 true => section.listen,

@@ -124,6 +124,33 @@ impl<A: Clone + PartialEq> NodeList<A> {
         is_news
     }
 
+    /// Whether both lists claim the same version and cannot both be right. A copy may lack the remarks. Lists of
+    /// version 0 come from configuration files, which may differ.
+    #[doc(hidden)]
+    pub fn contradicts(&self, other: &Self) -> bool {
+        let have_remarks = ![&self.remarks, &other.remarks].contains(&&Remarks::default());
+        let differ = self.nodes != other.nodes || (have_remarks && self.remarks != other.remarks);
+        differ && self.version == other.version && self.version > 0
+    }
+
+    /// This list under a version that outranks a damaged copy, whose list has the version `wrong`, or whose
+    /// partitions have `noted` later marks than there are. `None` if neither is so.
+    ///
+    /// A leader calls this on the list in its log. Every true copy was committed, so it is not later than that list. If
+    /// the leader is deposed and only seems to know better, it cannot commit the result.
+    #[doc(hidden)]
+    pub fn outranking(&self, wrong: Option<u64>, noted: u64) -> Option<Self> {
+        let wrong = wrong.filter(|wrong| *wrong >= self.version);
+        let mut next = self.clone();
+        if noted > self.remarks.marks.version {
+            next.remarks.marks.version = noted.saturating_add(1);
+        } else if wrong.is_none() {
+            return None;
+        }
+        next.version = wrong.unwrap_or(self.version).checked_add(1)?;
+        Some(next)
+    }
+
     /// The nodes that are not removed, in order, with their addresses.
     pub fn present(&self) -> impl Iterator<Item = (NodeId, &A)> {
         let all = (0..u8::MAX).map(NodeId).zip(&self.nodes);

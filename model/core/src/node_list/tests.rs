@@ -111,3 +111,49 @@ fn a_copy_gets_its_remarks_back_and_no_earlier_version() {
     assert!(!whole.merge(&copy) && !copy.merge(&earlier));
     assert!(copy.merge(whole) && !copy.merge(whole) && copy == *whole);
 }
+
+fn listing(version: u64, address: u8, marks: u64) -> NodeList<u8> {
+    let mut remarks = Remarks::default();
+    remarks.marks.version = marks;
+    let node = ListedNode {
+        address: Some(address),
+        redis: None,
+    };
+    NodeList {
+        version,
+        nodes: vec![node],
+        remarks,
+    }
+}
+
+#[test]
+fn two_lists_of_one_version_contradict_each_other_unless_one_only_lacks_the_remarks() {
+    for (other, contradicts) in [
+        (listing(2, 7, 1), false),
+        (listing(2, 7, 0), false),
+        (listing(2, 7, 9), true),
+        (listing(2, 8, 0), true),
+        (listing(3, 8, 1), false),
+    ] {
+        assert_eq!(listing(2, 7, 1).contradicts(&other), contradicts, "{other:?}");
+    }
+    assert!(!listing(0, 7, 0).contradicts(&listing(0, 8, 0)));
+}
+
+#[test]
+fn the_list_of_the_log_outranks_a_damaged_copy_and_only_that() {
+    for (wrong, noted, expected) in [
+        (None, 1, None),
+        (Some(1), 0, None),
+        (Some(2), 1, Some(listing(3, 7, 1))),
+        (Some(9), 1, Some(listing(10, 7, 1))),
+        (None, 9, Some(listing(3, 7, 10))),
+        (Some(u64::MAX), 1, None),
+    ] {
+        assert_eq!(
+            listing(2, 7, 1).outranking(wrong, noted),
+            expected,
+            "{wrong:?}, {noted}"
+        );
+    }
+}

@@ -1,14 +1,13 @@
 //! Changes of a cluster's nodes and placement. The leader of a partition makes each, so it is found as for a write.
 
 use crate::client::operations::Client;
-use crate::client::routing::cluster::{Cluster, with_grace};
+use crate::client::routing::cluster::Cluster;
 use crate::client::routing::leader_cache::LeaderSearch;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::Backoff;
 use katakv_common::placement::Layout;
 use katakv_common::wire::{Error, LayoutChange, UpgradeReply, UpgradeRequest};
 use katakv_core::NodeId;
-use std::time::Duration;
 
 impl Cluster {
     /// Asks the leader once for `change`, and returns the layout that is known then.
@@ -16,7 +15,7 @@ impl Cluster {
         let partition = change.partition()?;
         let (mut backoff, mut attempts) = (Backoff::new(self.options.timeout), Attempts::default());
         let mut search = LeaderSearch::new(self.known.now().holders(partition), self.leaders.get(partition));
-        while let Some(left) = backoff.remaining() {
+        while backoff.remaining().is_some() {
             search.regroup(self.known.now().holders(partition));
             let Some(node) = search.next() else {
                 self.look_elsewhere(partition).await;
@@ -24,11 +23,8 @@ impl Cluster {
                 search.next_round();
                 continue;
             };
-            let (request, within) = (
-                UpgradeRequest::Change(change.clone()),
-                with_grace(Duration::ZERO).min(left),
-            );
-            let answer = self.ask_once(node, request, within).await;
+            let (request, attempt) = (UpgradeRequest::Change(change.clone()), backoff.attempt(node));
+            let answer = self.ask_once(node, request, attempt).await;
             let error = match answer.and_then(|answer| self.take_layout(answer)) {
                 Ok(()) => {
                     self.leaders.set(partition, Some(node));
@@ -37,6 +33,7 @@ impl Cluster {
                 Err(AttemptError::Rejected(error)) => return Err(error),
                 Err(error) => error,
             };
+            backoff.note_failure(node, attempt);
             self.follow_refusal(node, partition, &error).await;
             if let AttemptError::Refused(refusal) = &error {
                 search.follow(node, refusal);

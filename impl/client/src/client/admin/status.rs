@@ -1,8 +1,8 @@
 //! What each node says of itself.
 
-use super::upgrade::VERSIONS_TIMEOUT;
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
+use katakv_common::connection::backoff::SILENCE;
 use katakv_common::connection::versions::Answer;
 use katakv_common::placement::IDS_MAX;
 use katakv_common::wire::{
@@ -22,7 +22,7 @@ impl Client {
 impl Cluster {
     /// Of each node that answers, and knows the question.
     pub(super) async fn hindrances(&self) -> Vec<Hindrances> {
-        let within = self.options.timeout.min(VERSIONS_TIMEOUT);
+        let within = self.short_timeout().with_wait(SILENCE);
         let ask = |cluster: Cluster, node| async move {
             match cluster.ask_once(node, UpgradeRequest::Hindrances, within).await {
                 Ok(Answer::Reply(_, UpgradeReply::Hindrances(own))) => own,

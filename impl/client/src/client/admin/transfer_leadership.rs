@@ -5,13 +5,12 @@
 //! waits for the target in vain gives up, serves on, and is asked again until the deadline.
 
 use crate::client::operations::Client;
-use crate::client::routing::cluster::{Cluster, with_grace};
+use crate::client::routing::cluster::Cluster;
 use crate::client::routing::leader_cache::LeaderSearch;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::Backoff;
 use katakv_common::wire::{ClientReply, ClientRequest, Elections, Error};
 use katakv_core::{Epoch, NodeId, Partition};
-use std::time::Duration;
 
 impl Cluster {
     /// Makes `to` the leader of `partition`. Returns once it serves.
@@ -34,7 +33,7 @@ impl Cluster {
         let mut backoff = Backoff::new(self.options.timeout);
         let mut search = LeaderSearch::new(replicas, self.leaders.get(partition));
         let mut attempts = Attempts::default();
-        while let Some(left) = backoff.remaining() {
+        while backoff.remaining().is_some() {
             let Some(node) = search.next() else {
                 if !self.is_heard() {
                     self.look_elsewhere(partition).await;
@@ -44,8 +43,8 @@ impl Cluster {
                 continue;
             };
             let request = ClientRequest::TransferLeadership { partition, to };
-            let within = with_grace(Duration::ZERO).min(left);
-            let error = match self.call_within(node, request, within).await {
+            let attempt = backoff.attempt(node);
+            let error = match self.call_within(node, request, attempt).await {
                 Ok(ClientReply::Failed(error)) => return Err(error),
                 Ok(ClientReply::Elected(elections)) if leads(&elections, partition, to).is_some() => {
                     match self.check_cluster(elections.cluster) {
@@ -63,6 +62,7 @@ impl Cluster {
                 Ok(_) => AttemptError::UnexpectedReply,
                 Err(error) => error,
             };
+            backoff.note_failure(node, attempt);
             self.follow_refusal(node, partition, &error).await;
             search.regroup(self.known.now().holders(partition));
             attempts.record(node, error);

@@ -4,16 +4,17 @@ use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
 use katakv_common::clock::Clock;
 use katakv_common::connection::attempts::AttemptError;
-use katakv_common::connection::backoff::Backoff;
+use katakv_common::connection::backoff::{Backoff, SILENCE};
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::connection::versions::Answer;
 use katakv_common::wire::{ClusterVersions, Error, NodeVersions, UpgradeReply, UpgradeRequest, UpgradeStep};
 use katakv_core::NodeId;
 use std::time::Duration;
 
-/// How long a node may take to say its versions.
-pub(super) const VERSIONS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a router asks a node for the time.
 const CLOCK_READ_EVERY: Duration = Duration::from_secs(10);
+/// How soon it asks again if the node has not answered.
+const CLOCK_READ_AGAIN: Duration = Duration::from_secs(1);
 
 impl Cluster {
     /// Answers a client's request about upgrades or the layout.
@@ -40,7 +41,16 @@ impl Cluster {
     /// What each node says of its versions.
     #[doc(hidden)]
     pub async fn versions(&self) -> ClusterVersions {
-        let within = self.options.timeout.min(VERSIONS_TIMEOUT);
+        let is_answered = |versions: &ClusterVersions| versions.nodes.iter().any(Result::is_ok);
+        // The greeting takes a round trip of its own.
+        self.until_answered(
+            |round| self.versions_of_each(round.with_wait(SILENCE)),
+            is_answered,
+        )
+        .await
+    }
+
+    async fn versions_of_each(&self, within: Timeout) -> ClusterVersions {
         let ask = |cluster: Cluster, node| async move {
             cluster.ask_node(node, UpgradeRequest::Versions, within).await
         };
@@ -63,7 +73,11 @@ impl Cluster {
         loop {
             let asked_ms = clock.steady_ms();
             let answer = self
-                .ask_node(node, UpgradeRequest::Versions, VERSIONS_TIMEOUT)
+                .ask_node(
+                    node,
+                    UpgradeRequest::Versions,
+                    self.short_timeout().with_wait(SILENCE),
+                )
                 .await;
             if let Ok(NodeVersions {
                 unix_ms: Some(unix_ms),
@@ -73,7 +87,7 @@ impl Cluster {
                 clock.hear(node, asked_ms, unix_ms);
             }
             // The node may be starting.
-            tokio::time::sleep(answer.map_or(VERSIONS_TIMEOUT, |_| CLOCK_READ_EVERY)).await;
+            tokio::time::sleep(answer.map_or(CLOCK_READ_AGAIN, |_| CLOCK_READ_EVERY)).await;
         }
     }
 
@@ -109,7 +123,10 @@ impl Cluster {
             .chain(left_out.map(|_| UpgradeRequest::Use(version)));
         let requests = requests.flat_map(|request| nodes.iter().map(move |node| (*node, request.clone())));
         for (number, (node, request)) in Vec::from_iter(requests).into_iter().enumerate() {
-            match self.ask_node(node, request, self.options.timeout).await {
+            match self
+                .ask_node(node, request, Timeout::of(self.options.timeout))
+                .await
+            {
                 Ok(_) => {}
                 // No node has promised anything.
                 Err(AttemptError::Rejected(error)) if number == 0 => return Err(error),
@@ -135,7 +152,7 @@ impl Cluster {
         &self,
         node: NodeId,
         request: UpgradeRequest,
-        within: Duration,
+        within: Timeout,
     ) -> Result<NodeVersions, AttemptError> {
         let found = match self.ask_once(node, request.clone(), within).await? {
             Answer::Reply(_, UpgradeReply::Node(found)) => found,

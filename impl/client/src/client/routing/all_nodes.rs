@@ -1,9 +1,12 @@
 //! Questions to all nodes at once.
 
 use super::cluster::Cluster;
+use katakv_common::connection::backoff::{Backoff, SILENCE};
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::wire::ClusterStatus;
 use katakv_core::NodeId;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 impl Cluster {
     /// The status of every node that answers. If a leader has a follower that is not known, the layout has changed.
@@ -20,9 +23,35 @@ impl Cluster {
     }
 
     async fn status_of_known(&self) -> ClusterStatus {
+        let is_answered = |status: &ClusterStatus| status.nodes.iter().any(Option::is_some);
+        self.until_answered(|round| self.status_of_each(round), is_answered)
+            .await
+    }
+
+    /// Asks all nodes in one `round` after the other, until one of them answers or the time is up.
+    ///
+    /// A silent node holds up a round only briefly, since the others may have answered. If none has, the name servers or the
+    /// links may be slow, so each further round gets twice the time. A round that fails at once is the last: nothing listens there.
+    pub(crate) async fn until_answered<T, F: Future<Output = T>>(
+        &self,
+        round: impl Fn(Timeout) -> F,
+        is_answered: impl Fn(&T) -> bool,
+    ) -> T {
+        let (backoff, mut silence) = (Backoff::new(self.options.timeout), self.silence());
+        loop {
+            let (began, left) = (Instant::now(), backoff.remaining().unwrap_or_default());
+            let answers = round(Timeout::of(left).or_silence(silence)).await;
+            if is_answered(&answers) || began.elapsed() < SILENCE || backoff.remaining().is_none() {
+                return answers;
+            }
+            silence = silence.saturating_mul(2);
+        }
+    }
+
+    async fn status_of_each(&self, within: Timeout) -> ClusterStatus {
         let mut status = ClusterStatus::default();
         for (node, answer) in self
-            .ask_each(|cluster, node| async move { cluster.status(node).await })
+            .ask_each(|cluster, node| async move { cluster.status_within(node, within).await })
             .await
         {
             let failure = answer.as_ref().and_then(|answer| answer.as_ref().err());

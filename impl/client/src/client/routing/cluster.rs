@@ -9,8 +9,9 @@ use super::nearest::Nearest;
 use super::routes::Routes;
 use katakv_common::Address;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
-use katakv_common::connection::backoff::Backoff;
+use katakv_common::connection::backoff::{Backoff, SILENCE};
 use katakv_common::connection::endpoint::{CONNECTIONS_MAX, Endpoint};
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::options::ClientOptions;
 use katakv_common::placement::{KnownLayout, Nodes, Placement};
 use katakv_common::read_preference::ReadPreference;
@@ -24,9 +25,6 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-
-/// How much longer than a node's own wait its reply may take.
-const REPLY_GRACE: Duration = Duration::from_millis(500);
 
 /// The nodes of one cluster. Cheap to share: every operation takes `&self`.
 #[derive(Clone, Debug)]
@@ -154,10 +152,33 @@ impl Cluster {
         self.known.now().nodes().collect()
     }
 
+    /// How long an operation may take.
+    #[doc(hidden)]
+    pub fn timeout(&self) -> Duration {
+        self.options.timeout
+    }
+
     /// Whether any node has answered.
     #[doc(hidden)]
     pub fn is_heard(&self) -> bool {
         self.is_heard.get().is_some()
+    }
+
+    /// For how long a silent node holds up a question that is not repeated: a tenth of the operation's time, but
+    /// [`SILENCE`] at least.
+    pub(crate) fn silence(&self) -> Duration {
+        SILENCE.max(self.options.timeout / 10)
+    }
+
+    /// The timeout of such a question, if the node answers it at once.
+    pub(crate) fn short_timeout(&self) -> Timeout {
+        Timeout::of(self.options.timeout).or_silence(self.silence())
+    }
+
+    /// The same for a question that a node may keep for `wait`.
+    pub(super) fn long_poll_timeout(&self, wait: Duration) -> Timeout {
+        let silence = self.silence();
+        Timeout::of(Duration::MAX).or_silence(silence).with_wait(wait)
     }
 
     pub(crate) fn endpoint(&self, node: NodeId) -> Result<Arc<Endpoint>, AttemptError> {
@@ -247,17 +268,21 @@ impl Cluster {
                 if let Some(id) = self.id() {
                     return Ok(id);
                 }
-                match self.status(node).await {
+                if backoff.remaining().is_none() {
+                    return Err(Error::unanswered(&attempts, false));
+                }
+                let attempt = backoff.attempt(node);
+                match self.status_within(node, attempt).await {
                     Ok(_) => {}
                     Err(AttemptError::Rejected(error)) => return Err(error),
                     Err(error) => attempts.record(node, error),
                 }
+                backoff.note_failure(node, attempt);
             }
-            self.ask_join().await;
-            if backoff.remaining().is_none() {
-                return Err(Error::unanswered(&attempts, false));
+            if self.id().is_none() {
+                self.ask_join().await;
+                backoff.wait().await;
             }
-            backoff.wait().await;
         }
     }
 
@@ -272,11 +297,6 @@ impl Cluster {
             false => Err(AttemptError::WrongCluster(cluster)),
         }
     }
-}
-
-/// How long to wait for the reply of a node that may itself wait for `wait`.
-pub(crate) fn with_grace(wait: Duration) -> Duration {
-    wait.saturating_add(REPLY_GRACE)
 }
 
 #[cfg(test)]

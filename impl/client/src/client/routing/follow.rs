@@ -5,6 +5,8 @@
 
 use crate::client::Cluster;
 use katakv_common::connection::attempts::AttemptError;
+use katakv_common::connection::backoff::SILENCE;
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::connection::versions::Answer;
 use katakv_common::placement::Layout;
 use katakv_common::wire::{Error, LAYOUT_WAIT, UpgradeReply, UpgradeRequest};
@@ -16,8 +18,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// How long a node may take to say what it knows of the layout.
-const LAYOUT_TIMEOUT: Duration = Duration::from_millis(500);
+/// How often a node is asked for news at most, if it has none.
+const NEWS_PAUSE: Duration = Duration::from_millis(500);
 
 /// For so long after a look at the layout, replies that do not fit cause no other.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
@@ -36,14 +38,19 @@ impl Cluster {
     /// # Errors
     /// None has answered.
     pub async fn refresh_layout(&self) -> Result<Layout, Error> {
+        self.until_answered(|round| self.ask_all_for_layout(round), Result::is_ok)
+            .await
+    }
+
+    async fn ask_all_for_layout(&self, within: Timeout) -> Result<Layout, Error> {
         let (mut asked, mut answers) = (Vec::new(), JoinSet::new());
-        let (mut failures, mut is_answered) = (Vec::new(), self.ask_join().await);
+        let (mut failures, mut is_answered) = (Vec::new(), self.ask_join_within(within).await);
         loop {
             for node in self.nodes() {
                 if !asked.contains(&node) {
                     asked.push(node);
                     let cluster = self.clone();
-                    answers.spawn(async move { (node, cluster.ask_for_layout(node, None).await) });
+                    answers.spawn(async move { (node, cluster.ask_for_layout(node, None, within).await) });
                 }
             }
             match answers.join_next().await {
@@ -58,9 +65,13 @@ impl Cluster {
     /// Asks at each address of `join` which node is there, and what it knows. Returns whether any has answered.
     #[doc(hidden)]
     pub async fn ask_join(&self) -> bool {
+        self.ask_join_within(self.look_timeout()).await
+    }
+
+    async fn ask_join_within(&self, within: Timeout) -> bool {
         let ask = |(cluster, address): (Cluster, Address)| async move {
             let layout = cluster
-                .ask_at(&address, UpgradeRequest::Layout { later_than: None })
+                .ask_at(&address, UpgradeRequest::Layout { later_than: None }, within)
                 .await?;
             // A list that has never changed is that of each configuration, and is not merged. The node's one may be more recent.
             if let Answer::Reply(_, UpgradeReply::Layout(_, other)) = &layout {
@@ -89,22 +100,29 @@ impl Cluster {
     /// The node of this cluster that answers at `address`.
     #[doc(hidden)]
     pub async fn node_at(&self, address: &Address) -> Option<NodeId> {
-        match self.ask_at(address, UpgradeRequest::Versions).await? {
+        match self
+            .ask_at(address, UpgradeRequest::Versions, self.short_timeout())
+            .await?
+        {
             Answer::Reply(_, UpgradeReply::Node(found)) => Some(found.node),
             _ => None,
         }
     }
 
-    async fn ask_at(&self, address: &Address, request: UpgradeRequest) -> Option<Answer> {
+    async fn ask_at(&self, address: &Address, request: UpgradeRequest, within: Timeout) -> Option<Answer> {
         let credentials = self.routes.credentials.as_ref();
-        find::ask_stranger(address, self.id(), credentials, request)
+        find::ask_stranger(address, self.id(), credentials, request, within)
             .await
             .ok()
     }
 
     /// Takes what `node` knows. With `later_than`, the node waits for a version after that one.
-    async fn ask_for_layout(&self, node: NodeId, later_than: Option<u64>) -> Result<(), AttemptError> {
-        let within = LAYOUT_TIMEOUT + later_than.map_or(Duration::ZERO, |_| LAYOUT_WAIT);
+    async fn ask_for_layout(
+        &self,
+        node: NodeId,
+        later_than: Option<u64>,
+        within: Timeout,
+    ) -> Result<(), AttemptError> {
         let reply = self
             .ask_once(node, UpgradeRequest::Layout { later_than }, within)
             .await?;
@@ -134,7 +152,8 @@ impl Cluster {
             _ => false,
         };
         if has_moved {
-            Box::pin(self.look(async { drop(self.ask_for_layout(node, None).await) })).await;
+            let ask = async { drop(self.ask_for_layout(node, None, self.look_timeout()).await) };
+            Box::pin(self.look(ask)).await;
         }
     }
 
@@ -142,8 +161,14 @@ impl Cluster {
     pub(crate) async fn look_elsewhere(&self, partition: Partition) {
         let is_other = |node: NodeId| !self.known.now().holds(node, partition);
         if !self.join.is_empty() || self.nodes().into_iter().any(is_other) {
-            Box::pin(self.look(async { drop(self.refresh_layout().await) })).await;
+            let ask = async { drop(self.ask_all_for_layout(self.look_timeout()).await) };
+            Box::pin(self.look(ask)).await;
         }
+    }
+
+    /// The timeout of a question beside an operation, which waits for it and will ask again.
+    fn look_timeout(&self) -> Timeout {
+        Timeout::of(self.options.timeout.max(SILENCE)).or_silence(SILENCE)
     }
 
     /// Many requests find the same at once, and one of them looks for all.
@@ -174,7 +199,10 @@ impl Cluster {
             let (nodes, version) = (self.nodes(), self.known.now().version());
             let began = Instant::now();
             let asked = match nodes.get(turn % nodes.len().max(1)) {
-                Some(node) => self.ask_for_layout(*node, Some(version)).await,
+                Some(node) => {
+                    self.ask_for_layout(*node, Some(version), self.long_poll_timeout(LAYOUT_WAIT))
+                        .await
+                }
                 None => Err(AttemptError::NoSuchNode),
             };
             if asked.is_err() {
@@ -211,7 +239,7 @@ fn next_question(began: Instant, error: Option<AttemptError>, before: u64, after
     match error {
         // 0.1.0 logs each such question.
         Some(AttemptError::UnexpectedReply) if before == 0 => began + LAYOUT_WAIT,
-        _ if after == before => began + LAYOUT_TIMEOUT,
+        _ if after == before => began + NEWS_PAUSE,
         _ => began,
     }
 }

@@ -5,22 +5,25 @@
 //! goes to the node's next address.
 
 use super::answers::answers;
-use super::cluster::{Caller, Cluster, with_grace};
+use super::cluster::{Caller, Cluster};
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::calls::CallError;
 use katakv_common::connection::endpoint::Endpoint;
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::connection::versions::Answer;
 use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, Error, Response, Status, UpgradeReply, UpgradeRequest,
     WrongCluster,
 };
 use katakv_core::{NodeId, Partition, RequestBody};
-use std::time::Duration;
 
 impl Cluster {
     /// A node's status.
     pub async fn status(&self, node: NodeId) -> Result<Status, AttemptError> {
-        let within = self.options.timeout.min(with_grace(Duration::ZERO));
+        self.status_within(node, self.short_timeout()).await
+    }
+
+    pub(crate) async fn status_within(&self, node: NodeId, within: Timeout) -> Result<Status, AttemptError> {
         match self
             .at_any_address(node, || self.call_within(node, ClientRequest::Status, within))
             .await?
@@ -36,14 +39,15 @@ impl Cluster {
 
     /// Sends a request to `node` itself, once.
     pub async fn call(&self, node: NodeId, request: ClientRequest) -> Result<ClientReply, AttemptError> {
-        self.call_within(node, request, self.options.timeout).await
+        self.call_within(node, request, Timeout::of(self.options.timeout))
+            .await
     }
 
     pub(crate) async fn call_within(
         &self,
         node: NodeId,
         request: ClientRequest,
-        within: Duration,
+        within: Timeout,
     ) -> Result<ClientReply, AttemptError> {
         // Routers and nodes have their own ways to follow.
         if let Caller::Own = self.caller {
@@ -53,6 +57,9 @@ impl Cluster {
         let reply = endpoint
             .call(self.id(), self.token(&endpoint), request, within)
             .await;
+        if let Err(CallError::TimedOut { .. }) = reply {
+            self.routes.discard_silent(within);
+        }
         self.check_sender(node, &endpoint, reply)
             .map_err(AttemptError::Failed)
     }
@@ -102,7 +109,7 @@ impl Cluster {
         partition: Partition,
         body: &RequestBody,
         wait_ms: u32,
-        within: Duration,
+        within: Timeout,
     ) -> Result<Response, AttemptError> {
         let request = ClientRequest::Partition {
             partition,
@@ -127,7 +134,7 @@ impl Cluster {
         &self,
         node: NodeId,
         request: UpgradeRequest,
-        within: Duration,
+        within: Timeout,
     ) -> Result<Answer, AttemptError> {
         let ask = || async {
             let endpoint = self.endpoint(node)?;

@@ -1,12 +1,11 @@
 //! Measures the nodes for reads from the nearest replica.
 
-use super::cluster::{Cluster, with_grace};
+use super::cluster::Cluster;
 use super::nearest::Nearest;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::wire::{ClientReply, ClientRequest};
 use katakv_core::{EntryId, NodeId, Partition, REPLICAS, Refusal};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
@@ -49,7 +48,7 @@ impl Cluster {
             let nodes = self.clone();
             measuring.0.spawn(async move {
                 let began = Instant::now();
-                let within = with_grace(Duration::ZERO);
+                let within = nodes.short_timeout();
                 let reply = endpoint.call(cluster, None, ClientRequest::Status, within).await;
                 match nodes.check_sender(node, &endpoint, reply) {
                     Ok(ClientReply::Status(status)) if cluster.is_none_or(|own| own == status.cluster) => {

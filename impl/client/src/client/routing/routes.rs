@@ -3,6 +3,7 @@
 
 use katakv_common::Address;
 use katakv_common::connection::endpoint::Endpoint;
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::placement::KnownLayout;
 use katakv_common::security::{Credentials, Holder};
 use katakv_core::NodeId;
@@ -79,6 +80,13 @@ impl Routes {
             *endpoint = to(next);
         }
         Some(Arc::clone(endpoint))
+    }
+
+    /// See [`Endpoint::discard_silent`].
+    pub(super) fn discard_silent(&self, attempt: Timeout) {
+        for (endpoint, _) in self.chosen.read().values() {
+            endpoint.discard_silent(attempt);
+        }
     }
 
     /// `node` has not answered at `endpoint`. The next request goes to its next address.

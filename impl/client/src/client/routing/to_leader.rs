@@ -6,14 +6,14 @@
 //!
 //! If a connection breaks or stays silent after a write was sent, or if the leader steps down, nobody can say
 //! whether the write is executed. An idempotent write is then sent again, the same as before, and is
-//! executed once. Its replies are not waited for very long, since they may be lost. Any other write is
+//! executed once. Its reply is waited for only while the node shows progress, since it may be lost. Any other write is
 //! never sent again: a second copy could overwrite what another client wrote in between. The caller learns
 //! that the outcome is unknown.
 //!
 //! A read may be sent again whatever became of it. So a leader that stays silent, because it is cut off or
 //! stopped, is not waited for longer than a replica that has to catch up.
 
-use super::cluster::{Cluster, with_grace};
+use super::cluster::Cluster;
 use super::leader_cache::LeaderSearch;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::Backoff;
@@ -52,7 +52,6 @@ impl Cluster {
         let mut attempts = Attempts::default();
         // What the attempts so far have left behind.
         let (mut maybe_applied, mut undecided) = (false, None::<Response>);
-        let mut attempt = with_grace(self.options.catch_up_timeout);
         while let Some(left) = backoff.remaining() {
             let Some(node) = first.take().or_else(|| search.next()) else {
                 // The disk may stay full for long. Only deletes make room, and they may have to wait until this
@@ -75,18 +74,26 @@ impl Cluster {
             };
             // Its entry, if a leader has named one, and no other attempt can have left another.
             let mut named = None;
-            let within = if repeatable { attempt.min(left) } else { left };
             // It is sent only once, so not to a node that is silent already.
+            let probe = backoff.attempt(node);
             if !repeatable
-                && let Err(silence @ AttemptError::Failed(CallError::TimedOut { .. })) =
-                    Box::pin(self.status(node)).await
+                && let Err(
+                    silence @ AttemptError::Failed(CallError::TimedOut { .. } | CallError::Unreachable(_)),
+                ) = Box::pin(self.status_within(node, probe)).await
             {
+                backoff.note_failure(node, probe);
                 self.avoided.note(node, Some(&silence));
                 self.leaders.set(partition, None);
                 attempts.record(node, silence);
                 continue;
             }
-            let error = match self.ask(node, partition, body, wait_ms, within).await {
+            let wait = if repeatable {
+                self.options.catch_up_timeout
+            } else {
+                left
+            };
+            let attempt = backoff.attempt(node).with_wait(wait);
+            let error = match self.ask(node, partition, body, wait_ms, attempt).await {
                 // It says that nothing was changed, which may be wrong for an earlier attempt.
                 Err(AttemptError::Rejected(error)) if !maybe_applied => {
                     return Err(error);
@@ -121,11 +128,10 @@ impl Cluster {
                         self.leaders.set(partition, leader);
                     }
                 }
-                // It may be slow rather than dead.
-                AttemptError::Failed(CallError::TimedOut { .. }) => {
+                AttemptError::Failed(_) if attempt.has_run_long() => {
+                    backoff.note_failure(node, attempt);
                     self.avoided.note(node, Some(&error));
                     self.leaders.set(partition, None);
-                    attempt *= 2;
                 }
                 _ => self.leaders.set(partition, None),
             }

@@ -8,9 +8,10 @@
 //! no other one is left to ask. It is avoided for a while then, as one that does not answer is.
 
 use super::avoided::Standing;
-use super::cluster::{Cluster, with_grace};
+use super::cluster::Cluster;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
-use katakv_common::connection::backoff::Backoff;
+use katakv_common::connection::backoff::{Backoff, SILENCE};
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::read_preference::ReadPreference;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_common::wire::{Error, Response};
@@ -27,8 +28,7 @@ impl Cluster {
     ) -> Result<Response, Error> {
         let mut backoff = Backoff::new(self.options.timeout);
         let mut attempts = Attempts::default();
-        // A replica may be slow rather than dead. So each round gives them more time.
-        let mut time_factor: u32 = 1;
+        let mut is_first_round = true;
         loop {
             let (mut undecided, mut is_heard) = (None::<Response>, false);
             let order = self.order(partition, body.seen().unwrap_or_default()).await;
@@ -44,14 +44,15 @@ impl Cluster {
                     .get(place + 1)
                     .is_some_and(|(next, _)| *next < Standing::Silent);
                 let mut wait_ms = (wait.as_millis() as u32).min(!ONLY_IF_CURRENT);
-                if is_read && has_next && time_factor == 1 {
+                if is_read && has_next && is_first_round {
                     wait_ms |= ONLY_IF_CURRENT;
                 }
-                let shortest = with_grace(wait);
-                // It leaves time for the others.
-                let longest = (left / 2).max(shortest);
-                let within = shortest.saturating_mul(time_factor).min(longest);
-                let result = self.ask(node, partition, body, wait_ms, within).await;
+                // A silent replica leaves time for the others.
+                let silence = backoff.silence_of(node).min(SILENCE.max(left / 2));
+                // A replica that waits until the deadline can still say how far it is.
+                let attempt = Timeout::of(left.max(wait + SILENCE));
+                let attempt = attempt.or_silence(silence).with_wait(wait);
+                let result = self.ask(node, partition, body, wait_ms, attempt).await;
                 self.observe_read(node, partition, result.as_ref().err());
                 self.avoided.note(node, result.as_ref().err());
                 match result {
@@ -70,6 +71,7 @@ impl Cluster {
                     },
                     Err(AttemptError::Rejected(error)) => return Err(error),
                     Err(error) => {
+                        backoff.note_failure(node, attempt);
                         is_heard |= !matches!(error, AttemptError::Failed(_) | AttemptError::NoSuchNode);
                         self.follow_refusal(node, partition, &error).await;
                         attempts.record(node, error);
@@ -85,7 +87,7 @@ impl Cluster {
             if !is_heard {
                 self.look_elsewhere(partition).await;
             }
-            time_factor = time_factor.saturating_mul(2);
+            is_first_round = false;
             backoff.wait().await;
         }
     }

@@ -4,6 +4,7 @@ use katakv_common::Address;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::backoff::Backoff;
 use katakv_common::connection::endpoint::Endpoint;
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::connection::versions::{Answer, NEEDED};
 use katakv_common::placement::IDS_MAX;
 use katakv_common::security::{Credentials, Holder};
@@ -19,6 +20,9 @@ use tokio::time::Instant;
 
 /// How much longer than an operation's deadline to wait for the router to say that it could not meet it.
 const ROUTER_GRACE: Duration = Duration::from_secs(1);
+
+/// After so long without a sign of progress, a request is sent again on a new connection. That doubles each time.
+const ROUTER_SILENCE: Duration = Duration::from_secs(1);
 
 /// Whether there is time for another attempt that takes as long as the last one. If it were cut off, nobody could say
 /// what became of a write, or what the nodes had said.
@@ -62,7 +66,7 @@ impl RouterClient {
     /// Has the router answer a request about upgrades or the layout. It is sent once.
     pub(crate) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<UpgradeReply, Error> {
         let finishes = matches!(request, UpgradeRequest::Finish | UpgradeRequest::FinishWithout(_));
-        let within = self.timeout.saturating_add(ROUTER_GRACE);
+        let within = Timeout::of(self.timeout.saturating_add(ROUTER_GRACE));
         let caller = (self.cluster, self.endpoint.own_token());
         let failed = |why: &dyn Display, sent: bool| {
             let attempts = format!("router {}: {why}", self.address());
@@ -112,9 +116,14 @@ impl RouterClient {
         };
         let mut backoff = Backoff::new(self.timeout.saturating_add(ROUTER_GRACE));
         let (mut last, mut maybe_applied) = ("no time was left to ask it".to_owned(), false);
+        let mut silence = ROUTER_SILENCE;
         while let Some(left) = backoff.remaining() {
             let (token, began) = (self.endpoint.own_token(), Instant::now());
-            match self.endpoint.call(cluster, token, request.clone(), left).await {
+            let attempt = match repeatable && self.endpoint.sends_signs() {
+                true => Timeout::of(left).or_silence(silence),
+                false => Timeout::of(left),
+            };
+            match self.endpoint.call(cluster, token, request.clone(), attempt).await {
                 // The router gives up when its own time has passed. This client may have more.
                 Ok(ClientReply::Failed(Error::Unavailable { attempts })) => {
                     if !has_time(&backoff, began.elapsed()) {
@@ -153,6 +162,10 @@ impl RouterClient {
                 }
                 Ok(reply) => return Ok(reply),
                 Err(error) => {
+                    if attempt.has_run_long() {
+                        self.endpoint.discard_silent(attempt);
+                        silence = silence.saturating_mul(2);
+                    }
                     last = error.to_string();
                     maybe_applied |= writes && error.maybe_applied();
                     if maybe_applied && !repeatable {

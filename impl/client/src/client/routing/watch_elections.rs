@@ -21,7 +21,8 @@ impl Cluster {
         let mut known = vec![Epoch::ZERO; usize::from(PARTITIONS)];
         loop {
             let request = ClientRequest::Watch { known: known.clone() };
-            let reply = endpoint.call(self.id(), None, request, WATCH_TIMEOUT).await;
+            let within = self.long_poll_timeout(WATCH_TIMEOUT);
+            let reply = endpoint.call(self.id(), None, request, within).await;
             let is_new = match self.check_sender(node, &endpoint, reply) {
                 Ok(ClientReply::Elected(elections)) => self.record_elections(node, &mut known, &elections),
                 _ => false,

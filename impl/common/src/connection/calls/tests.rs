@@ -6,7 +6,7 @@ const WITHIN: Duration = Duration::from_secs(60);
 
 /// Begins a call whose frame is one byte, and lets it run until it waits.
 async fn call(calls: &Arc<PendingCalls>, byte: u8) -> JoinHandle<Result<ClientReply, CallError>> {
-    let call = tokio::spawn(calls.begin().send(vec![byte], WITHIN));
+    let call = tokio::spawn(calls.begin().send(vec![byte], Timeout::of(WITHIN)));
     sleep(Duration::from_millis(1)).await;
     call
 }
@@ -86,5 +86,32 @@ async fn the_writer_learns_whether_a_connection_is_shared() {
     for is_shared in [false, true] {
         call(&calls, 1).await;
         assert_eq!(calls.wait_for_request().await, is_shared);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn signs_of_progress_keep_a_call_waiting_until_its_whole_time_is_up() {
+    let silence = WITHIN / 10;
+    for (signs, ends_after, within) in [
+        (0, silence, silence),
+        (4, 3 * silence, silence),
+        (99, WITHIN, WITHIN),
+    ] {
+        let calls = Arc::new(PendingCalls::beginning_at(progress::FIRST_ID));
+        let (began, attempt) = (Instant::now(), Timeout::of(WITHIN).or_silence(silence));
+        let server = async {
+            for _ in 0..signs {
+                sleep(silence / 2).await;
+                calls.answer(progress::sign()).unwrap();
+            }
+            std::future::pending().await
+        };
+        let ended = tokio::select! {
+            ended = calls.begin().send(vec![1], attempt) => ended,
+            never = server => never,
+        };
+        assert_eq!(ended, Err(CallError::TimedOut { sent: false, within }));
+        assert_eq!(began.elapsed(), ends_after, "by the clock of the test");
+        assert_eq!(calls.has_had_sign(), signs > 0);
     }
 }

@@ -3,17 +3,15 @@
 use super::files::{self, Writer};
 use super::{BackupError, Manifest, PartitionManifest, manifest};
 use katakv_client::client::{AttemptError, Attempts, Cluster, Error, any_key_in};
+use katakv_common::connection::backoff::Backoff;
 use katakv_common::wire::{ClientReply, ClientRequest, Response};
 use katakv_core::{Bytes, Index, NodeId, Partition, REPLICAS, Refusal, Reply, RequestBody};
 use katakv_storage::disk::directory;
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
-/// How often to try each node of a partition.
-const ATTEMPTS_MAX: u32 = 50;
-/// The pause between two attempts.
-const PAUSE: Duration = Duration::from_millis(50);
+/// How often the copy of a partition may break off after it has begun.
+const BREAKS_MAX: u32 = 50;
 
 /// Writes a snapshot of every partition into `dir`, which must be empty or not exist. Each has every write that was
 /// acknowledged before. It takes the leader's snapshot if that is possible, otherwise one of another replica.
@@ -21,41 +19,43 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// # Errors
 /// `Io`, `NotEmpty` or `Unavailable`. Then nothing of the backup is left in `dir`, nor if the future is dropped.
 pub async fn create(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupError> {
-    claim(dir)?;
-    let mut unfinished = Unfinished(Some(dir));
-    let manifest = write(cluster, dir).await?;
-    unfinished.0 = None;
-    Ok(manifest)
+    let unfinished = Unfinished::claim(dir)?;
+    unfinished.finish(write(cluster, dir).await?)
 }
 
-/// Removes the files of a backup that ends before it is whole.
-struct Unfinished<'a>(Option<&'a Path>);
+/// The directory of a backup that is not whole yet. If this is dropped, the files of the backup are removed, so that the next
+/// one finds the directory empty.
+pub(super) struct Unfinished<'a>(&'a Path);
+
+impl<'a> Unfinished<'a> {
+    /// Makes sure that `dir` is empty, and that no other backup goes there.
+    pub(super) fn claim(dir: &'a Path) -> Result<Unfinished<'a>, BackupError> {
+        directory::create(dir).map_err(BackupError::io("create", dir))?;
+        if !directory::is_empty(dir).map_err(BackupError::io("list", dir))? {
+            return Err(BackupError::NotEmpty { dir: dir.to_owned() });
+        }
+        // Now another backup finds the directory in use. Otherwise the one that fails would remove the files of both.
+        let [_, unfinished] = manifest::paths(dir);
+        fs::File::create_new(&unfinished).map_err(BackupError::io("create", &unfinished))?;
+        Ok(Unfinished(dir))
+    }
+
+    /// Stores the manifest, which makes the backup whole.
+    pub(super) fn finish(self, manifest: Manifest) -> Result<Manifest, BackupError> {
+        manifest.store(self.0)?;
+        std::mem::forget(self);
+        Ok(manifest)
+    }
+}
 
 impl Drop for Unfinished<'_> {
     fn drop(&mut self) {
-        self.0.into_iter().for_each(remove_files);
-    }
-}
-
-/// Makes sure that `dir` is empty, and that no other backup goes there.
-pub(super) fn claim(dir: &Path) -> Result<(), BackupError> {
-    directory::create(dir).map_err(BackupError::io("create", dir))?;
-    if !directory::is_empty(dir).map_err(BackupError::io("list", dir))? {
-        return Err(BackupError::NotEmpty { dir: dir.to_owned() });
-    }
-    // Now another backup finds the directory in use. Otherwise the one that fails would remove the files of both.
-    let [_, unfinished] = manifest::paths(dir);
-    fs::File::create_new(&unfinished).map_err(BackupError::io("create", &unfinished))?;
-    Ok(())
-}
-
-/// Removes what a failed backup has written, so that the next one finds the directory empty.
-pub(super) fn remove_files(dir: &Path) {
-    let states = Partition::all().map(|partition| files::path(dir, partition));
-    // The manifest first: without it, nobody takes the rest for a backup.
-    for file in manifest::paths(dir).into_iter().chain(states) {
-        // Most of them may not exist. If one cannot be removed, the next backup says that the directory is not empty.
-        let _ = fs::remove_file(file);
+        let states = Partition::all().map(|partition| files::path(self.0, partition));
+        // The manifest first: without it, nobody takes the rest for a backup.
+        for file in manifest::paths(self.0).into_iter().chain(states) {
+            // Most of them may not exist. If one cannot be removed, the next backup says that the directory is not empty.
+            let _ = fs::remove_file(file);
+        }
     }
 }
 
@@ -66,12 +66,10 @@ async fn write(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupError> {
     for partition in Partition::all() {
         partitions.push(copy_partition(cluster, dir, partition).await?);
     }
-    let manifest = Manifest {
+    Ok(Manifest {
         cluster: id,
         partitions,
-    };
-    manifest.store(dir)?;
-    Ok(manifest)
+    })
 }
 
 async fn copy_partition(
@@ -83,14 +81,23 @@ async fn copy_partition(
         .await
         .map_err(|source| BackupError::Unavailable { partition, source })?;
     let mut attempts = Attempts::default();
-    for _ in 0..ATTEMPTS_MAX {
+    let (mut backoff, mut breaks) = (Backoff::new(cluster.timeout()), 0);
+    // Each node is asked at least once. The time begins again after a copy that has broken off.
+    loop {
+        let mut has_begun = false;
         for node in nodes {
-            match copy(cluster, dir, partition, node, applied).await? {
+            match copy(cluster, dir, (partition, applied), node, &mut has_begun).await? {
                 Ok(manifest) => return Ok(manifest),
                 Err(error) => attempts.record(node, error),
             }
         }
-        tokio::time::sleep(PAUSE).await;
+        if has_begun && breaks < BREAKS_MAX {
+            (backoff, breaks) = (Backoff::new(cluster.timeout()), breaks + 1);
+        }
+        backoff.wait().await;
+        if backoff.remaining().is_none() {
+            break;
+        }
     }
     let source = Error::unanswered(&attempts, false);
     Err(BackupError::Unavailable { partition, source })
@@ -116,12 +123,13 @@ async fn find_replicas(
 }
 
 /// Copies the snapshot of one node, page by page. The inner error says why the node does not send it.
+/// `has_begun` is set when the node has sent a page.
 async fn copy(
     cluster: &Cluster,
     dir: &Path,
-    partition: Partition,
+    (partition, applied): (Partition, Index),
     node: NodeId,
-    applied: Index,
+    has_begun: &mut bool,
 ) -> Result<Result<PartitionManifest, AttemptError>, BackupError> {
     let mut writer: Option<Writer> = None;
     let (mut snapshot, mut after) = (None, None);
@@ -172,6 +180,7 @@ async fn copy(
             None => writer.insert(Writer::create(dir, partition, epoch_history.unwrap_or_default())?),
         };
         writer.page(&items)?;
+        *has_begun = true;
         after = items.last_key().map(Into::into).or(after);
         if is_last {
             break;

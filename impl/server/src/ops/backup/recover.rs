@@ -3,7 +3,7 @@
 //! For each partition it takes the log that the core chooses (`salvage`), and applies all of it. The store's engine
 //! changes its files when it opens them, so that happens in a copy.
 
-use super::create::{claim, remove_files};
+use super::create::Unfinished;
 use super::files::Writer;
 use super::{BackupError, Manifest, PartitionManifest};
 use katakv_common::placement::Layout;
@@ -150,16 +150,13 @@ pub fn recover(nodes: &[PathBuf], dir: &Path, done: impl FnMut(Recovered)) -> Re
         stopped.push((node, data));
     }
     let (cluster, _) = stopped.first().ok_or(RecoverError::NoNode)?.0.owner();
-    claim(dir)?;
+    let unfinished = Unfinished::claim(dir)?;
     let copies = dir.join("stores.unfinished");
     let partitions = write(&mut stopped, &copies, dir, done);
     let removed = directory::remove(&copies).map_err(BackupError::io("remove", &copies));
-    let stored = partitions.and_then(|partitions| {
-        let manifest = Manifest { cluster, partitions };
-        removed.and_then(|()| manifest.store(dir))?;
-        Ok(manifest)
-    });
-    stored.inspect_err(|_| remove_files(dir))
+    let partitions = partitions?;
+    removed?;
+    Ok(unfinished.finish(Manifest { cluster, partitions })?)
 }
 
 /// One node's log of a partition, and the copy of its store.

@@ -10,10 +10,20 @@ pub use command::{Command, Failure, Options};
 use Failure::Refused;
 use katakv_client::client::Client;
 use katakv_common::placement::{Plan, PlannedMove};
+use katakv_platform::tcp::BoxFuture;
 use work::Work;
 
 /// Runs `command` to its end. If this is dropped, the same command goes on where it has stopped.
 pub async fn run(client: Client, command: Command, options: Options<'_>) -> Result<(), Failure> {
+    boxed(client, command, options).await
+}
+
+/// [`carry_out`], compiled in this crate alone.
+fn boxed(client: Client, command: Command, options: Options<'_>) -> BoxFuture<'_, Result<(), Failure>> {
+    Box::pin(carry_out(client, command, options))
+}
+
+async fn carry_out(client: Client, command: Command, options: Options<'_>) -> Result<(), Failure> {
     let absent = match command {
         Command::Remove(node)
         | Command::Replace { node, .. }

@@ -13,7 +13,7 @@ use katakv_core::node_list::NodeList;
 use katakv_core::{NodeId, Partition};
 use std::num::NonZeroU64;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The first pause before a request is repeated. It doubles up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(5);
@@ -22,8 +22,11 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// How often progress is shown.
 const SHOWN_EVERY: Duration = Duration::from_secs(2);
 
-/// For how long a step may be stuck before the command gives up.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// For how long a step may be stuck before the command gives up, unless the client's timeout is longer.
+const STUCK_MAX: Duration = Duration::from_secs(20);
+
+/// How long a node that holds nothing any more gets to remove its data, before it is removed from the cluster.
+const CLEANS_UP_WITHIN: Duration = Duration::from_secs(5);
 
 pub(super) struct Work<'a> {
     options: Options<'a>,
@@ -58,6 +61,10 @@ impl<'a> Work<'a> {
         };
         work.look().await?;
         Ok(work)
+    }
+
+    fn stuck_max(&self) -> Duration {
+        STUCK_MAX.max(self.client.timeout())
     }
 
     async fn look(&mut self) -> Result<(), Failure> {
@@ -239,7 +246,7 @@ impl<'a> Work<'a> {
                     let bytes = size(disk_usage.wal + disk_usage.store);
                     (self.options.note)(format!("moving {planned}: {seconds} s, {to} has {bytes} in all"));
                 }
-                (why, _) if was_possible.elapsed() < PATIENCE => {
+                (why, _) if was_possible.elapsed() < self.stuck_max() => {
                     (self.options.note)(format!(
                         "moving {planned}: {seconds} s, {}",
                         why.unwrap_or_default()
@@ -279,8 +286,17 @@ impl<'a> Work<'a> {
             (self.options.result)(format!("would remove {node}"));
             return Ok(());
         }
-        let began = Instant::now();
-        while !self.seen.layout.is_removed(node) && began.elapsed() < PATIENCE / 4 {
+        let cleaned_up = timeout(CLEANS_UP_WITHIN, self.wait_until_empty(node)).await;
+        cleaned_up.unwrap_or(Ok(()))?;
+        self.make(LayoutChange::Remove(node), |layout| layout.is_removed(node))
+            .await?;
+        (self.options.result)(format!("{node} is removed"));
+        Ok(())
+    }
+
+    /// Waits until `node` has no replica left, or does not answer.
+    async fn wait_until_empty(&mut self, node: NodeId) -> Result<(), Failure> {
+        loop {
             // Also the time for the last move to become known.
             sleep(PAUSE_MAX).await;
             self.look().await?;
@@ -289,17 +305,13 @@ impl<'a> Work<'a> {
                 .status_of(node)
                 .is_none_or(|status| status.partitions.is_empty())
             {
-                break;
+                return Ok(());
             }
         }
-        self.make(LayoutChange::Remove(node), |layout| layout.is_removed(node))
-            .await?;
-        (self.options.result)(format!("{node} is removed"));
-        Ok(())
     }
 
     async fn make(&mut self, change: LayoutChange, is_done: impl Fn(&Layout) -> bool) -> Result<(), Failure> {
-        match self.try_for(PATIENCE, &change, is_done).await? {
+        match self.try_for(self.stuck_max(), &change, is_done).await? {
             true => Ok(()),
             false => Err(Failure::OutcomeUnknown("the change is not committed so far: a partition may have no leader. See `katakv status`, and run the command again".into(),
             )),

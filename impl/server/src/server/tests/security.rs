@@ -4,6 +4,7 @@ use super::{CLUSTER, Cluster, closed, framed, guarded};
 use crate::ops::backup::{self, BackupError};
 use crate::router::{ConnectionBounds, Router, RouterConfig};
 use katakv_client::client::{self, ClientOptions, Error};
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::security::authority::{self, Wanted};
 use katakv_common::security::{Credentials, Holder, SecuritySettings};
 use katakv_common::session::Session;
@@ -149,9 +150,13 @@ async fn only_the_certificate_of_a_node_speaks_for_it() {
     ] {
         let security = credentials.map(|dir| (Credentials::open(dir).unwrap(), Holder::Node(NodeId(0))));
         let stream = TcpStream::connect(cluster.addrs[0]).await.unwrap();
-        let (mut reader, mut writer) = stream::connect(Socket::Tcp(Box::new(stream)), security.as_ref())
-            .await
-            .unwrap();
+        let (mut reader, mut writer) = stream::connect(
+            Socket::Tcp(Box::new(stream)),
+            security.as_ref(),
+            Timeout::of(Duration::MAX),
+        )
+        .await
+        .unwrap();
         // The node may close before it has read all bytes.
         let _ = writer.write_all(&attack).await;
         let _ = guarded(reader.read_to_end(&mut Vec::new())).await;
@@ -168,9 +173,13 @@ async fn only_the_certificate_of_a_node_speaks_for_it() {
     while epoch(&admin).await < LATER {
         // The real node 1 connects again and again, which ends this connection.
         let stream = TcpStream::connect(cluster.addrs[0]).await.unwrap();
-        let (reader, mut writer) = stream::connect(Socket::Tcp(Box::new(stream)), Some(&security))
-            .await
-            .unwrap();
+        let (reader, mut writer) = stream::connect(
+            Socket::Tcp(Box::new(stream)),
+            Some(&security),
+            Timeout::of(Duration::MAX),
+        )
+        .await
+        .unwrap();
         let _ = writer
             .write_all(&[hello(1), heartbeat(Partition(0))].concat())
             .await;

@@ -4,6 +4,7 @@ use super::connections::peer_hello;
 use super::{CLUSTER, Cluster, bind, closed, connect, guarded};
 use crate::server::ServerConfig;
 use katakv_client::client::{Client, ClientOptions, Error, LayoutChange, Session, UpgradeStep};
+use katakv_common::connection::timeout::Timeout;
 use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, Release, SPOKEN, UPGRADES};
 use katakv_common::wire::{Introduction, frame};
 use katakv_core::{
@@ -285,7 +286,13 @@ async fn a_node_promises_only_what_it_speaks_and_uses_only_what_it_has_promised(
         (Promise(NEWEST), first.promise(NEWEST)),
         (Use(NEWEST), UpgradeState::at(NEWEST)),
     ] {
-        let ask = || node.ask_about_upgrades((Some(CLUSTER), None), request.clone(), options().timeout);
+        let ask = || {
+            node.ask_about_upgrades(
+                (Some(CLUSTER), None),
+                request.clone(),
+                Timeout::of(options().timeout),
+            )
+        };
         guarded(async { while ask().await.is_err() {} }).await;
         assert_eq!(states(&cluster)[0], state, "{request:?}");
     }

@@ -10,6 +10,7 @@ use katakv_client::client::Error;
 use katakv_common::wire::Hindrances;
 use katakv_server::ops::status;
 use serde_json::Value;
+use std::time::Instant;
 
 /// Show who leads each partition, and how far each node is
 ///
@@ -34,7 +35,14 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let client = args.target.client(None)?;
     // Nodes of 0.1.0 do not say. It comes first, so that all nodes of today are asked.
-    let layout = client.layout().await.ok();
+    let began = Instant::now();
+    let layout = match client.layout().await {
+        // The status would take as long, for the same error.
+        Err(Error::Unavailable { attempts }) if began.elapsed() >= client.timeout() => {
+            return Err(no_answer(&attempts));
+        }
+        layout => layout.ok(),
+    };
     let cluster = match client.status().await {
         Err(Error::Unavailable { attempts }) => return Err(no_answer(&attempts)),
         cluster => cluster?,
@@ -78,7 +86,11 @@ fn add_hindrances(status: &mut Value, all: &[Hindrances]) {
 }
 
 fn no_answer(attempts: &str) -> CliError {
-    let next = "Is the cluster running? `katakv dev` starts one on this machine. To ask another one, use \
-                --router, --node or --config.";
+    let next = if attempts.contains("lookup") {
+        "A host name was not resolved. Check the name and the name servers, or give a longer --timeout-ms."
+    } else {
+        "Is the cluster running? `katakv dev` starts one on this machine. To ask another one, use \
+         --router, --node or --config."
+    };
     CliError::new(Code::Unavailable, format!("no answer: {attempts}\n{next}"))
 }

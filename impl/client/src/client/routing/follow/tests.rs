@@ -133,10 +133,7 @@ fn only_news_is_followed_by_the_next_question_at_once() {
         pause(old(), 1, 1),
         pause(old(), 0, 0),
     ];
-    assert_eq!(
-        pauses,
-        [Duration::ZERO, LAYOUT_TIMEOUT, LAYOUT_TIMEOUT, LAYOUT_WAIT]
-    );
+    assert_eq!(pauses, [Duration::ZERO, NEWS_PAUSE, NEWS_PAUSE, LAYOUT_WAIT]);
 }
 
 /// n2 is about to leave. It answers, so it is asked like the others.

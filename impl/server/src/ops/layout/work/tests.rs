@@ -104,7 +104,7 @@ async fn a_move_needs_a_majority_that_counts_and_a_newcomer_that_answers_or_is_w
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_that_no_leader_makes_fails_after_some_patience() {
+async fn a_change_that_no_leader_makes_fails_in_the_end() {
     let began = Instant::now();
     let mut work = work(false, "++++");
     let stuck = work.make_move(MOVE).await.unwrap_err();
@@ -112,13 +112,13 @@ async fn a_change_that_no_leader_makes_fails_after_some_patience() {
         matches!(&stuck, Failure::Unavailable(why) if why.contains("--undo")),
         "{stuck:?}"
     );
-    assert!(began.elapsed() >= PATIENCE);
+    assert!(began.elapsed() >= STUCK_MAX);
     assert!(matches!(
         work.remove(MOVE.to).await,
         Err(Failure::OutcomeUnknown(_))
     ));
     assert!(
-        tokio::time::timeout(PATIENCE, work.wait_for(MOVE.to))
+        tokio::time::timeout(STUCK_MAX, work.wait_for(MOVE.to))
             .await
             .is_err()
     );

@@ -6,22 +6,22 @@ use katakv_platform::Mechanism;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Of one replica.
+/// How far the timer of one replica is stretched.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Patience {
+pub(super) struct Stretch {
     /// When its election timer was armed, or it has last counted a heartbeat.
     pub(super) since: Instant,
 }
 
-impl Patience {
-    pub(super) fn new(since: Instant) -> Patience {
-        Patience { since }
+impl Stretch {
+    pub(super) fn new(since: Instant) -> Stretch {
+        Stretch { since }
     }
 
     /// What the replica gets for a timer that is due, and has to run for `needed`. `None` if it has to run on.
     pub(super) fn input(&mut self, timer: Timer, needed: Duration, now: Instant) -> Option<Input> {
         if now >= self.since + needed {
-            *self = Patience::new(now);
+            *self = Stretch::new(now);
             return Some(Input::Timeout(timer));
         }
         Mechanism::TimeoutStretched.reached();
@@ -38,7 +38,7 @@ mod tests {
         let (began, ms) = (Instant::now(), Duration::from_millis);
         let uncounted = Input::Regroup(Regroup::UncountedHeartbeat);
         for (timer, early) in [(Timer::Election, None), (Timer::Heartbeat, Some(uncounted))] {
-            let mut patience = Patience::new(began);
+            let mut stretch = Stretch::new(began);
             for (at, needed, counts) in [
                 (300, 300, true),
                 (600, 800, false),
@@ -47,11 +47,7 @@ mod tests {
                 (1810, 1, true),
             ] {
                 let expected = counts.then_some(Input::Timeout(timer)).or(early.clone());
-                assert_eq!(
-                    patience.input(timer, ms(needed), began + ms(at)),
-                    expected,
-                    "{at}"
-                );
+                assert_eq!(stretch.input(timer, ms(needed), began + ms(at)), expected, "{at}");
             }
         }
     }

@@ -1,0 +1,118 @@
+//! How long one attempt to reach a server may take.
+
+use std::io;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+
+/// No operation takes longer. A caller may mean "for ever" by any larger number.
+pub(super) const LONGEST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+
+/// An attempt has stages: the lookup of a name, the connection, the TLS handshake and the reply. It ends when one stage makes
+/// no progress for too long, or when the caller's whole time is up.
+#[derive(Clone, Copy, Debug)]
+pub struct Timeout {
+    began: Instant,
+    total: Duration,
+    /// How long each stage may go without progress.
+    silence: Duration,
+    /// How much longer the reply may take, because the server may wait before it replies.
+    wait: Duration,
+}
+
+impl Timeout {
+    /// An attempt that begins now, and may take all of `total`.
+    pub fn of(total: Duration) -> Timeout {
+        let total = total.min(LONGEST);
+        Timeout {
+            began: Instant::now(),
+            total,
+            silence: total,
+            wait: Duration::ZERO,
+        }
+    }
+
+    /// The same, but it is given up after so long without progress.
+    #[must_use]
+    pub fn or_silence(self, silence: Duration) -> Timeout {
+        let silence = silence.min(self.total);
+        Timeout { silence, ..self }
+    }
+
+    /// The same, for a request that the server may keep for `wait`.
+    #[must_use]
+    pub fn with_wait(self, wait: Duration) -> Timeout {
+        let wait = wait.min(self.total);
+        Timeout { wait, ..self }
+    }
+
+    /// Whether the attempt has taken as long as one whose server is silent.
+    pub fn has_run_long(&self) -> bool {
+        self.began.elapsed() >= self.silence
+    }
+
+    pub(super) fn began(&self) -> Instant {
+        self.began
+    }
+
+    /// When a stage ends that may go without progress for `allowed` from `since` on, and which time has run out then.
+    fn end(&self, since: Instant, allowed: Duration) -> (Instant, Duration) {
+        let ends = [(self.began + self.total, self.total), (since + allowed, allowed)];
+        ends.into_iter()
+            .min_by_key(|(end, _)| *end)
+            .expect("there are two")
+    }
+
+    /// As [`Timeout::end`], for the reply.
+    pub(super) fn end_of_reply(&self, since: Instant) -> (Instant, Duration) {
+        self.end(since, self.silence + self.wait)
+    }
+
+    /// Runs a stage before the request. `what` names it in the error.
+    pub async fn stage<T>(
+        &self,
+        what: impl Fn() -> String,
+        work: impl Future<Output = io::Result<T>>,
+    ) -> io::Result<T> {
+        let (end, allowed) = self.end(Instant::now(), self.silence);
+        timeout_at(end, work).await.unwrap_or_else(|_| {
+            let why = format!("{} has timed out after {} ms", what(), allowed.as_millis());
+            Err(io::Error::new(io::ErrorKind::TimedOut, why))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::sleep;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[tokio::test(start_paused = true)]
+    async fn each_stage_has_its_own_time_until_the_total_is_used_up() {
+        let timeout = Timeout::of(5 * SECOND).or_silence(2 * SECOND).with_wait(SECOND);
+        let stage = async |time| {
+            let work = async {
+                sleep(time).await;
+                Ok(())
+            };
+            let ended = timeout.stage(|| "the lookup".into(), work).await;
+            ended.map_err(|error| error.to_string())
+        };
+        let began = Instant::now();
+        assert_eq!(timeout.end_of_reply(began), (began + 3 * SECOND, 3 * SECOND));
+        assert_eq!(stage(SECOND).await, Ok(()));
+        assert!(!timeout.has_run_long());
+        assert_eq!(
+            stage(3 * SECOND).await.unwrap_err(),
+            "the lookup has timed out after 2000 ms"
+        );
+        assert!(timeout.has_run_long());
+        assert_eq!(stage(SECOND).await, Ok(()));
+        assert_eq!(
+            stage(3 * SECOND).await.unwrap_err(),
+            "the lookup has timed out after 5000 ms"
+        );
+        assert_eq!(began.elapsed(), 5 * SECOND, "by the clock of the test");
+    }
+}

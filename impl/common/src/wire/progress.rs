@@ -1,0 +1,42 @@
+//! How a server tells a client that its requests make progress, so that the client does not send them again.
+//!
+//! A *sign of progress* is a [`ServerFrame`] with the id [`SIGN`]. Older clients would take it for a wrong reply, and a client does
+//! not greet. So a client asks for signs by the ids of its requests, which begin at [`FIRST_ID`]. To an older server those are ids
+//! like any other, and it sends no signs.
+
+use super::{ClientReply, Error, ServerFrame};
+
+/// The id of a sign of progress. No request has it.
+pub const SIGN: u64 = 0x4b56_7000_0000_0000;
+
+/// The id of the first request on a connection whose client asks for signs.
+pub const FIRST_ID: u64 = SIGN + 1;
+
+/// How many bytes such an id takes at the beginning of a request.
+pub const ID_BYTES: usize = 9;
+
+/// Whether a client that uses this id asks for signs.
+pub fn asks_for_signs(id: u64) -> bool {
+    id >> 44 == SIGN >> 44
+}
+
+/// A sign of progress. Its reply means nothing.
+pub fn sign() -> ServerFrame {
+    let reply = ClientReply::Failed(Error::Invalid(String::new()));
+    ServerFrame { id: SIGN, reply }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_ids_from_the_first_one_on_ask_for_signs() {
+        let ids = [0, SIGN - 1, FIRST_ID, FIRST_ID + (1 << 43), u64::MAX];
+        assert_eq!(ids.map(asks_for_signs), [false, false, true, true, false]);
+        assert_eq!(
+            katakv_codec::encode(&FIRST_ID),
+            [253, 1, 0, 0, 0, 0, 0x70, 0x56, 0x4b]
+        );
+    }
+}

@@ -1,0 +1,92 @@
+//! What a node knows of the two connections with a peer: whether its own one is dead, and whether messages wait behind others.
+
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Questions leave five times a second, so these take 1.6 s.
+pub(crate) const UNANSWERED_MAX: u32 = 8;
+/// The same for a program before 0.4.0. It says nothing while a large message arrives, so it gets ten seconds.
+pub(crate) const UNANSWERED_MAX_OF_OLDER: u32 = 50;
+
+/// So many of the peer's questions span more time than any two of its heartbeats.
+const QUESTIONS_KEPT: usize = 3;
+
+#[derive(Debug, Default)]
+pub(crate) struct Link {
+    /// How many questions have left since the peer's last byte on this node's connection.
+    unanswered: u32,
+    /// When the bytes of a backlog have last arrived, here or at the peer.
+    backlog_at: Option<Instant>,
+    /// When the peer's last questions have arrived, the oldest first.
+    questions_at: [Option<Instant>; QUESTIONS_KEPT],
+}
+
+impl Link {
+    /// This node asks the peer how it is. Returns how many questions are without an answer now.
+    pub(crate) fn ask(&mut self) -> u32 {
+        self.unanswered = self.unanswered.saturating_add(1);
+        self.unanswered
+    }
+
+    /// The peer has sent something on this node's connection, or that connection is new.
+    pub(crate) fn hear(&mut self) {
+        self.unanswered = 0;
+    }
+
+    /// More of a backlog has arrived, in either direction.
+    pub(crate) fn note_backlog(&mut self) {
+        self.backlog_at = Some(Instant::now());
+    }
+
+    /// A question of the peer has arrived.
+    pub(crate) fn note_question(&mut self) {
+        self.questions_at.rotate_left(1);
+        self.questions_at[QUESTIONS_KEPT - 1] = Some(Instant::now());
+    }
+
+    /// Whether the link has been working off a backlog `within` the last time.
+    pub(crate) fn is_busy(&self, within: Duration) -> bool {
+        self.backlog_at.is_some_and(|at| at.elapsed() < within)
+    }
+
+    /// Whether a heartbeat that has been missing `since` then may wait in the backlog. The peer's questions wait in the same queue.
+    /// If several of those have come through, the peer has sent no heartbeat.
+    pub(crate) fn may_hold_heartbeat(&self, since: Instant, within: Duration) -> bool {
+        self.is_busy(within) && self.questions_at[0] <= Some(since)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::advance;
+
+    const WITHIN: Duration = Duration::from_millis(200);
+
+    #[tokio::test(start_paused = true)]
+    async fn a_heartbeat_may_be_late_while_a_backlog_moves_and_holds_back_the_questions_too() {
+        let (mut link, since) = (Link::default(), Instant::now());
+        (0..QUESTIONS_KEPT).for_each(|_| link.note_question());
+        assert!(!link.may_hold_heartbeat(since, WITHIN));
+        for _ in 0..QUESTIONS_KEPT {
+            link.note_backlog();
+            assert!(link.may_hold_heartbeat(since, WITHIN));
+            advance(WITHIN).await;
+            assert!(
+                !link.may_hold_heartbeat(since, WITHIN),
+                "the peer has fallen silent"
+            );
+            link.note_question();
+        }
+        link.note_backlog();
+        assert!(link.is_busy(WITHIN) && !link.may_hold_heartbeat(since, WITHIN));
+    }
+
+    #[test]
+    fn any_byte_of_the_peer_answers_all_questions() {
+        let mut link = Link::default();
+        assert_eq!([link.ask(), link.ask()], [1, 2]);
+        link.hear();
+        assert_eq!(link.ask(), 1);
+    }
+}
