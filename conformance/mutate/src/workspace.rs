@@ -178,7 +178,11 @@ impl CompilerError {
         };
         CompilerError {
             text: message["rendered"].as_str().unwrap_or_default().to_owned(),
-            places: spans.into_iter().flat_map(with_callers).filter_map(place).collect(),
+            places: spans
+                .into_iter()
+                .flat_map(with_callers)
+                .filter_map(place)
+                .collect(),
         }
     }
 }

@@ -25,6 +25,10 @@ const DISK_FAILURES_MAX: f64 = 0.1;
 /// How long systemd waits until it starts a process again that has ended.
 const RESTART: Duration = Duration::from_millis(100);
 
+/// How long the log of a node may be once the faults are over. Several checkpoints fit into one segment, and a large value takes
+/// another one.
+const SEGMENTS_MAX: u64 = 4;
+
 const HAS_ROOM: &str = "the system has room for a process";
 
 /// What runs on a machine.
@@ -155,6 +159,12 @@ impl Host {
             Ok(inspection) => inspection,
             Err(error) => return Some(error.to_string()),
         };
+        let segments = inspection.wal.segments;
+        if segments > SEGMENTS_MAX {
+            return Some(format!(
+                "its log has {segments} segments: checkpoints do not keep it short"
+            ));
+        }
         inspection
             .partitions
             .iter()

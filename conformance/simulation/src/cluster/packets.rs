@@ -35,7 +35,8 @@ pub(crate) fn fate(active: &[&Fault], nodes: usize, from: usize, to: usize, rng:
             }
             FaultKind::LateConnection => {
                 if fault.machine == from && rng.random_bool(fault.severity * STALLS_MAX) {
-                    return Fate::Stalls { until: fault.ends };
+                    let (share, until) = (rng.random(), fault.ends);
+                    return Fate::Stalls { share, until };
                 }
                 false
             }

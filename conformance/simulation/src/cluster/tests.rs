@@ -105,6 +105,7 @@ fn the_network_loses_and_delays_packets() {
     }
     let is_late = |fate: &Fate| *fate != Fate::Arrives(Duration::ZERO);
     assert!(fates(FaultKind::SlowNetwork, 1, 2).iter().any(is_late));
-    let stalls = |from| fates(FaultKind::LateConnection, from, 2).contains(&Fate::Stalls { until: LASTS });
+    let is_stall = |fate: &Fate| matches!(fate, Fate::Stalls { until: LASTS, .. });
+    let stalls = |from| fates(FaultKind::LateConnection, from, 2).iter().any(is_stall);
     assert!(stalls(0) && !stalls(1));
 }

@@ -3,25 +3,31 @@
 
 use super::machine::Machine;
 use super::port;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
-use turmoil_net::{EnterGuard, KernelConfig, Net, Packet, Transport};
+use turmoil_net::{EnterGuard, KernelConfig, Net, Packet, TcpFlags, Transport};
 
 /// After how many steps without an acknowledgement packets are sent again, and how often, before the connection
 /// ends.
 const RETRANSMIT_STEPS: u32 = 40;
 const RETRANSMITS_MAX: u32 = 10;
 
+/// A packet that trickles arrives in parts of this size.
+const TRICKLE_BYTES: usize = 64;
+
 /// What becomes of a packet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Fate {
     /// It arrives after so long.
     Arrives(Duration),
     /// It is lost.
     Lost,
-    /// The packet arrives at this time, and so do the later packets of its connection. Other connections overtake them.
-    Stalls { until: Duration },
+    /// This `share` of its bytes arrives at once. The rest arrives at this time, and so do the later packets of its connection.
+    /// Other connections overtake them.
+    Stalls { share: f64, until: Duration },
+    /// Its connection carries only so many bytes in a second.
+    Trickles { bytes_per_second: u32 },
 }
 
 /// The network. There is one at a time in a thread.
@@ -33,8 +39,10 @@ pub struct Network {
     sent: u64,
     /// When the last packet arrives, by sender and receiver. Packets do not overtake each other.
     last_arrival: BTreeMap<(IpAddr, IpAddr), Duration>,
-    /// The connections that stall, and until when.
-    stalled: BTreeMap<Connection, Duration>,
+    /// The connections that stall or trickle, and when their last packet arrives.
+    held: BTreeMap<Connection, Duration>,
+    /// Once a firewall has forgotten its connections: those that were opened since. It drops the packets of all others.
+    tracked: Option<BTreeSet<Connection>>,
 }
 
 impl Network {
@@ -58,9 +66,69 @@ impl Network {
             in_flight: BTreeMap::new(),
             sent: 0,
             last_arrival: BTreeMap::new(),
-            stalled: BTreeMap::new(),
+            held: BTreeMap::new(),
+            tracked: None,
         };
         (network, machines)
+    }
+
+    /// From now on nothing gets through on the connections that exist, and neither end is told. New ones work.
+    pub fn forget_connections(&mut self) {
+        self.tracked = Some(BTreeSet::new());
+    }
+
+    fn is_tracked(&mut self, packet: &Packet) -> bool {
+        let (Some(tracked), Transport::Tcp(segment)) = (&mut self.tracked, &packet.payload) else {
+            return true;
+        };
+        if segment.flags.syn {
+            tracked.insert(connection(packet));
+        }
+        packet.src == packet.dst || tracked.contains(&connection(packet))
+    }
+
+    /// Puts `packet` on its way.
+    fn send(&mut self, mut packet: Packet, fate: Fate, now: Duration) {
+        let own = connection(&packet);
+        let held_until = self.held.get(&own).copied();
+        if let Transport::Tcp(segment) = &mut packet.payload {
+            segment.src_port = port::public(segment.src_port);
+        }
+        let last = self.last_arrival.entry((packet.src, packet.dst)).or_default();
+        let mut arrives = held_until.unwrap_or(now.max(*last));
+        match (fate, held_until) {
+            (Fate::Lost, _) => return,
+            // The simulated TCP drops a repeated packet together with its new bytes, so it must not repeat one needlessly.
+            (Fate::Trickles { .. }, _) if only_acknowledges(&packet) => arrives = now,
+            (Fate::Trickles { bytes_per_second }, _) => {
+                let takes = |packet: &Packet| Duration::from_secs(bytes(packet) as u64) / bytes_per_second;
+                while let Some(part) = split_off(&mut packet, TRICKLE_BYTES) {
+                    arrives += takes(&part);
+                    self.deliver_at(arrives, part);
+                }
+                arrives += takes(&packet);
+                self.held.insert(own, arrives);
+            }
+            (_, Some(_)) => {}
+            (Fate::Stalls { share, until }, None) => {
+                let early = (bytes(&packet) as f64 * share) as usize;
+                if let Some(part) = split_off(&mut packet, early) {
+                    self.deliver_at(arrives, part);
+                }
+                arrives = arrives.max(until);
+                self.held.insert(own, arrives);
+            }
+            (Fate::Arrives(after), None) => {
+                arrives = arrives.max(now + after);
+                *last = arrives;
+            }
+        }
+        self.deliver_at(arrives, packet);
+    }
+
+    fn deliver_at(&mut self, time: Duration, packet: Packet) {
+        self.sent += 1;
+        self.in_flight.insert((time, self.sent), packet);
     }
 
     /// Takes what the machines have sent, and delivers what has arrived by `now`. `fate` decides about each
@@ -70,24 +138,12 @@ impl Network {
         self.net.egress_all(&mut sent);
         // A process that ends drops its connections in any order.
         sent.sort_by_key(connection);
-        self.stalled.retain(|_, until| now <= *until);
-        for mut packet in sent {
-            let route = (packet.src, packet.dst);
-            let arrives = match (self.stalled.get(&connection(&packet)), fate(route.0, route.1)) {
-                (_, Fate::Lost) => continue,
-                (Some(until), _) => *until,
-                (None, Fate::Stalls { until }) => *self.stalled.entry(connection(&packet)).or_insert(until),
-                (None, Fate::Arrives(after)) => {
-                    let last = self.last_arrival.entry(route).or_default();
-                    *last = (*last).max(now + after);
-                    *last
-                }
-            };
-            if let Transport::Tcp(segment) = &mut packet.payload {
-                segment.src_port = port::public(segment.src_port);
+        self.held.retain(|_, until| now <= *until);
+        for packet in sent {
+            if self.is_tracked(&packet) {
+                let fate = fate(packet.src, packet.dst);
+                self.send(packet, fate, now);
             }
-            self.sent += 1;
-            self.in_flight.insert((arrives, self.sent), packet);
         }
         while let Some(packet) = self.in_flight.first_entry()
             && packet.key().0 <= now
@@ -114,4 +170,31 @@ fn connection(packet: &Packet) -> Connection {
         Transport::Udp(datagram) => (datagram.src_port, datagram.dst_port),
     };
     (packet.src, packet.dst, ports.0, ports.1)
+}
+
+fn bytes(packet: &Packet) -> usize {
+    match &packet.payload {
+        Transport::Tcp(segment) => segment.payload.len(),
+        Transport::Udp(datagram) => datagram.payload.len(),
+    }
+}
+
+fn only_acknowledges(packet: &Packet) -> bool {
+    let is_bare = |flags: TcpFlags| !(flags.syn || flags.fin || flags.rst);
+    matches!(&packet.payload, Transport::Tcp(segment) if segment.payload.is_empty() && is_bare(segment.flags))
+}
+
+/// Takes the `first` bytes out of a packet that has more, as a packet of their own.
+fn split_off(packet: &mut Packet, first: usize) -> Option<Packet> {
+    if !(1..bytes(packet)).contains(&first) {
+        return None;
+    }
+    let mut part = packet.clone();
+    let (Transport::Tcp(head), Transport::Tcp(rest)) = (&mut part.payload, &mut packet.payload) else {
+        return None;
+    };
+    head.payload = rest.payload.split_to(first);
+    head.flags.fin = false;
+    rest.seq = rest.seq.wrapping_add(first as u32);
+    Some(part)
 }

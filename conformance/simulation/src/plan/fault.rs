@@ -64,7 +64,7 @@ pub enum FaultKind {
     ColdBlock,
     /// An operator moves a replica to another node, and may undo that. Only with more than three nodes.
     Move,
-    /// Some connections of a node stall at any packet, while its other ones go on. The rest arrives when the fault ends.
+    /// Some connections of a node stall at any byte, while its other ones go on. The rest arrives when the fault ends.
     LateConnection,
 }
 

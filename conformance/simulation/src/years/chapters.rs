@@ -2,6 +2,7 @@
 
 use super::operator::Making;
 use super::world::{Lived, SECOND, World};
+use super::{files, links};
 use crate::cluster::host;
 use crate::cluster::process::{self, PORT};
 use crate::plan::FaultKind;
@@ -18,7 +19,7 @@ use std::time::Duration;
 /// With the kind of fault by which `--without` leaves it out.
 type Chapter = (FaultKind, fn(&mut World<'_>) -> Lived);
 
-const CHAPTERS: [Chapter; 12] = [
+const CHAPTERS: [Chapter; 16] = [
     (FaultKind::Move, upgrade),
     (FaultKind::Move, grow),
     (FaultKind::Move, race),
@@ -31,6 +32,10 @@ const CHAPTERS: [Chapter; 12] = [
     (FaultKind::WrongClock, wrong_clocks_visit),
     (FaultKind::SlowDisk, slow_disks),
     (FaultKind::SlowNetwork, slow_links),
+    (FaultKind::SlowNetwork, links::large_values_trickle),
+    (FaultKind::Isolation, links::connections_die),
+    (FaultKind::FlippedBit, files::one_bit_changes),
+    (FaultKind::FlippedBit, files::a_wrong_layout_spreads),
 ];
 
 /// Within so many syncs, or round trips, each partition has a leader again.
@@ -91,7 +96,7 @@ fn grow(world: &mut World<'_>) -> Lived {
 }
 
 /// A possible move of any partition to one of `heirs`, of which one must lack it.
-fn any_move(world: &mut World<'_>, heirs: &[NodeId]) -> Lived<PlannedMove> {
+pub(super) fn any_move(world: &mut World<'_>, heirs: &[NodeId]) -> Lived<PlannedMove> {
     let (layout, partition) = (world.layout()?, Partition(world.rng.random_range(0..PARTITIONS)));
     let heirs = Vec::from_iter(
         heirs
@@ -232,13 +237,7 @@ fn lost_disk(world: &mut World<'_>) -> Lived {
         world.one_of(&[Making::Init, Making::InitWaitingForAll, Making::Rebuild]),
     );
     world.without(node, FaultKind::LostDisk, |world| {
-        world.tell(format!("its new directory: {making:?}"));
-        world.host(node).machine.replace_disk();
-        world
-            .nodes
-            .entry(node)
-            .and_modify(|node| node.is_told_address = true);
-        world.make(node, making)
+        world.replace_disk(node, making)
     })
 }
 

@@ -2,13 +2,15 @@
 //! and a router go on. After each chapter it must converge.
 //!
 //! - `world.rs`: the machines, and what the simulation knows of them;
-//! - `operator.rs`: what operators do; `chapters.rs`: what happens;
+//! - `operator.rs`: what operators do; `chapters.rs`: what happens, with `links.rs` and `files.rs`;
 //! - `convergence.rs`: what must be true again after that;
 //! - `beginning.rs`: in place of the chapters, only the bootstrap, with more nodes and more faults.
 
 mod beginning;
 mod chapters;
 mod convergence;
+mod files;
+mod links;
 mod operator;
 mod world;
 
@@ -61,10 +63,12 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use katakv_core::EntryId;
+    use katakv_server::ops::layout::Command;
 
     #[test]
     fn five_nodes_found_a_cluster_although_disks_are_lost_and_ports_close_connections() {
-        let run = crate::run::run(&"B2".parse().unwrap(), &LeftOut::new()).unwrap();
+        let run = crate::run::run(&"B5".parse().unwrap(), &LeftOut::new()).unwrap();
         assert_eq!(run.violations, [""; 0]);
         assert!(run.operations > 0);
         let story = crate::story::story(&run, &LeftOut::new());
@@ -72,7 +76,7 @@ mod tests {
             "n4 starts",
             "loses its disk",
             "closes each connection",
-            "--seed B2",
+            "--seed B5",
         ] {
             assert!(story.contains(told), "{story}");
         }
@@ -80,12 +84,62 @@ mod tests {
 
     #[test]
     fn a_cluster_outlives_its_founders_slow_disks_and_wrong_clocks() {
-        let run = crate::run::run(&"Y2".parse().unwrap(), &LeftOut::new()).unwrap();
+        let run = crate::run::run(&"Y1".parse().unwrap(), &LeftOut::new()).unwrap();
         assert_eq!(run.violations, [""; 0]);
         let story = crate::story::story(&run, &LeftOut::new());
-        for told in ["a sync takes", "a day ahead", "--seed Y2"] {
+        for told in ["a sync takes", "a day ahead", "--seed Y1"] {
             assert!(story.contains(told), "{story}");
         }
         assert!(run.refined > 0 && run.reached.contains(&katakv_platform::Mechanism::Dismissed));
+    }
+
+    /// Lets `chapter` happen to a new cluster, once for each seed.
+    fn live_through(chapter: fn(&mut World<'_>) -> world::Lived, seeds: std::ops::Range<u64>) {
+        for seed in seeds {
+            let mut plan = Plan::new(&crate::plan::Seed::new(seed).years(), &LeftOut::new());
+            let record = tempfile::tempdir().unwrap();
+            let mut world = World::new(&mut plan, record.path(), REPLICAS);
+            world.found();
+            let lived = world.converge().and_then(|()| chapter(&mut world));
+            assert_eq!(lived.and_then(|()| world.converge()), Ok(()), "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn writes_return_soon_after_all_connections_have_died() {
+        live_through(links::connections_die, 0..4);
+    }
+
+    #[test]
+    fn a_large_value_on_narrow_links_is_sent_once_and_changes_no_leader() {
+        live_through(links::large_values_trickle, 0..4);
+    }
+
+    #[test]
+    fn a_node_that_is_replaced_deletes_its_data_before_it_exits() {
+        let replace = |world: &mut World<'_>| {
+            let (node, heir) = (world.members()[0], world.add()?);
+            let (by, redis) = (world.nodes[&heir].address.into(), None);
+            world.give_up(node);
+            // It takes its time to find out about the last move.
+            world.host(node).sync_takes = world::SECOND / 2;
+            let replaced = world.type_in(0, &Command::Replace { node, by, redis });
+            world.finish(&replaced)?.map_err(|failure| failure.to_string())?;
+            world.until("a removed node stops", |world| !world.host(node).is_running())?;
+            let left = world.host(node).inspect().unwrap().partitions;
+            assert!(left.iter().all(|of| of.last == EntryId::ZERO), "{left:?}");
+            world.see_off(node)
+        };
+        live_through(replace, 0..1);
+    }
+
+    #[test]
+    fn a_node_refuses_a_damaged_small_file() {
+        live_through(files::one_bit_changes, 0..1);
+    }
+
+    #[test]
+    fn a_cluster_recovers_from_a_wrong_layout() {
+        live_through(files::a_wrong_layout_spreads, 0..4);
     }
 }

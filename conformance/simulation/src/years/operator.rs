@@ -151,6 +151,16 @@ impl World<'_> {
         Ok(())
     }
 
+    /// Gives `node` an empty disk, and makes its directory there.
+    pub fn replace_disk(&mut self, node: NodeId, making: Making) -> Lived {
+        self.tell(format!("its new directory: {making:?}"));
+        self.host(node).machine.replace_disk();
+        self.nodes
+            .entry(node)
+            .and_modify(|node| node.is_told_address = true);
+        self.make(node, making)
+    }
+
     /// Adds a node, and starts it. It often gets the address of one that has left.
     pub fn add(&mut self) -> Lived<NodeId> {
         let machine = self.one_of(&self.free_machines()[..2]);

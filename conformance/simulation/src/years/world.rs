@@ -74,7 +74,7 @@ pub struct World<'a> {
     pub history: History,
     pub hosts: Vec<Host>,
     /// Dropped after the processes that use it.
-    network: Network,
+    pub network: Network,
     pub rng: StdRng,
     pub now: Duration,
     pub chapter: usize,
@@ -88,6 +88,8 @@ pub struct World<'a> {
     pub neighbour: Option<Nodes>,
     /// How much longer than usual a packet between two nodes takes.
     pub link_takes: Duration,
+    /// What becomes of every packet between two machines, if that is the same for all.
+    pub all_packets: Option<Fate>,
     /// How often the old client was answered.
     pub old_reads: Arc<Mutex<u64>>,
 }
@@ -116,6 +118,7 @@ impl<'a> World<'a> {
             file: Arc::new(Mutex::new(File { nodes, join })),
             neighbour: None,
             link_takes: Duration::ZERO,
+            all_packets: None,
             old_reads: Arc::default(),
         };
         for machine in 0..founders {
@@ -372,7 +375,10 @@ impl<'a> World<'a> {
                 packets::machine(to),
                 &mut self.rng,
             ) {
-                Fate::Arrives(_) => Fate::Arrives(slow * u32::from(from.max(to) < others)),
+                Fate::Arrives(_) => {
+                    let usual = Fate::Arrives(slow * u32::from(from.max(to) < others));
+                    self.all_packets.filter(|_| from != to).unwrap_or(usual)
+                }
                 stalls => stalls,
             }
         });

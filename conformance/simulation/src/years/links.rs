@@ -1,0 +1,134 @@
+//! Chapters about real networks: connections that die without a word, and links that are narrow.
+
+use super::world::{APPLICATIONS, INSPECTOR, Lived, ROUTER, SECOND, World};
+use crate::cluster::process::PORT;
+use crate::machines::Fate;
+use crate::plan::FaultKind;
+use katakv_client::client::{AckLevel, Client, ClientOptions, Error, Session, any_key_in};
+use katakv_core::{Epoch, PARTITIONS, Partition};
+use katakv_server::ops::status::partitions;
+use rand::Rng;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+/// So long after new connections work, every partition takes writes again.
+const WRITES_RETURN_WITHIN: Duration = Duration::from_secs(3);
+/// The balancer has nothing to do if no leader has changed for so long.
+const SETTLED_AFTER: Duration = Duration::from_secs(3);
+/// A large value takes this long over each narrow link, which is more than any election timeout.
+const VALUE_TAKES: Duration = Duration::from_millis(1200);
+/// It has to fit into a segment of the simulated log.
+const VALUE_BYTES: usize = 12 << 10;
+
+/// The partitions in which the applications have no keys.
+fn unused_partitions() -> impl Iterator<Item = Partition> {
+    (2..PARTITIONS).map(Partition)
+}
+
+/// Sets one key of `partition`, and returns the index of that entry.
+async fn put(client: &Client, partition: Partition, bytes: usize) -> Result<u64, Error> {
+    let (mut session, key) = (Session::default(), any_key_in(partition));
+    let written = client.put(&mut session, key, vec![0; bytes], AckLevel::Quorum);
+    Ok(written.await?.at.index.0)
+}
+
+async fn put_everywhere(clients: &[Client]) -> Result<(), Error> {
+    let mut puts = JoinSet::new();
+    for partition in unused_partitions() {
+        for client in clients.iter().cloned() {
+            puts.spawn(async move { put(&client, partition, 1).await.map(drop) });
+        }
+    }
+    puts.join_all().await.into_iter().collect()
+}
+
+impl World<'_> {
+    /// A client of the nodes and one of the router. Both wait for long.
+    fn both_clients(&self) -> [Client; 2] {
+        let routed = Client::with_router(self.address(ROUTER, PORT).into(), ClientOptions::default());
+        [self.file.lock().client(), routed].map(|client| client.with_timeout(60 * SECOND))
+    }
+
+    fn epochs(&mut self) -> Lived<Vec<Option<Epoch>>> {
+        let status = self.ask(async |client| client.status().await)?;
+        let status = status.map_err(|error| format!("there is no status: {error}"))?;
+        let epochs = partitions(&status).map(|of| of.replicas.iter().flatten().map(|own| own.epoch).max());
+        Ok(epochs.collect())
+    }
+
+    /// The epochs, once the balancer has nothing left to do.
+    fn settled_epochs(&mut self) -> Lived<Vec<Option<Epoch>>> {
+        for _ in 0..PARTITIONS {
+            let epochs = self.epochs()?;
+            self.wait(SETTLED_AFTER)?;
+            if self.epochs()? == epochs {
+                return Ok(epochs);
+            }
+        }
+        Err("leaders go on changing".into())
+    }
+}
+
+/// A firewall forgets all connections, perhaps after it has dropped all packets for a while. Two clients write meanwhile, on
+/// connections that they have opened before.
+pub(super) fn connections_die(world: &mut World<'_>) -> Lived {
+    let (clients, cut_for) = (world.both_clients(), world.one_of(&[0, 0, 2, 12]) * SECOND);
+    let warm_up = 2 * SECOND;
+    let written = world.begin(INSPECTOR, async move {
+        let (connected, ()) = tokio::join!(biased; put_everywhere(&clients), sleep(warm_up));
+        connected.and(put_everywhere(&clients).await)
+    });
+    world.wait(warm_up - SECOND / 10)?;
+    world.tell(format!(
+        "all packets are lost for {cut_for:?}, and all connections for good"
+    ));
+    let node = world.any_member();
+    world.with_fault(FaultKind::Isolation, node, |world| {
+        world.all_packets = Some(Fate::Lost);
+        world.wait(cut_for)?;
+        world.all_packets = None;
+        world.network.forget_connections();
+        let mended = world.now;
+        let result = world.finish(&written)?;
+        result.map_err(|error| format!("a write fails although the network is back: {error}"))?;
+        match world.now - mended {
+            took if took > WRITES_RETURN_WITHIN => Err(format!("writes return {took:?} after the network")),
+            _ => Ok(()),
+        }
+    })
+}
+
+/// Every connection carries a large value in about a second. One client writes such a value, and then a small one. No leader may
+/// change, and nothing may be written twice.
+pub(super) fn large_values_trickle(world: &mut World<'_>) -> Lived {
+    // The links would be too narrow for the applications.
+    for machine in APPLICATIONS {
+        world.hosts[machine].kill();
+    }
+    let client = world.both_clients()[world.rng.random_range(0..2)].clone();
+    let partition = world.one_of(&Vec::from_iter(unused_partitions()));
+    let before = world.settled_epochs()?;
+    let bytes_per_second = (VALUE_BYTES as f64 / VALUE_TAKES.as_secs_f64()) as u32;
+    world.tell(format!(
+        "each connection carries {bytes_per_second} bytes a second"
+    ));
+    world.all_packets = Some(Fate::Trickles { bytes_per_second });
+    let entries = world.ask(async move |_| {
+        let first = put(&client, partition, 1).await?;
+        put(&client, partition, VALUE_BYTES).await?;
+        Ok::<_, Error>(put(&client, partition, 1).await? - first)
+    })?;
+    world.wait(VALUE_TAKES)?;
+    world.all_packets = None;
+    let entries = entries.map_err(|error| format!("a write over a narrow link fails: {error}"))?;
+    let after = world.epochs()?;
+    world.start_clients();
+    match () {
+        () if after != before => Err(format!(
+            "a large value causes elections: {before:?}, then {after:?}"
+        )),
+        () if entries != 2 => Err(format!("two writes over a narrow link take {entries} entries")),
+        () => Ok(()),
+    }
+}
