@@ -110,7 +110,7 @@ fn may_get_forgotten_promise(state: &State, node: NodeId, peer: NodeId) -> bool 
 }
 
 /// Whether a disk may go back by so many records.
-/// - Not if it loses an entry that the replica has written as a leader, and that no peer knows to be on that disk
+/// - Not if it loses an entry of an epoch in which the replica has campaigned, and no peer knows that entry to be on that disk
 ///   (`specs/fault-model.md`).
 /// - A rebuild's first record stays: without it the disk is an empty one.
 /// - A node is added only to a cluster that has begun.
@@ -124,7 +124,7 @@ fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
         || replica.disk().before(records).is_some_and(|earlier| {
             let (hard, log) = earlier.state();
             let stores = [EntryId::ZERO, replica.flushed().applied()];
-            (hard.vote != Some(node) || has_announced(state, node, log.last()))
+            (hard.vote != Some(node) || has_announced(state, node, hard.epoch, log.last().index))
                 && !(state.ledger.is_rebuilding(node) && hard.membership.is_voter())
                 && stores
                     .into_iter()
@@ -132,13 +132,17 @@ fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
         })
 }
 
-/// Whether a peer knows of all entries after `kept` on the disk of `node`.
-fn has_announced(state: &State, node: NodeId, kept: EntryId) -> bool {
-    let last = state.replica(node).disk().log().last();
-    last == kept
-        || state
+/// Whether a peer knows of all entries of `epoch` that the disk of `node` has after `kept`.
+fn has_announced(state: &State, node: NodeId, epoch: Epoch, kept: Index) -> bool {
+    let log = state.replica(node).disk().log();
+    let mut lost = (kept.next().0..=log.last().index.0).map(Index);
+    let last = lost.rfind(|index| log.epoch_at(*index) == Some(epoch));
+    last.is_none_or(|last| {
+        let is_known = |known: EntryId| known >= EntryId::new(epoch, last);
+        state
             .all()
-            .any(|peer| peer.node().answer_to(node).durable >= last)
+            .any(|peer| is_known(peer.node().answer_to(node).durable))
+    })
 }
 
 /// What a replica still suffers from.
