@@ -170,6 +170,8 @@ impl CompilerError {
     fn new(message: &Value) -> CompilerError {
         let mut spans: Vec<&Value> = message["spans"].as_array().into_iter().flatten().collect();
         spans.sort_by_key(|span| span["is_primary"] != true);
+        let notes = message["children"].as_array().into_iter().flatten();
+        spans.extend(notes.filter_map(|note| note["spans"].as_array()).flatten());
         // A place within a macro is followed by the place that has called the macro.
         let with_callers = |span| successors(Some(span), |span: &&Value| span["expansion"].get("span"));
         let place = |span: &Value| {

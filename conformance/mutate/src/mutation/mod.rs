@@ -7,7 +7,7 @@ mod packages;
 mod suite;
 
 use super::changes::{Bodies, Change, change_at, insert};
-use super::workspace::{Build, TestProgram, Workspace, root};
+use super::workspace::{Build, CompilerError, TestProgram, Workspace, root};
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::note;
 use packages::Package;
@@ -290,16 +290,10 @@ fn build(
         if errors.is_empty() {
             return Ok((workspace, tests));
         }
-        let mut broken = BTreeSet::new();
-        for error in &errors {
-            for (file, byte) in &error.places {
-                let text = std::fs::read_to_string(workspace.path().join(file)).unwrap_or_default();
-                if let Some(name) = text.get(..*byte).and_then(|_| change_at(&text, *byte)) {
-                    broken.insert(name);
-                    break;
-                }
-            }
-        }
+        let blamed = errors
+            .iter()
+            .flat_map(|error| blamed(error, mistakes, workspace.path()));
+        let broken = BTreeSet::from_iter(blamed);
         ensure!(
             !broken.is_empty(),
             "the tests do not compile:\n{}",
@@ -310,6 +304,24 @@ fn build(
             broken.len()
         ));
         mistakes.retain(|mistake| !broken.contains(&mistake.name));
+    }
+}
+
+/// The names of the mistakes that may have caused `error`, in the copy at `root`. If the compiler points at none, they are those
+/// of the first file that it names and that has any: a mistake can also break the signature of its function, or a caller.
+fn blamed(error: &CompilerError, mistakes: &[Mistake], root: &Path) -> Vec<String> {
+    let pointed_at = error.places.iter().find_map(|(file, byte)| {
+        let text = std::fs::read_to_string(root.join(file)).ok()?;
+        text.get(..*byte).and_then(|_| change_at(&text, *byte))
+    });
+    let in_file = |(file, _): &(PathBuf, usize)| {
+        let own = mistakes.iter().filter(|mistake| mistake.file == *file);
+        Vec::from_iter(own.map(|mistake| mistake.name.clone()))
+    };
+    let mut by_file = error.places.iter().map(in_file);
+    match pointed_at {
+        Some(name) => vec![name],
+        None => by_file.find(|names| !names.is_empty()).unwrap_or_default(),
     }
 }
 
@@ -396,6 +408,30 @@ mod tests {
         let score = Score { tried, noticed };
         mutation.folders.insert("src".to_owned(), score);
         assert!(mutation.holds(), "{}", mutation.summary());
+    }
+
+    #[test]
+    fn an_error_is_blamed_on_the_mistake_at_its_place_or_else_on_those_of_its_file() {
+        let root = tempfile::tempdir().unwrap();
+        let text = "fn f() { match active() {\n\"one\" => { wrong() }\n_ => {}\n} }";
+        std::fs::write(root.path().join("a.rs"), text).unwrap();
+        let mistakes = [("one", "a.rs"), ("two", "a.rs"), ("three", "b.rs")].map(|(name, file)| {
+            let at = serde_json::json!({ "line": 1, "column": 1 });
+            let span = serde_json::json!({ "start": at, "end": at });
+            let mistake = serde_json::json!({ "name": name, "package": "", "file": file, "span": span, "replacement": "" });
+            serde_json::from_value::<Mistake>(mistake).unwrap()
+        });
+        let blamed = |places: &[(&str, usize)]| {
+            let places = places.iter().map(|(file, byte)| (file.into(), *byte)).collect();
+            let text = String::new();
+            blamed(&CompilerError { text, places }, &mistakes, root.path())
+        };
+        assert_eq!(
+            blamed(&[("b.rs", 0), ("a.rs", text.find("wrong").unwrap())]),
+            ["one"]
+        );
+        assert_eq!(blamed(&[("c.rs", 0), ("a.rs", 3)]), ["one", "two"]);
+        assert_eq!(blamed(&[("c.rs", 0)]), [""; 0]);
     }
 
     #[test]
