@@ -73,11 +73,19 @@ PARTS = (
     ),
     Part(
         "promises",
-        "what the releases have offered, and an upgrade from them",
+        "what the releases have offered is still there, and their clients' tests pass",
         "waiting",
-        (".ci/promises",),
-        needs=("install", "build", "pages", "releases"),
+        (".ci/promises --lists",),
+        needs=("install", "build", "pages"),
         is_always_run=True,
+    ),
+    Part(
+        "upgrades",
+        "a cluster goes from each release to today's program while it serves",
+        "waiting",
+        (".ci/promises --upgrades",),
+        needs=("install", "build", "releases"),
+        paths=rf"{STORE}|impl/src/|conformance/releases/(build|\w+/samples)|{PYTHON}",
     ),
     Part(
         "faults",

@@ -9,7 +9,7 @@ from katakv_checks.ci.lanes import Run
 from katakv_checks.ci.parts import PARTS, Part
 
 ALWAYS = {"tests", "pages", "lints", "promises", "main"}
-OTHERS = {"faults", "operators", "documents", "redis", "golden", "node", "cvc5", "portable", "scope", "long"}
+OTHERS = {"upgrades", "faults", "operators", "documents", "redis", "golden", "node", "cvc5", "portable", "scope", "long"}
 
 
 def chosen(*paths, commits=0):
@@ -22,8 +22,8 @@ def chosen(*paths, commits=0):
         ("specs/model.md", set()),
         ("specs/redis.md", {"documents"}),
         ("impl/redis/src/request.rs", {"redis", "documents", "mutate"}),
-        ("impl/storage/src/wal/log.rs", {"faults", "operators", "long", "mutate"}),
-        ("model/core/src/step.rs", {"faults", "operators", "golden", "scope", "long", "mutate"}),
+        ("impl/storage/src/wal/log.rs", {"upgrades", "faults", "operators", "long", "mutate"}),
+        ("model/core/src/step.rs", {"upgrades", "faults", "operators", "golden", "scope", "long", "mutate"}),
         ("model/proof/src/protocol.txt", {"golden", "cvc5", "long"}),
         ("Cargo.lock", OTHERS | {"mutate"}),
         (".ci/promises", OTHERS | {"mutate"}),
