@@ -27,7 +27,7 @@ const RESTART: Duration = Duration::from_millis(100);
 
 /// How long the log of a node may be once the faults are over. Several checkpoints fit into one segment, and a large value takes
 /// another one.
-const SEGMENTS_MAX: u64 = 4;
+pub const SEGMENTS_MAX: u64 = 4;
 
 const HAS_ROOM: &str = "the system has room for a process";
 

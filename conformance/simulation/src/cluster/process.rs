@@ -40,7 +40,7 @@ const CHECKPOINT_BYTES: u64 = 4 << 10;
 /// no partition.
 const WORKERS: [NonZeroUsize; 3] = [NonZeroUsize::MIN, WORKERS_MAX, NonZeroUsize::new(2).unwrap()];
 /// The smallest segments.
-const SEGMENT_BYTES: u64 = 16 << 10;
+pub const SEGMENT_BYTES: u64 = 16 << 10;
 /// So that every append fits into one.
 const APPEND_BYTES_MAX: u32 = 4 << 10;
 /// The limit of some moves. They take a second or so.

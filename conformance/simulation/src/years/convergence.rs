@@ -1,12 +1,15 @@
 //! When nothing happens to it, a cluster converges: every node is ready, only members hold data, every client is served, and
 //! `status`, the probes and the metrics agree with what the simulation knows.
 
+use super::links::{put, unused_partitions};
 use super::world::{APPLICATIONS, HTTP_PORT, Lived, ROUTER, SECOND, World};
+use crate::cluster::host::SEGMENTS_MAX;
+use crate::cluster::process::SEGMENT_BYTES;
 use crate::machines::TcpStream;
 use crate::plan::{Fault, FaultKind};
 use crate::workload::read_final_state;
 use anyhow::{Context, ensure};
-use katakv_client::client::{Client, ClientOptions, ClusterStatus};
+use katakv_client::client::{Client, ClientOptions, ClusterStatus, Error};
 use katakv_common::placement::Layout;
 use katakv_core::{EntryId, NodeId, Partition};
 use katakv_server::ops::status::partitions;
@@ -19,6 +22,9 @@ use tokio::time::timeout;
 
 /// How long that may take.
 const CONVERGES_WITHIN: Duration = Duration::from_secs(30);
+
+/// The size of the values that fill the logs at the end.
+const VALUE_BYTES: u64 = 2 << 10;
 
 impl World<'_> {
     pub fn converge(&mut self) -> Lived {
@@ -77,6 +83,19 @@ impl World<'_> {
         Err(format!("it takes more than {time:?} until {what}"))
     }
 
+    /// Writes more than a log may keep, while the workers of all other partitions are idle.
+    fn write_to_one_partition(&mut self) -> Lived {
+        let partition = self.one_of(&Vec::from_iter(unused_partitions()));
+        let written = self.ask(async move |client| {
+            for _ in 0..(SEGMENTS_MAX + 1) * SEGMENT_BYTES / VALUE_BYTES {
+                put(&client, partition, VALUE_BYTES as usize).await?;
+            }
+            Ok::<_, Error>(())
+        })?;
+        written.map_err(|error| format!("a write fails although all is well: {error}"))?;
+        self.wait(SECOND)
+    }
+
     /// The dead wake up, the clients end, and everything is read.
     pub fn end(&mut self) -> Lived {
         for node in Vec::from_iter(
@@ -95,6 +114,7 @@ impl World<'_> {
                 .iter()
                 .all(|machine| !world.hosts[*machine].is_running())
         })?;
+        self.write_to_one_partition()?;
         let (history, layout) = (self.history.clone(), self.converged.1.clone());
         let placement = layout.placement();
         self.ask(async move |client| read_final_state(&client, &placement, &history).await)?;

@@ -22,12 +22,12 @@ const VALUE_TAKES: Duration = Duration::from_millis(1200);
 const VALUE_BYTES: usize = 12 << 10;
 
 /// The partitions in which the applications have no keys.
-fn unused_partitions() -> impl Iterator<Item = Partition> {
+pub(super) fn unused_partitions() -> impl Iterator<Item = Partition> {
     (2..PARTITIONS).map(Partition)
 }
 
 /// Sets one key of `partition`, and returns the index of that entry.
-async fn put(client: &Client, partition: Partition, bytes: usize) -> Result<u64, Error> {
+pub(super) async fn put(client: &Client, partition: Partition, bytes: usize) -> Result<u64, Error> {
     let (mut session, key) = (Session::default(), any_key_in(partition));
     let written = client.put(&mut session, key, vec![0; bytes], AckLevel::Quorum);
     Ok(written.await?.at.index.0)

@@ -63,7 +63,9 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::EntryId;
+    use crate::plan::FaultKind;
+    use katakv_common::placement::Layout;
+    use katakv_core::{EntryId, Partition};
     use katakv_server::ops::layout::Command;
 
     #[test]
@@ -121,9 +123,15 @@ mod tests {
             let (node, heir) = (world.members()[0], world.add()?);
             let (by, redis) = (world.nodes[&heir].address.into(), None);
             world.give_up(node);
-            // It takes its time to find out about the last move.
-            world.host(node).sync_takes = world::SECOND / 2;
-            let replaced = world.type_in(0, &Command::Replace { node, by, redis });
+            // It finds out late that its replicas have moved, and only operators reach it until then.
+            let replaced = world.with_fault(FaultKind::CutFromPeers, node, |world| {
+                let replaced = world.type_in(0, &Command::Replace { node, by, redis });
+                let has_moved = |layout: Layout| Partition::all().all(|of| !layout.holds(node, of));
+                while !has_moved(world.layout()?) {
+                    world.wait(world::SECOND / 4)?;
+                }
+                world.wait(world::SECOND).map(|()| replaced)
+            })?;
             world.finish(&replaced)?.map_err(|failure| failure.to_string())?;
             world.until("a removed node stops", |world| !world.host(node).is_running())?;
             let left = world.host(node).inspect().unwrap().partitions;

@@ -364,13 +364,15 @@ impl<'a> World<'a> {
         self.now += STEP;
         self.history.set_time(self.now);
         let (others, slow) = (self.hosts[ROUTER].machine.address(), self.link_takes);
-        // Only a bootstrap has these faults, and there each node is on the machine of its number.
-        let is_stall = |fault: &&Fault| fault.kind == FaultKind::LateConnection && fault.is_active(self.now);
-        let stalls = Vec::from_iter(self.plan.faults.iter().filter(is_stall));
+        // Only founders get these faults, and each is on the machine of its number.
+        let is_of_network =
+            |fault: &&Fault| matches!(fault.kind, FaultKind::LateConnection | FaultKind::CutFromPeers);
+        let active = self.plan.faults.iter().filter(|fault| fault.is_active(self.now));
+        let faults = Vec::from_iter(active.filter(is_of_network));
         self.network.step(self.now, |from, to| {
             match packets::fate(
-                &stalls,
-                0,
+                &faults,
+                ROUTER,
                 packets::machine(from),
                 packets::machine(to),
                 &mut self.rng,
@@ -379,7 +381,7 @@ impl<'a> World<'a> {
                     let usual = Fate::Arrives(slow * u32::from(from.max(to) < others));
                     self.all_packets.filter(|_| from != to).unwrap_or(usual)
                 }
-                stalls => stalls,
+                other => other,
             }
         });
         Ok(())

@@ -185,7 +185,8 @@ impl Worker {
             self.moves.held.next_deadline(),
         ];
         let deadline = deadlines.into_iter().flatten().min();
-        let deadline = deadline.unwrap_or_else(|| Instant::now() + bounds::ITERATION_TIMEOUT);
+        // A worker without a partition has no timer, but the log cannot be purged without its checkpoints.
+        let deadline = deadline.unwrap_or_else(|| Instant::now() + bounds::EXAMINED_EVERY);
         if deadline != self.alarm.deadline() {
             self.alarm.as_mut().reset(deadline);
         }
