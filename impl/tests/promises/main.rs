@@ -11,6 +11,7 @@ mod probes;
 mod processes;
 mod recover;
 mod redis;
+mod timeouts;
 mod transfer;
 
 use katakv::loopback::unused_addresses;

@@ -37,6 +37,8 @@ pub struct Endpoint {
     security: Option<(Credentials, Holder)>,
     connections: [Mutex<State>; CONNECTIONS_MAX],
     has_had_sign: AtomicBool,
+    /// Whether a connection that had worked has fallen silent, and nobody has acted on that yet.
+    has_lost_one: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -57,6 +59,7 @@ impl Endpoint {
             security,
             connections: Default::default(),
             has_had_sign: AtomicBool::new(false),
+            has_lost_one: AtomicBool::new(false),
         }
     }
 
@@ -93,7 +96,15 @@ impl Endpoint {
             self.has_had_sign.store(true, Ordering::Relaxed);
         }
         match result {
-            Err(CallError::TimedOut { .. }) => self.discard(|other| Arc::ptr_eq(other, &connection)),
+            Err(CallError::TimedOut { .. }) => {
+                let had_worked = connection
+                    .calls
+                    .inflow
+                    .heard_at()
+                    .is_some_and(|at| at < within.began());
+                self.has_lost_one.fetch_or(had_worked, Ordering::Relaxed);
+                self.discard(|other| Arc::ptr_eq(other, &connection));
+            }
             // A program that cannot read the hello closes the connection, and has executed nothing.
             Err(CallError::Broken { sent: true, .. }) if connection.calls.take_doubt_about_version() => {
                 let within = within
@@ -186,8 +197,13 @@ impl Endpoint {
         }
     }
 
-    /// The `attempt` has had no reply, here or at another endpoint. What has killed its connection may have killed all, as when a
-    /// firewall forgets them. So connections that have been silent for as long are not used again.
+    /// Whether a connection that had worked has fallen silent since the last call of this. What has killed that connection may
+    /// have killed all, as when a firewall forgets them.
+    pub fn take_loss(&self) -> bool {
+        self.has_lost_one.swap(false, Ordering::Relaxed)
+    }
+
+    /// Connections that have been silent since `attempt` began are not used again.
     pub fn discard_silent(&self, attempt: Timeout) {
         self.discard(|connection| connection.calls.inflow.heard_at() < Some(attempt.began()));
     }

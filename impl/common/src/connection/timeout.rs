@@ -73,9 +73,9 @@ impl Timeout {
         what: impl Fn() -> String,
         work: impl Future<Output = io::Result<T>>,
     ) -> io::Result<T> {
-        let (end, allowed) = self.end(Instant::now(), self.silence);
+        let (end, _) = self.end(Instant::now(), self.silence);
         timeout_at(end, work).await.unwrap_or_else(|_| {
-            let why = format!("{} has timed out after {} ms", what(), allowed.as_millis());
+            let why = format!("{} has timed out", what());
             Err(io::Error::new(io::ErrorKind::TimedOut, why))
         })
     }
@@ -103,16 +103,10 @@ mod tests {
         assert_eq!(timeout.end_of_reply(began), (began + 3 * SECOND, 3 * SECOND));
         assert_eq!(stage(SECOND).await, Ok(()));
         assert!(!timeout.has_run_long());
-        assert_eq!(
-            stage(3 * SECOND).await.unwrap_err(),
-            "the lookup has timed out after 2000 ms"
-        );
+        assert_eq!(stage(3 * SECOND).await.unwrap_err(), "the lookup has timed out");
         assert!(timeout.has_run_long());
         assert_eq!(stage(SECOND).await, Ok(()));
-        assert_eq!(
-            stage(3 * SECOND).await.unwrap_err(),
-            "the lookup has timed out after 5000 ms"
-        );
+        assert_eq!(stage(3 * SECOND).await.unwrap_err(), "the lookup has timed out");
         assert_eq!(began.elapsed(), 5 * SECOND, "by the clock of the test");
     }
 }

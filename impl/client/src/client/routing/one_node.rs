@@ -57,7 +57,7 @@ impl Cluster {
         let reply = endpoint
             .call(self.id(), self.token(&endpoint), request, within)
             .await;
-        if let Err(CallError::TimedOut { .. }) = reply {
+        if reply.is_err() && endpoint.take_loss() {
             self.routes.discard_silent(within);
         }
         self.check_sender(node, &endpoint, reply)

@@ -162,8 +162,10 @@ impl RouterClient {
                 }
                 Ok(reply) => return Ok(reply),
                 Err(error) => {
-                    if attempt.has_run_long() {
+                    if self.endpoint.take_loss() {
                         self.endpoint.discard_silent(attempt);
+                    }
+                    if attempt.has_run_long() {
                         silence = silence.saturating_mul(2);
                     }
                     last = error.to_string();
