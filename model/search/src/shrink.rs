@@ -1,13 +1,8 @@
 //! Shortens a path that shows a fault (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, 2002).
 
-use katakv_model_lib::Action;
-
 /// Leaves out pieces of `steps` for as long as the rest shows the fault: large pieces first, and at last single steps, until none
 /// can go. `shows` gets the rest, and returns those of its steps that lead to the fault.
-pub fn fewer_steps(
-    mut steps: Vec<Action>,
-    mut shows: impl FnMut(Vec<Action>) -> Option<Vec<Action>>,
-) -> Vec<Action> {
+pub fn fewer_steps<S: Clone>(mut steps: Vec<S>, mut shows: impl FnMut(Vec<S>) -> Option<Vec<S>>) -> Vec<S> {
     let mut piece = steps.len() / 2;
     while piece > 0 {
         let (mut from, mut has_shrunk) = (0, false);

@@ -6,9 +6,14 @@
 //! | `features` | what is mixed |
 //! | `draw`, `dice` | makes the scopes |
 //! | `walks`, `schedule` | where each walk begins; which steps it takes |
+//! | `archive`, `bias` | the parts of those two that know no protocol. `katakv-conformance test --promises` has them, too |
 //! | `finding` | shrinks a violation |
 //! | `blind` | how many mutants this search catches |
 
+#[doc(hidden)]
+pub mod archive;
+#[doc(hidden)]
+pub mod bias;
 pub mod blind;
 #[doc(hidden)]
 pub mod dice;

@@ -4,15 +4,13 @@
 //! each kind of fault, request and timer has a weight of its own, mostly far below that of a delivery. Nodes, links, disks and
 //! kinds of messages are *held* for a while. Most walks begin with a fault, a request or a timer, and then show what comes of it.
 
+use super::bias::{Bias, HELD};
 use super::dice::Dice;
 use katakv_core::{Message, NodeId, Timer};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::world::digest::digest;
 use katakv_model_lib::{Action, Msg, Replica, State, System, Transition};
 use std::mem::discriminant;
-
-/// What is held happens only if nothing else can.
-const HELD: f64 = 1e-9;
 
 /// What kind of walk it is.
 #[derive(Clone, Copy, PartialEq)]
@@ -28,17 +26,13 @@ enum Weather {
 pub struct Schedule {
     weather: Weather,
     dice: Dice,
-    /// Decides the weights, and what is held when.
-    seed: u64,
-    /// The share of the time for which each thing is held.
-    held: f64,
+    bias: Bias,
     /// The nodes on one side of a network partition, as bits by id.
     side: u64,
     /// The kind and the receiver of a message that was in flight at the start. Such ones are held for the whole walk.
     late: Option<(u64, NodeId)>,
     /// So many of the first steps are faults, requests or timers.
     kicks: u64,
-    steps: u64,
 }
 
 impl Schedule {
@@ -60,9 +54,7 @@ impl Schedule {
             side: dice.one_of(&sides),
             late: outlived.or(late.map(|envelope| (kind_of_message(&envelope.msg), envelope.to))),
             kicks: dice.one_of(&[0, 1, 1, 2]),
-            seed: dice.word(),
-            held: dice.one_of(&[0.0, 0.0, 0.05, 0.15]),
-            steps: 0,
+            bias: Bias::new(&mut dice),
             dice,
         }
     }
@@ -72,7 +64,7 @@ impl Schedule {
         let mut schedule = Schedule::new(Dice::new([dice.word()]), state, outlived);
         if dice.below(outlived.map_or(6, |_| 2)) == 0 {
             (schedule.weather, schedule.kicks) = (Weather::Calm, schedule.kicks.min(1));
-            (schedule.side, schedule.held) = (0, 0.0);
+            (schedule.side, schedule.bias.held) = (0, 0.0);
         } else if dice.below(4) == 0 {
             (schedule.weather, schedule.kicks) = (Weather::Storm, dice.one_of(&[1, 2, 3, 4]));
         }
@@ -81,18 +73,14 @@ impl Schedule {
 
     /// A step that changes `state`, if there is one.
     pub fn step(&mut self, system: &System, state: &State) -> Option<(Action, Transition)> {
-        self.steps += 1;
+        self.bias.steps += 1;
         let mut actions = Vec::new();
         system.enabled(state, &mut actions);
         let mut weights = Vec::from_iter(actions.iter().map(|action| self.weight(state, action)));
         while !actions.is_empty() {
-            let mut left = self.dice.share() * weights.iter().sum::<f64>();
-            let place = weights.iter().position(|weight| {
-                left -= weight;
-                left <= 0.0
-            });
-            weights.swap_remove(place.unwrap_or(0));
-            let action = actions.swap_remove(place.unwrap_or(0));
+            let place = self.dice.weighted(&weights);
+            weights.swap_remove(place);
+            let action = actions.swap_remove(place);
             let transition = system.follow(state, &action);
             if let Some(transition) = transition.filter(|next| next.state.digest() != state.digest()) {
                 return Some((action, transition));
@@ -104,11 +92,8 @@ impl Schedule {
     fn weight(&self, state: &State, action: &Action) -> f64 {
         let (kind, node) = (kind(action), action.node());
         let id = |node: NodeId| u64::from(node.0);
-        let unless_held = |things: &[[u64; 2]]| match things.iter().any(|thing| self.is_held(*thing)) {
-            true => HELD,
-            false => 1.0,
-        };
-        let halved = |of: u64, times| 1.0 / f64::from(1u32 << Dice::new([self.seed, kind, of]).below(times));
+        let unless_held = |things: &[[u64; 2]]| self.bias.unless_held(things);
+        let halved = |of, times| self.bias.halved(kind, of, times);
         let rare = || halved(u64::MAX, 8) * halved(id(node), 4);
         let side = |node: NodeId| self.side >> node.0 & 1;
         let awaits_decision = || {
@@ -117,7 +102,7 @@ impl Schedule {
                 .envelopes()
                 .any(|late| late.to == node && decisive(&late.msg, state.replica(node)) != 0)
         };
-        let (is_kick, is_calm) = (self.steps <= self.kicks, self.weather == Weather::Calm);
+        let (is_kick, is_calm) = (self.bias.steps <= self.kicks, self.weather == Weather::Calm);
         let replica = state.find(node).map(|replica| replica.node());
         let is_news = |message: &Message| {
             let is_behind = |node: &MemNode| node.epoch() < message.epoch();
@@ -131,7 +116,7 @@ impl Schedule {
                 _ => HELD,
             },
             // Every second walk aims its lost disks.
-            Action::Lose { .. } if self.seed.is_multiple_of(2) && awaits_decision() => 4.0,
+            Action::Lose { .. } if self.bias.seed.is_multiple_of(2) && awaits_decision() => 4.0,
             Action::Deliver { .. } | Action::Sync { .. } if is_kick => HELD,
             Action::Timeout { .. } if is_kick => 1.0,
             _ if is_kick => halved(u64::MAX, 4),
@@ -159,13 +144,6 @@ impl Schedule {
             Action::Timeout { timer, .. } if *timer == Timer::Election => rare() / 2.0,
             _ => rare(),
         }
-    }
-
-    /// Each thing has periods of its own length, from 8 steps to 256.
-    fn is_held(&self, [one, other]: [u64; 2]) -> bool {
-        let mut dice = Dice::new([self.seed, one, other]);
-        let period = (self.steps + dice.word() % 256) >> (3 + dice.below(6));
-        Dice::new([dice.word(), period]).share() < self.held
     }
 }
 

@@ -1,6 +1,6 @@
-//! Walks through one scope. Most of them do not begin at its start, but where an earlier one has shown something new (Ecoffet et
-//! al., *First return, then explore*, 2021). So rare events add up along a path.
+//! Walks through one scope, and the situations by which its [archive](super::archive) tells what is new.
 
+use super::archive::{Archive, PathEnd};
 use super::dice::Dice;
 use super::features::Features;
 use super::schedule::{Schedule, decisive};
@@ -10,7 +10,7 @@ use katakv_model_lib::properties::{self, witnesses};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::world::digest::digest;
 use katakv_model_lib::{Action, Replica, State, System};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::iter;
 use std::mem::discriminant;
 
@@ -47,7 +47,7 @@ struct End {
     outlived: Option<Action>,
 }
 
-impl End {
+impl PathEnd for End {
     /// How much it has spent of the scarce budgets, and then its length.
     fn cost(&self) -> (usize, usize) {
         let ledger = &self.state.ledger;
@@ -59,43 +59,9 @@ impl End {
             self.depth,
         )
     }
-}
 
-/// For each situation, how often it was seen, and the cheapest path to it.
-#[derive(Default)]
-struct Archive {
-    places: HashMap<u64, usize>,
-    situations: Vec<(usize, End)>,
-}
-
-impl Archive {
-    fn add(&mut self, situation: u64, end: &End) {
-        let place = *self.places.entry(situation).or_insert_with(|| {
-            self.situations.push((0, end.clone()));
-            self.situations.len() - 1
-        });
-        let (seen, cheapest) = &mut self.situations[place];
-        *seen += 1;
-        if end.cost() < cheapest.cost() {
-            *cheapest = end.clone();
-        }
-    }
-
-    fn cheapest(&self, situation: u64) -> Option<&End> {
-        Some(&self.situations[*self.places.get(&situation)?].1)
-    }
-
-    /// The rarest of a few, and rather one with a message to an earlier life. Now and then none.
-    fn draw(&mut self, dice: &mut Dice) -> Option<&End> {
-        let few = dice.below(5).min(self.situations.len());
-        let drawn = (0..few).map(|_| dice.below(self.situations.len()));
-        let place = drawn.min_by_key(|place| {
-            let (seen, end) = &self.situations[*place];
-            seen / end.outlived.as_ref().map_or(1, |_| OUTLIVED_WEIGHT)
-        })?;
-        let (seen, end) = &mut self.situations[place];
-        *seen += 1;
-        Some(end)
+    fn weight(&self) -> usize {
+        self.outlived.as_ref().map_or(1, |_| OUTLIVED_WEIGHT)
     }
 }
 
@@ -115,7 +81,7 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
     };
     // Each step with the one before it.
     let mut taken: Vec<(Option<usize>, Action)> = Vec::new();
-    let mut archive = Archive::default();
+    let mut archive = Archive::<End>::default();
     let (mut best, mut walks) = (start.clone(), 0);
     // A walk that can take no step counts as one, so that this ends.
     while !walked.fails && goes_on(taken.len().max(walks)) {
