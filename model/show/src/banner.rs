@@ -50,6 +50,70 @@ fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a str>) -> Stri
         .collect()
 }
 
+/// The texts around the picture of a state, for any model.
+pub struct View<'a> {
+    /// What is explored.
+    pub title: &'a str,
+    /// What there is to say about that, in a sentence.
+    pub about: &'a str,
+    /// What else there is to say.
+    pub background: &'a str,
+    /// The part of an address that names the model.
+    pub query: &'a str,
+    /// What was judged in this state.
+    pub kept: &'a str,
+    /// The name of the file in which the path is saved.
+    pub file: &'a str,
+    /// The text of that file.
+    pub saved: &'a str,
+    /// The command that replays that file.
+    pub replay: &'a str,
+    /// A search in the Explorer ends after so many states.
+    pub states_max: usize,
+}
+
+impl View<'_> {
+    /// The markup for the state after `steps` of a program whose state is unknown.
+    pub fn of_opaque(&self, steps: &TraceSteps, violation: Option<&str>) -> String {
+        self.markup(steps, &paragraphs("broken", violation), "", None, "")
+    }
+
+    /// `verdict` and `grid` are markup. `fair` are the next steps of a fair run, and `only` is what restricts the search.
+    fn markup(
+        &self,
+        steps: &TraceSteps,
+        verdict: &str,
+        grid: &str,
+        fair: Option<Vec<String>>,
+        only: &str,
+    ) -> String {
+        let [picture, heads] = diagram::compact(steps);
+        // A browser ignores a script that is inserted into a page, but runs the handler of the style.
+        format!(
+            include_str!("explorer.html"),
+            on_load = escape(include_str!("explorer.js")),
+            style = [include_str!("explorer.css"), diagram::GRID_STYLE].concat(),
+            query = escape(self.query),
+            fair = escape(&serde_json::json!(fair).to_string()),
+            title = escape(self.title),
+            about = escape(self.about),
+            verdict = verdict,
+            grid = grid,
+            heads = heads,
+            picture = picture,
+            state = state_panel::of(steps),
+            background = escape(self.background),
+            kept = escape(self.kept),
+            file = escape(self.file),
+            saved = percent_encoded(self.saved),
+            replay = escape(self.replay),
+            only = escape(only),
+            states_max = self.states_max,
+            states = grouped(self.states_max),
+        )
+    }
+}
+
 impl Banner {
     /// The markup for the state to which `actions` lead.
     pub(crate) fn page(&self, actions: &[Action]) -> Option<String> {
@@ -64,7 +128,7 @@ impl Banner {
             .position(|it| it.failure().is_some())
             .unwrap_or_default();
         let mut explained = all.remove(place);
-        let saved = percent_encoded(&explained.text());
+        let saved = explained.text();
         if explained.mistakes.is_empty() && self.opened.claimed.trace.steps.starts_with(actions) {
             let so_far = self
                 .opened
@@ -90,32 +154,24 @@ impl Banner {
             violations: &violations,
         };
         let steps = TraceSteps::drawn(self.explainers[0].system(), &explained, false);
-        let [picture, heads] = diagram::compact(&steps);
         let fair = explained
             .fair_next
             .as_ref()
             .map(|next| Vec::from_iter(next.iter().map(Action::to_string)));
-        // A browser ignores a script that is inserted into a page, but runs the handler of the style.
-        Some(format!(
-            include_str!("explorer.html"),
-            on_load = escape(include_str!("explorer.js")),
-            style = [include_str!("explorer.css"), diagram::GRID_STYLE].concat(),
-            query = escape(&self.query),
-            fair = escape(&serde_json::json!(fair).to_string()),
-            title = escape(&self.title),
-            about = escape(&self.about),
-            verdict = verdict + &paragraphs("mistake", in_sight.iter().copied()) + &more,
-            grid = grid.html(),
-            heads = heads,
-            picture = picture,
-            state = state_panel::of(&steps, explained.states.last()?),
-            background = escape(&self.background),
-            which = if violations.is_empty() { "No" } else { "No other" },
-            saved = saved,
-            only = escape(&self.own.restriction()),
-            states_max = self.states_max,
-            states = grouped(self.states_max),
-        ))
+        let which = if violations.is_empty() { "No" } else { "No other" };
+        let view = View {
+            title: &self.title,
+            about: &self.about,
+            background: &self.background,
+            query: &self.query,
+            kept: &format!("{which} safety property is violated in this state: all were evaluated here."),
+            file: "path.trace",
+            saved: &saved,
+            replay: "katakv-conformance replay --traces path.trace",
+            states_max: self.states_max,
+        };
+        let verdict = verdict + &paragraphs("mistake", in_sight.iter().copied()) + &more;
+        Some(view.markup(&steps, &verdict, &grid.html(), fair, &self.own.restriction()))
     }
 
     /// What is violated in the last state and what else is known there, as markup; and the violations as sentences.

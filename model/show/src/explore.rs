@@ -1,5 +1,6 @@
 //! Stateright's Explorer on a scope, opened at the end of a trace.
 
+pub use crate::banner::View;
 use crate::banner::{Banner, percent_encoded};
 use crate::explored::{Explored, NAMED_MAX};
 use katakv_model_lib::actors::Actors;
@@ -109,11 +110,7 @@ pub fn serve_with(
     states_max: usize,
     ready: impl FnOnce(&str),
 ) -> Result<(), ExploreError> {
-    let cannot_listen = |error| ExploreError::Port(port, error);
-    // Stateright panics if the port is in use, so this asks first.
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(cannot_listen)?;
-    let address = listener.local_addr().map_err(cannot_listen)?;
-    drop(listener);
+    let address = free_address(port)?;
     let banner = banner(explainer, own, actors, states_max).ok_or(ExploreError::Replay)?;
     let system = banner.opened.claimed.trace.system();
     let system = own.watch(system.map_err(|_| ExploreError::Replay)?, None);
@@ -121,6 +118,12 @@ pub fn serve_with(
         true => serve_model(Actors::new(system), banner, address, ready),
         false => serve_model(system, banner, address, ready),
     }
+}
+
+/// Stateright panics if its port is in use, so this asks first. Port 0 is any free one.
+pub fn free_address(port: u16) -> Result<SocketAddr, ExploreError> {
+    let address = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).and_then(|listener| listener.local_addr());
+    address.map_err(|error| ExploreError::Port(port, error))
 }
 
 fn serve_model<M: SystemModel>(

@@ -1,20 +1,14 @@
 //! The last state of a path as markup, with what its step has changed.
 
 use crate::diagram::{TraceSteps, escape};
-use katakv_model_lib::State;
-use katakv_model_lib::words::state_table::ROWS;
 
-/// `last` is the state after `steps`.
-pub(crate) fn of(steps: &TraceSteps, last: &State) -> String {
+pub(crate) fn of(steps: &TraceSteps) -> String {
     let (title, [old, new]) = steps.last_step();
-    let heads = String::from_iter(
-        last.all()
-            .map(|replica| format!("<th>{}</th>", replica.node().id())),
-    );
-    let rows = ROWS.iter().zip(old.rows.iter().zip(&new.rows));
+    let heads = String::from_iter(steps.members.iter().map(|member| format!("<th>{member}</th>")));
+    let rows = steps.rows.iter().zip(old.rows.iter().zip(&new.rows));
     let rows = rows
         .filter(|(_, (old, new))| old.iter().chain(*new).any(|cell| !cell.is_empty()))
-        .map(|((name, _), (old, new))| {
+        .map(|(name, (old, new))| {
             let cells = old.iter().zip(new).map(|(old, new)| {
                 let [old, new] = [old, new].map(|cell| Vec::from_iter(cell.lines().map(str::to_owned)));
                 format!("<td>{}</td>", lines(&old, &new))

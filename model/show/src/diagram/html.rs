@@ -2,7 +2,7 @@
 
 use super::svg::{heads, picture, width};
 use super::text::escape;
-use super::trace_steps::TraceSteps;
+use super::trace_steps::{Origin, TraceSteps};
 use serde_json::json;
 
 /// The page as one HTML file that loads nothing else.
@@ -19,16 +19,19 @@ pub fn page(trace_steps: &TraceSteps) -> String {
             "state": step.state_table,
         })
     });
+    // The reader has come for what a node has done wrong, and that is in the last step.
+    let opens_at_end = trace_steps.divergence.is_some() || trace_steps.origin == Origin::Opaque;
     let data = json!({
+        "opens_at_end": opens_at_end,
         "rows": trace_steps.rows,
         "steps": steps.collect::<Vec<_>>(),
         "divergence": trace_steps.divergence,
     });
     // Nothing is escaped in a script element, and `</script>` would end it.
     let data = data.to_string().replace('<', "\\u003c");
-    let (network, hides_clients) = match trace_steps.is_of_proof {
-        true => ("Facts that hold before the action", " hidden"),
-        false => ("Messages in flight", ""),
+    let (network, hides_clients) = match trace_steps.origin {
+        Origin::Proof => ("Facts that hold before the action", " hidden"),
+        Origin::Protocol | Origin::Opaque => ("Messages in flight", ""),
     };
     format!(
         include_str!("page.html"),

@@ -6,7 +6,8 @@
 //! message, from the step that sent it to the step that delivered it. A coloured band is a leadership. Where
 //! a property is violated, the row says why, in red. Faults and the mistakes of a mutant are amber.
 //!
-//! `recorded` prepares the steps of real nodes in the same way, and `induction` a counterexample of the proof.
+//! `recorded` prepares the steps of real nodes in the same way, `opaque` those of any program, and `induction` a
+//! counterexample of the proof.
 //!
 //! ```text
 //! Trace -> trace_steps -> svg   the picture            -> html   the page
@@ -19,6 +20,7 @@ mod changes;
 mod grid;
 mod html;
 mod induction;
+mod opaque;
 mod recorded;
 mod sent_messages;
 mod svg;
@@ -27,6 +29,7 @@ mod trace_steps;
 
 pub(crate) use grid::{Grid, STYLE as GRID_STYLE};
 pub use html::page;
+pub use opaque::{Caption, OpaqueStep, of_opaque};
 pub use recorded::{RecordedStep, effect_text};
 pub(crate) use svg::compact;
 pub use svg::{Point, Svg, picture};

@@ -109,4 +109,6 @@ function keepHeads() {
 picture.addEventListener("scroll", keepHeads);
 keepHeads();
 
-show(Number.parseInt(location.hash.slice(1), 10) || 0);
+const named = Number.parseInt(location.hash.slice(1), 10);
+const first = data.opens_at_end ? end : 0;
+show(Number.isNaN(named) ? first : named);

@@ -3,7 +3,7 @@
 use super::changes;
 use super::sent_messages::SentMessages;
 use super::text::shortened;
-use super::trace_steps::{BandRole, DrawnStep, Told, TraceSteps, sends};
+use super::trace_steps::{BandRole, DrawnStep, Origin, Told, TraceSteps, sends};
 use katakv_core::{Effect, Input, NodeId, REPLICAS};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::process::text::joined;
@@ -125,8 +125,8 @@ impl TraceSteps {
                     delivered here may have arrived later."
                 .to_owned(),
             divergence: None,
-repeats_from: None,
-is_of_proof: false,
+            repeats_from: None,
+            origin: Origin::Protocol,
             members: members.into(),
             rows: NODE_ROWS.map(|(name, _)| name).into(),
             has_client: sent_messages.iter().any(|sent| sent.is_clients()),

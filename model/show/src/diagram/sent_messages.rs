@@ -1,5 +1,6 @@
 //! What became of each message: the step that sent it, and the steps that delivered it.
 
+use super::opaque::Caption;
 use super::recorded::{RecordedStep, short};
 use katakv_core::{Effect, Input, Message, NodeId};
 use katakv_model_lib::process::text::joined;
@@ -16,6 +17,8 @@ pub(super) struct SentMessage {
     /// Their names.
     pub(super) names: [String; 2],
     messages: Vec<Msg>,
+    /// What stands in their place, if they are not of our protocol.
+    caption: Option<Caption>,
     /// The step that sent it.
     pub(super) sent: usize,
     /// The steps that delivered it: several, on a network that duplicates.
@@ -23,6 +26,19 @@ pub(super) struct SentMessage {
 }
 
 impl SentMessage {
+    /// One that is not of our protocol, and not delivered yet.
+    pub(super) fn opaque(sent: usize, [from, to]: [NodeId; 2], caption: &Caption) -> SentMessage {
+        SentMessage {
+            from,
+            to,
+            names: [from, to].map(node_name),
+            messages: Vec::new(),
+            caption: Some(caption.clone()),
+            sent,
+            delivered: Vec::new(),
+        }
+    }
+
     /// Whether it was sent and delivered in one step, as the requests and replies of clients that are no
     /// actors.
     pub(super) fn is_at_once(&self) -> bool {
@@ -42,12 +58,19 @@ impl SentMessage {
     /// The message in full: `n0 → n1: Vote e1`.
     pub(super) fn text(&self) -> String {
         let [from, to] = &self.names;
-        format!("{from} → {to}: {}", short(&joined(&self.messages, " and ")))
+        let text = match &self.caption {
+            Some(caption) => caption.text.clone(),
+            None => short(&joined(&self.messages, " and ")),
+        };
+        format!("{from} → {to}: {text}")
     }
 
     /// The message in a few letters.
     pub(super) fn label(&self) -> String {
-        short(&joined(self.messages.iter().map(label), " and "))
+        match &self.caption {
+            Some(caption) => caption.label.clone(),
+            None => short(&joined(self.messages.iter().map(label), " and ")),
+        }
     }
 
     pub(super) fn is_clients(&self) -> bool {
@@ -214,6 +237,7 @@ impl SentMessages {
             to,
             names,
             messages,
+            caption: None,
             sent,
             delivered: Vec::from_iter(is_at_once.then_some(sent)),
         });

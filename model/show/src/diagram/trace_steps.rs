@@ -24,9 +24,9 @@ pub struct TraceSteps {
     /// Where a real node does something else than the model, if one does.
     pub divergence: Option<Divergence>,
     /// The nodes of the lanes.
-    pub(super) members: Vec<NodeId>,
+    pub(crate) members: Vec<NodeId>,
     /// The names of the rows of each state.
-    pub(super) rows: Vec<&'static str>,
+    pub(crate) rows: Vec<&'static str>,
     /// The initial state, and then each step.
     pub(super) steps: Vec<DrawnStep>,
     pub(super) sent_messages: Vec<SentMessage>,
@@ -34,8 +34,18 @@ pub struct TraceSteps {
     pub(super) has_client: bool,
     /// The step to which the last one leads back, if the trace ends in a cycle.
     pub(super) repeats_from: Option<usize>,
-    /// Whether it is a counterexample of the proof, which has facts in place of a network and clients.
-    pub(super) is_of_proof: bool,
+    pub(super) origin: Origin,
+}
+
+/// What has taken the steps.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// The model, or our own nodes.
+    Protocol,
+    /// The proof, which has facts in place of a network and clients.
+    Proof,
+    /// A program whose state is unknown.
+    Opaque,
 }
 
 /// How a real node differs from the model at the end of a trace.
@@ -160,7 +170,7 @@ impl TraceSteps {
         );
         TraceSteps {
             repeats_from: claim.run.and_then(|run| run.cycle_from),
-            is_of_proof: false,
+            origin: Origin::Protocol,
             title,
             about,
             divergence: None,

@@ -2,6 +2,7 @@
 
 use super::layout::{LINE, Layout, MARGIN};
 use super::shapes::Svg;
+use crate::diagram::trace_steps::Origin;
 
 /// The signs by their classes, in lines of [`COLUMNS`].
 const SIGNS: [(&str, &str); 10] = [
@@ -16,15 +17,18 @@ const SIGNS: [(&str, &str); 10] = [
     ("campaigns epoch1", "campaigns"),
     ("pre-votes", "asks for pre-votes"),
 ];
+/// These need the state of a replica.
+const OF_STATE: [&str; 3] = ["+e1:2", "campaigns epoch1", "pre-votes"];
 const COLUMNS: usize = 5;
 const LINE_HEIGHT: i32 = LINE + 2;
 
 pub(super) const HEIGHT: i32 = LINE_HEIGHT * (SIGNS.len() / COLUMNS) as i32;
 
 impl Svg {
-    pub(super) fn legend(&mut self, layout: &Layout) {
+    pub(super) fn legend(&mut self, layout: &Layout, origin: Origin) {
         let column = (layout.width - 2 * MARGIN) / COLUMNS as i32;
-        for (place, (sign, meaning)) in SIGNS.into_iter().enumerate() {
+        let occurs = |(sign, _): &(&str, &str)| origin != Origin::Opaque || !OF_STATE.contains(sign);
+        for (place, (sign, meaning)) in SIGNS.into_iter().filter(occurs).enumerate() {
             let x = MARGIN + 8 + column * (place % COLUMNS) as i32;
             let y = layout.legend + LINE_HEIGHT * (place / COLUMNS) as i32 + 12;
             let mut to_meaning = 14;

@@ -23,7 +23,7 @@ pub fn picture(trace_steps: &TraceSteps) -> String {
     let mut svg = Svg::file(layout.width, layout.height, &trace_steps.title);
     let y = svg.lines("title", (MARGIN, MARGIN + 16), 24, &layout.title);
     svg.lines("about", (MARGIN, y - 4), LINE, &layout.about);
-    svg.legend(&layout);
+    svg.legend(&layout, trace_steps.origin);
     for (number, row) in layout.rows.iter().enumerate() {
         let attributes = format!("class=\"row\" id=\"row-{number}\" data-step=\"{number}\"");
         svg.rect(
