@@ -78,7 +78,8 @@ impl View<'_> {
         self.markup(steps, &paragraphs("broken", violation), "", None, "")
     }
 
-    /// `verdict` and `grid` are markup. `fair` are the next steps of a fair run, and `only` is what restricts the search.
+    /// `verdict` and `grid` are markup. `fair` are the next steps of a fair run, and `only` is what restricts
+    /// the search.
     fn markup(
         &self,
         steps: &TraceSteps,

@@ -1,5 +1,5 @@
-//! Where walks begin: mostly not at the start, but where an earlier walk has shown something new (Ecoffet et al., *First return,
-//! then explore*, 2021). So rare events add up along a path.
+//! Where walks begin: mostly not at the start, but where an earlier walk has shown something new (Ecoffet et
+//! al., *First return, then explore*, 2021). So rare events add up along a path.
 
 use super::dice::Dice;
 use std::collections::HashMap;

@@ -1,4 +1,5 @@
-//! What one walk prefers and what it holds back, whatever it walks through. Kinds of actions, nodes and links are numbers here.
+//! What one walk prefers and what it holds back, whatever it walks through. Kinds of actions, nodes and links
+//! are numbers here.
 
 use super::dice::Dice;
 
@@ -23,7 +24,8 @@ impl Bias {
         }
     }
 
-    /// 1, halved fewer than so many `times`. The result is the same throughout the walk, for one `kind` of action `of` one node.
+    /// 1, halved fewer than so many `times`. The result is the same throughout the walk, for one `kind` of
+    /// action `of` one node.
     pub fn halved(&self, kind: u64, of: u64, times: usize) -> f64 {
         1.0 / f64::from(1u32 << Dice::new([self.seed, kind, of]).below(times))
     }

@@ -6,7 +6,7 @@
 //! | `features` | what is mixed |
 //! | `draw`, `dice` | makes the scopes |
 //! | `walks`, `schedule` | where each walk begins; which steps it takes |
-//! | `archive`, `bias` | the parts of those two that know no protocol. `katakv-conformance test --promises` has them, too |
+//! | `archive`, `bias` | the parts of those two that know no protocol, also for `test --promises` |
 //! | `finding` | shrinks a violation |
 //! | `blind` | how many mutants this search catches |
 

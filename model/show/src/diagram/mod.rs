@@ -6,8 +6,8 @@
 //! message, from the step that sent it to the step that delivered it. A coloured band is a leadership. Where
 //! a property is violated, the row says why, in red. Faults and the mistakes of a mutant are amber.
 //!
-//! `recorded` prepares the steps of real nodes in the same way, `opaque` those of any program, and `induction` a
-//! counterexample of the proof.
+//! `recorded` prepares the steps of real nodes in the same way, `opaque` those of any program, and
+//! `induction` a counterexample of the proof.
 //!
 //! ```text
 //! Trace -> trace_steps -> svg   the picture            -> html   the page

@@ -1,5 +1,5 @@
-//! Steps of a program of which only inputs and outputs are known, prepared for drawing like those of the model. All texts are the
-//! caller's.
+//! Steps of a program of which only inputs and outputs are known, prepared for drawing like those of the
+//! model. All texts are the caller's.
 
 use super::changes::{Change, Kind};
 use super::sent_messages::SentMessage;
@@ -8,7 +8,10 @@ use katakv_core::{NodeId, REPLICAS};
 use katakv_model_lib::words::state_table::StateTable;
 use katakv_model_lib::{CLIENT, MEMBERS};
 
-/// Something that is drawn: a message, a request, a reply or a record.
+/// How many letters of a record stand beside its disk.
+const RECORD_LETTERS_MAX: usize = 30;
+
+/// What an arrow stands for: a message, a request or a reply.
 #[derive(Clone, Default)]
 pub struct Caption {
     /// In a few letters.
@@ -35,11 +38,11 @@ pub struct OpaqueStep {
     /// Whether the replica crashes and restarts.
     pub crashes: bool,
     /// The records that become durable.
-    pub synced: Vec<Caption>,
+    pub synced: Vec<String>,
     /// The records that a crash loses.
-    pub lost: Vec<Caption>,
+    pub lost: Vec<String>,
     /// The records that the replica hands over.
-    pub appended: Vec<Caption>,
+    pub appended: Vec<String>,
     /// After the step: the epoch in which each replica says that it leads.
     pub leads: [Option<u64>; REPLICAS],
     /// After the step: a cell for each row of the table and each replica.
@@ -116,6 +119,14 @@ fn messages(opaque: &[&OpaqueStep]) -> Vec<SentMessage> {
     of_replicas
 }
 
+/// The bytes of as many whole words of `record` as there is room for.
+fn label_length(record: &str) -> usize {
+    match record.char_indices().nth(RECORD_LETTERS_MAX) {
+        Some((room, _)) => record[..room].rfind(' ').unwrap_or(room),
+        None => record.len(),
+    }
+}
+
 fn changes(before: &OpaqueStep, step: &OpaqueStep) -> Vec<Change> {
     let change = |kind, label: &str, details: &str| Change {
         kind,
@@ -136,7 +147,8 @@ fn changes(before: &OpaqueStep, step: &OpaqueStep) -> Vec<Change> {
         (Kind::Appended, &step.appended),
     ] {
         for record in records {
-            changes.push(change(kind, &record.label, &format!(": {}", record.text)));
+            let (label, details) = record.split_at(label_length(record));
+            changes.push(change(kind, label, details));
         }
     }
     changes

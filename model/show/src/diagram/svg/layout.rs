@@ -3,7 +3,7 @@
 use super::legend;
 use crate::diagram::changes::Change;
 use crate::diagram::text::{shortened, wrap};
-use crate::diagram::trace_steps::{DrawnStep, Told, TraceSteps};
+use crate::diagram::trace_steps::{DrawnStep, Origin, Told, TraceSteps};
 use katakv_core::NodeId;
 use katakv_model_lib::CLIENT;
 
@@ -162,7 +162,12 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
             .count()
     };
     let lines = lines(true).max(lines(false)) as i32;
-    let below_arrival = if arrival.is_some() { arrives + 10 } else { arrives };
+    let below_arrival = match (arrival, trace_steps.origin) {
+        (None, _) => arrives,
+        // No change in memory keeps the label of a reply away from that of the arrival.
+        (Some(_), Origin::Opaque) => arrives + LINE + 2,
+        (Some(_), _) => arrives + 10,
+    };
     let stubs = below_arrival.max(changes + LINE * lines);
     let is_stub_here = trace_steps
         .sent_messages
