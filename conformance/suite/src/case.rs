@@ -4,9 +4,10 @@
 //! the node hands over from that step on, until the model writes its next one.
 
 use crate::expected::{Expected, replies_to_get};
+use crate::keys::Keys;
 use crate::lines::{Event, Level, Output, Reply, Request};
 use crate::stage::Stage;
-use katakv_core::{Effect, EntryId, Index, Input, Log, Message, NodeId, Timer};
+use katakv_core::{Effect, EntryId, Index, Input, Log, Message, NodeId, Role, Timer};
 use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::{Action, State, System, Transition};
 use serde::Serialize;
@@ -57,6 +58,12 @@ pub enum Occasion {
     EarlierEpoch,
     VoteRequest,
     Vote,
+    /// A vote for a replica that has timed out since it campaigned, and asks for pre-votes.
+    LateVote,
+    /// A pre-vote of the leader that the replica trusts.
+    LeaderAsks,
+    /// The second follower has entries on its disk that the leader has not synced.
+    Overtaken,
     /// An append that contradicts the replica's log.
     Conflict,
     #[default]
@@ -65,32 +72,45 @@ pub enum Occasion {
 
 impl Occasion {
     fn of(node: &MemNode, input: &Input) -> Occasion {
-        let Input::Receive { message, .. } = input else {
+        let Input::Receive { from, message } = input else {
             return Occasion::Other;
         };
         match message {
             _ if message.epoch() < node.epoch() => Occasion::EarlierEpoch,
             Message::RequestVote { .. } => Occasion::VoteRequest,
+            Message::Vote { .. } if matches!(node.role(), Role::PreCandidate { .. }) => Occasion::LateVote,
             Message::Vote { .. } => Occasion::Vote,
+            Message::PreVote { epoch, .. } if *epoch == node.epoch() && node.leader() == Some(*from) => {
+                Occasion::LeaderAsks
+            }
+            Message::Appended { matched, .. } if is_overtaken(node, *from, *matched) => Occasion::Overtaken,
             _ if Stage::needed_for(node, input) == Stage::Failover => Occasion::Conflict,
             _ => Occasion::Other,
         }
     }
 }
 
+/// Whether both followers are ahead of the disk of `node`, once `from` has `matched`.
+fn is_overtaken(node: &MemNode, from: NodeId, matched: Index) -> bool {
+    let mut others = node.followers().filter(|(peer, _)| *peer != from);
+    matched > node.durable() && others.any(|(_, progress)| progress.matched > node.durable())
+}
+
 /// A scope of a stage.
 pub struct World {
     pub stage: Stage,
     pub system: System,
+    pub keys: Keys,
     pub initial: State,
     empty: State,
     prelude: Vec<Action>,
 }
 
 impl World {
-    pub fn new(stage: Stage, system: System) -> World {
+    pub fn new(stage: Stage, system: System, keys: Keys) -> World {
         World {
             stage,
+            keys,
             initial: system.initial(),
             empty: system.empty(),
             prelude: system.prelude(),
@@ -145,6 +165,7 @@ impl World {
                     _ => view.ask(
                         after,
                         &self.system.key().to_string(),
+                        self.keys,
                         self.tokens(&transition.state),
                     ),
                 }
@@ -152,7 +173,19 @@ impl World {
             state = transition.state;
         }
         let (compared, mut steps) = (self.stage.compared(), view.steps);
-        for expected in steps.iter_mut().filter_map(|step| step.expected.as_mut()) {
+        for step in &mut steps {
+            self.keys.rename_in_event(&mut step.input);
+            let Some(expected) = &mut step.expected else {
+                continue;
+            };
+            for output in expected
+                .required
+                .iter_mut()
+                .flatten()
+                .chain(&mut expected.optional)
+            {
+                self.keys.rename_in_output(output);
+            }
             expected
                 .required
                 .retain(|choices| compared.contains(&choices[0].kind()));
@@ -244,7 +277,7 @@ impl View {
     }
 
     /// Requests that change nothing are no steps of the model. They show whom a node follows, and what it has applied.
-    fn ask(&mut self, node: &MemNode, key: &str, tokens: BTreeSet<EntryId>) {
+    fn ask(&mut self, node: &MemNode, key: &str, keys: Keys, tokens: BTreeSet<EntryId>) {
         let (mut requests, mut expected) = (Vec::new(), Expected::default());
         let mut next_id = || {
             self.questions += 1;
@@ -266,8 +299,11 @@ impl View {
                 },
             })]);
         }
-        let absent = tokens.first().map(|seen| ("absent", *seen));
-        for (key, seen) in tokens.into_iter().map(|seen| (key, seen)).chain(absent) {
+        // Each session reads one key, and the new one reads all the others, too.
+        let written = keys.all(key);
+        let others = written[1..].iter().copied().chain(["absent"]);
+        let of_new_session = Vec::from_iter(others.filter_map(|key| Some((key, *tokens.first()?))));
+        for (key, seen) in written.iter().copied().cycle().zip(tokens).chain(of_new_session) {
             let id = next_id();
             requests.push(Request::Get {
                 id,
@@ -276,8 +312,13 @@ impl View {
             });
             expected
                 .required
-                .push(replies_to_get(node, id, key, seen, self.remembered));
+                .push(replies_to_get(node, id, key, seen, keys, self.remembered));
         }
+        // Only the refusal of a put shows whom a replica trusts after its leader's pre-vote.
+        let occasion = match self.steps.last().map(|step| step.context.occasion) {
+            Some(Occasion::LeaderAsks) => Occasion::LeaderAsks,
+            _ => Occasion::Other,
+        };
         if !requests.is_empty() {
             self.steps.push(Step {
                 input: Event::Requests {
@@ -289,7 +330,7 @@ impl View {
                 context: Context {
                     taken: self.taken,
                     questions: requests,
-                    occasion: Occasion::Other,
+                    occasion,
                     held: Vec::new(),
                 },
             });

@@ -3,6 +3,7 @@
 
 use crate::case::{Case, World};
 use crate::failure::Failure;
+use crate::keys::Keys;
 use crate::lines::json;
 use crate::process::Program;
 use crate::run::run;
@@ -20,6 +21,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 const WALK_STEPS_MAX: usize = 100;
+const LONG_WALK_STEPS_MAX: usize = 400;
 
 /// The cases of a stage, short ones first. They are the same in each run.
 #[derive(Clone)]
@@ -51,7 +53,11 @@ impl Cases {
             sources: Vec::new(),
         };
         for (kind, scope) in stage.scopes() {
-            let world = Arc::new(World::new(stage, System::new(scope, &Sound)));
+            let keys = match kind {
+                Paths::LongWalks(_) => Keys::Several,
+                Paths::EveryEdge | Paths::Walks(_) => Keys::One,
+            };
+            let world = Arc::new(World::new(stage, System::new(scope, &Sound), keys));
             let paths = match kind {
                 Paths::EveryEdge => Graph::walk(&world.system, |before, action, transition| {
                     let node = before.replica(action.node()).node();
@@ -63,19 +69,39 @@ impl Cases {
                     cases.edges += 1;
                 })
                 .cover(),
-                Paths::Walks(count) => {
-                    cases.walks += count as usize;
-                    (0..count).map(|number| walk(&world, number)).collect()
-                }
+                Paths::Walks(count) => cases.take_walks(&world, count, WALK_STEPS_MAX),
+                Paths::LongWalks(count) => cases.take_walks(&world, count, LONG_WALK_STEPS_MAX),
             };
             cases.sources.extend(distinct(&world, &paths));
         }
         if let Some(trace) = stage.trace() {
-            let world = World::new(stage, trace.system().expect("it has a scope"));
+            // The trace of `failover` is newer than the first test vectors, as the long walks are.
+            let keys = if stage == Stage::Failover {
+                Keys::Several
+            } else {
+                Keys::One
+            };
+            let world = World::new(stage, trace.system().expect("it has a scope"), keys);
             cases.sources.extend(distinct(&Arc::new(world), &[trace.steps]));
         }
-        cases.sources.sort_by_key(|source| source.path.len());
+        // The cases with several keys come last. So each older case keeps its line among the test vectors,
+        // and its share.
         cases
+            .sources
+            .sort_by_key(|source| (source.world.keys == Keys::Several, source.path.len()));
+        cases
+    }
+
+    fn take_walks(&mut self, world: &World, count: u64, steps_max: usize) -> Vec<Vec<Action>> {
+        self.walks += count as usize;
+        (0..count).map(|number| walk(world, number, steps_max)).collect()
+    }
+
+    /// Only the cases that have these keys.
+    #[cfg(test)]
+    pub(crate) fn with(mut self, keys: Keys) -> Cases {
+        self.sources.retain(|source| source.world.keys == keys);
+        self
     }
 
     /// Keeps one share of them. An empty one is an error.
@@ -125,7 +151,7 @@ impl Cases {
     }
 }
 
-fn walk(world: &World, number: u64) -> Vec<Action> {
+fn walk(world: &World, number: u64, steps_max: usize) -> Vec<Action> {
     let mut state = world.initial.clone();
     let mut schedule = Schedule::new(Dice::new([world.stage as u64, number]), &state, None);
     let steps = std::iter::from_fn(|| {
@@ -133,7 +159,7 @@ fn walk(world: &World, number: u64) -> Vec<Action> {
         state = transition.state;
         Some(action)
     });
-    steps.take(WALK_STEPS_MAX).collect()
+    steps.take(steps_max).collect()
 }
 
 /// Each sequence of inputs that a replica gets on one of the paths, unless it is the beginning of another one.

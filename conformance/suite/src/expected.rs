@@ -1,5 +1,6 @@
 //! What a node must and may put out in one step: the model's outputs, widened by all that is left to the implementer.
 
+use crate::keys::Keys;
 use crate::lines::{Entry, Envelope, Event, Message, Output, Reply, Timer};
 use katakv_core::{Effect, EntryId, Index, Log, Role, SessionRead, session_read};
 use katakv_model_lib::mutants::protocol::MemNode;
@@ -132,13 +133,23 @@ fn pushes(node: &MemNode) -> Vec<Output> {
 }
 
 /// The right replies to a session read: the model's, and those of a node that has `remembered` more.
-pub fn replies_to_get(node: &MemNode, id: u64, key: &str, seen: EntryId, remembered: Index) -> Vec<Output> {
+pub fn replies_to_get(
+    node: &MemNode,
+    id: u64,
+    key: &str,
+    seen: EntryId,
+    keys: Keys,
+    remembered: Index,
+) -> Vec<Output> {
     let reply = |applied| {
         let at = id_at(node, applied);
         Output::Reply(match session_read(node.log(), at, seen) {
             SessionRead::Answer => {
-                let mut puts =
-                    (1..=applied).filter_map(|index| Entry::from(node.log().entry(Index(index))?).put);
+                let mut puts = (1..=applied).filter_map(|index| {
+                    let mut entry = Entry::from(node.log().entry(Index(index))?);
+                    keys.rename_in_entry(&mut entry);
+                    entry.put
+                });
                 let value = puts.rfind(|put| put.key == key).map(|put| put.value);
                 Reply::Value {
                     id,

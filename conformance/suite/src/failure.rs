@@ -1,7 +1,9 @@
 //! A failure: shrunk, told and drawn.
 
 use crate::case::{World, possible_steps};
+use crate::keys::{Keys, SPREAD};
 use crate::lines::{Output, Request, json};
+use crate::printed::printable;
 use crate::process::{Broken, Program};
 use crate::rule::Rule;
 use crate::run::{Cause, Stop, run};
@@ -10,6 +12,7 @@ use anyhow::Context;
 use katakv_core::{EntryId, NodeId};
 use katakv_model_lib::Action;
 use katakv_model_lib::process::terminal::Progress;
+use katakv_model_lib::process::text::joined;
 use katakv_model_search::shrink::fewer_steps;
 use katakv_model_show::diagram::{self, Divergence, TraceSteps};
 use katakv_model_trace::Trace;
@@ -22,14 +25,17 @@ use std::{fmt, fs};
 /// A program that starts slowly gets a longer counterexample.
 const SHRINK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How many outputs of one side are shown, how many inputs, and how many characters of a line.
+/// How many outputs of one side are shown, and how many inputs.
 const OUTPUTS_MAX: usize = 10;
 const EXCHANGES_MAX: usize = 6;
-const CHARACTERS_MAX: usize = 700;
+
+const NEED_NOT_BE_UNSAFE: &str = "A node that differs from the model need not be unsafe. \
+    If yours is meant to differ, `katakv-conformance test --promises` judges only what it promises.";
 
 /// A path of the model at whose end a node has done something else.
 pub struct Failure {
     stage: Stage,
+    keys: Keys,
     node: NodeId,
     trace: Trace,
     stop: Box<Stop>,
@@ -74,6 +80,7 @@ impl Failure {
         let trace = Trace::new(world.system.scope.name, None, steps);
         Failure {
             stage: world.stage,
+            keys: world.keys,
             node,
             trace,
             stop,
@@ -119,6 +126,14 @@ impl Failure {
         }
     }
 
+    /// What else the reader should know.
+    fn remarks(&self) -> impl Iterator<Item = &'static str> {
+        let differs = self.rule().map(|_| NEED_NOT_BE_UNSAFE);
+        differs
+            .into_iter()
+            .chain((self.keys == Keys::Several).then_some(SPREAD))
+    }
+
     /// What was expected and did not come, and what came instead.
     fn sides(&self) -> [&[Output]; 2] {
         match &self.stop.cause {
@@ -161,8 +176,10 @@ impl Failure {
             .map(|rule| format!(" The rule, in {}: “{}”", rule.section, rule.text));
         let words = self.summary() + &rule.unwrap_or_default();
         drawn.title.clone_from(&title);
-        drawn.about =
-            format!("{words} The picture shows what the model does. Click its last step for the difference.");
+        drawn.about = format!(
+            "{words} The picture shows what the model does. {}",
+            joined(self.remarks(), " ")
+        );
         // A browser breaks a line at spaces.
         let sides = self
             .rule()
@@ -200,6 +217,7 @@ impl fmt::Display for Failure {
                 "  expected  {expected}\n  came      {came}\n  rule      {text}\n            {section}"
             )?;
         }
+        self.remarks().try_for_each(|remark| writeln!(f, "{remark}"))?;
         if self.is_flaky {
             writeln!(
                 f,
@@ -228,14 +246,4 @@ impl fmt::Display for Failure {
             .lines()
             .try_for_each(|line| writeln!(f, "  {}", printable(line)))
     }
-}
-
-/// A node's text, cut short, and without what would steer a terminal or break XML.
-fn printable(text: &str) -> String {
-    let mut characters = text.chars().map(|character| match character {
-        '\0'..='\x1f' | '\x7f'..='\u{9f}' | '\u{fffe}' | '\u{ffff}' => ' ',
-        other => other,
-    });
-    let shown: String = characters.by_ref().take(CHARACTERS_MAX).collect();
-    shown + characters.next().map_or("", |_| "…")
 }

@@ -3,6 +3,7 @@
 //! A case is a path of the model, as one replica sees it. The program takes the place of that replica, and the model
 //! plays the other two. Only outputs are compared, so the program's state and records are its own.
 //!
+//!
 //! | file | what it holds |
 //! |---|---|
 //! | `lines` | the JSON Lines between the suite and a node |
@@ -11,7 +12,9 @@
 //! | `stage` | the five stages: their scopes, and what they compare |
 //! | `expected` | what a node must and may put out in a step |
 //! | `case`, `cases` | a path as one replica sees it; all such paths of a stage |
+//! | `keys` | spreads the writes of a case over several keys |
 //! | `process` | the program, which may hang, exit or flood |
+//! | `printed` | takes a line of the program apart |
 //! | `run` | takes a node through a case, and is its disk |
 //! | `rule`, `failure` | the rule that a difference breaks; a failure, shrunk and drawn |
 
@@ -20,7 +23,9 @@ mod case;
 mod cases;
 mod expected;
 mod failure;
+mod keys;
 mod lines;
+mod printed;
 mod process;
 mod rule;
 mod run;

@@ -66,6 +66,15 @@ rules! {
         TRUNCATES "The new leader's probe finds where the two logs differ. The old leader truncates its log there and appends what \
             the new one sends, as one record."
     }
+    "specs/your-node.md#what-is-not-left-to-you" {
+        OWN_SYNC "A write at level `leader` waits for the leader's own sync, even if both followers \
+            have it before."
+        STILL_TRUSTS "A follower whose leader asks for a pre-vote answers it like any other, as if it \
+            trusted nobody. That changes nothing: the follower still trusts that leader, and its timer \
+            runs on."
+        LATE_VOTE "A candidate that times out into a pre-vote is no candidate any more. It ignores a \
+            late vote."
+    }
     "specs/sessions.md#a-get-right-after-a-put-sees-it" {
         SESSION "A replica answers when its applied log holds that very entry: index and epoch."
     }
@@ -76,12 +85,17 @@ impl Rule {
         let is_early = unexpected.iter().any(|output| context.held.contains(output));
         let of_timer = match context.occasion {
             Occasion::EarlierEpoch => return STALE,
+            Occasion::LateVote => return LATE_VOTE,
+            Occasion::LeaderAsks => return STILL_TRUSTS,
+            Occasion::Overtaken if missing.is_empty() && unexpected.iter().any(is_written) => {
+                return OWN_SYNC;
+            }
             // The first stage has shown that it waits for its records. So it has written none.
             Occasion::Conflict if is_early => return TRUNCATES,
             _ if is_early => return HELD,
             Occasion::VoteRequest => VOTE,
             Occasion::Vote => WINS,
-            Occasion::Conflict | Occasion::Other => TIMER,
+            Occasion::Conflict | Occasion::Overtaken | Occasion::Other => TIMER,
         };
         // A wrong message or reply says more than the timer that goes with it.
         let mut outputs = missing.iter().chain(unexpected);
@@ -123,6 +137,10 @@ impl Rule {
             Reply::Value { .. } | Reply::NotCaughtUp { .. } | Reply::Lost { .. } => SESSION,
         }
     }
+}
+
+fn is_written(output: &Output) -> bool {
+    matches!(output, Output::Reply(Reply::Written { .. }))
 }
 
 /// That of the first append.

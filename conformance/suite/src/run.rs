@@ -3,8 +3,8 @@
 use crate::case::{Case, Context, Step};
 use crate::expected::Difference;
 use crate::lines::{Answer, Event, Input, Output, json};
+use crate::printed;
 use crate::process::{Broken, Process};
-use serde::de::IgnoredAny;
 
 /// A node may answer each sync with further records. After so many, they wait for a later step.
 const SYNCS_MAX: usize = 3;
@@ -126,61 +126,12 @@ impl Run<'_> {
     }
 }
 
-/// The answer, and the text of its records. Parsed and printed again, they would lose the order of keys and long numbers.
+/// The answer, and the text of its records.
 fn parse(line: &[u8], seq: usize) -> Result<(Answer, Vec<String>), String> {
-    let line = str::from_utf8(line).map_err(|_| "it is not UTF-8")?.trim();
-    if !line.starts_with('{') {
-        return Err("it is no JSON object".into());
-    }
-    let answer: Answer = serde_json::from_str(line).map_err(|error| error.to_string())?;
-    if answer.seq != seq {
-        return Err(format!(
-            "its `seq` is {}, and that of the input is {seq}",
-            answer.seq
-        ));
-    }
-    let mut records = Vec::new();
-    if answer.records.iter().flatten().next().is_some() {
-        for pair in parts(line).chunks_exact(2) {
-            if serde_json::from_str::<String>(pair[0]).is_ok_and(|key| key == "records") {
-                records.extend(parts(pair[1]).into_iter().map(str::to_owned));
-            }
-        }
-    }
-    Ok((answer, records))
-}
-
-/// The elements of a valid JSON array, or the keys and values of an object.
-fn parts(text: &str) -> Vec<&str> {
-    let mut rest = &text[1..];
-    Vec::from_iter(std::iter::from_fn(|| {
-        let next = rest.trim_start_matches([',', ':', ' ', '\t', '\r']);
-        let mut values = serde_json::Deserializer::from_str(next).into_iter::<IgnoredAny>();
-        values.next()?.ok()?;
-        let part;
-        (part, rest) = next.split_at(values.byte_offset());
-        Some(part)
-    }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn records_keep_their_text() {
-        let records = [
-            r#"{"z": 1, "a": [":,]"]}"#,
-            "340282366920938463463374607431768211455",
-            "1.10",
-            "null",
-            r#""é\"""#,
-        ];
-        let line = format!(
-            "{{\"x\":\"records\", \"records\" :\t[ {} ],\"seq\":3,\"y\":[1]}}\r\n",
-            records.join(" , ")
-        );
-        assert_eq!(parse(line.as_bytes(), 3).unwrap().1, records);
-        assert!(parse(br#"{"seq":3,"records":null}"#, 3).unwrap().1.is_empty());
-    }
+    let (line, mut object) = printed::object(line)?;
+    printed::whole_numbers(&mut object);
+    let answer: Answer = serde_json::from_value(object).map_err(|error| error.to_string())?;
+    printed::check_seq(answer.seq, seq)?;
+    let records = printed::elements(line, "records");
+    Ok((answer, records.into_iter().map(str::to_owned).collect()))
 }

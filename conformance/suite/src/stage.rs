@@ -32,6 +32,8 @@ pub(crate) enum Paths {
     EveryEdge,
     /// So many random walks, the same in each run.
     Walks(u64),
+    /// The same, but long ones, whose writes go to several keys.
+    LongWalks(u64),
 }
 
 /// A search leaves out the messages that the protocol ignores, and a wrong node may not ignore them. A node has no disk
@@ -40,6 +42,9 @@ const OF_EVERY_SCOPE: &str = "drop_dead_messages=false,skip_no_op_deliveries=fal
 
 /// What the walks change in a scope, unless it says otherwise.
 const OF_WALKS: &str = "writes=6,batches=[1,2,3],levels=[leader,quorum,all],window=2,crashes=3,heartbeats=6";
+
+/// What the long walks change besides. Epochs and indexes get two digits, and a replica leads more than once.
+const OF_LONG_WALKS: &str = "epochs=16,writes=8,crashes=6,heartbeats=30";
 
 impl Stage {
     /// In the order in which they are passed.
@@ -64,7 +69,7 @@ impl Stage {
 
     #[rustfmt::skip]
     fn bounds(self) -> &'static [(Paths, &'static str)] {
-        use Paths::{EveryEdge, Walks};
+        use Paths::{EveryEdge, LongWalks, Walks};
         match self {
             Stage::DurableWrites => &[
                 (EveryEdge, "start=leading,writes=1,levels=[leader,quorum,all],crashes=1"),
@@ -94,22 +99,26 @@ impl Stage {
                 (Walks(300), "start=leading,epochs=5,append_entries_max=1"),
                 (Walks(200), "epochs=6,push_commit=true"),
                 (Walks(100), "start=leading,epochs=4,network=duplicating,quorum_heartbeats=3"),
+                (LongWalks(40), "start=leading"),
+                (LongWalks(40), "start=leading,disks=immediate,network=ordered,crashes=0"),
             ],
             Stage::ReadYourWrites => &[
                 (EveryEdge, "start=leading,writes=1,levels=[leader],push_commit=true,crashes=1"),
                 (EveryEdge, "start=leading,epochs=2,writes=2,batches=[2],levels=[leader],disks=immediate"),
                 (Walks(300), "start=leading,epochs=3,levels=[leader],push_commit=true"),
+                (LongWalks(30), "start=leading,push_commit=true,network=ordered"),
             ],
         }
     }
 
     pub(crate) fn scopes(self) -> impl Iterator<Item = (Paths, Scope)> {
         self.bounds().iter().map(|&(paths, bounds)| {
-            let of_paths = match paths {
-                Paths::EveryEdge => "",
-                Paths::Walks(_) => OF_WALKS,
+            let [of_walks, of_long_walks] = match paths {
+                Paths::EveryEdge => ["", ""],
+                Paths::Walks(_) => [OF_WALKS, ""],
+                Paths::LongWalks(_) => [OF_WALKS, OF_LONG_WALKS],
             };
-            let scope = [OF_EVERY_SCOPE, of_paths, bounds]
+            let scope = [OF_EVERY_SCOPE, of_walks, of_long_walks, bounds]
                 .into_iter()
                 .try_fold(Scope::BASE, scopes::with);
             (paths, scope.expect("the bounds go together"))
@@ -121,6 +130,7 @@ impl Stage {
         let text = match self {
             Stage::DurableWrites => include_str!("../traces/restarted-leader.trace"),
             Stage::ReadYourWrites => include_str!("../traces/truncated-while-unsynced.trace"),
+            Stage::Failover => include_str!("../traces/elected-again.trace"),
             _ => return None,
         };
         Some(Trace::from_text(text).expect("it is a path of the model"))

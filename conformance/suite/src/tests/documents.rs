@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::case::Case;
-use crate::lines::{Answer, Input};
+use crate::keys::Keys;
+use crate::lines::{Answer, Input, json};
 use crate::rule;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::world::digest::digest;
@@ -61,10 +62,37 @@ fn the_page_has_the_sizes_of_the_stages() {
     assert!(page.contains(&sizes), "{sizes}");
 }
 
+#[test]
+fn long_walks_have_several_keys_many_epochs_and_entries_and_a_second_leadership() {
+    let cases = cases(Stage::Failover).clone().with(Keys::Several);
+    let has_all = |case: Case| {
+        let text = json(&case);
+        let wins = case.steps.iter().filter(|step| {
+            let starts_heartbeats = step
+                .expected
+                .as_ref()
+                .is_some_and(|expected| json(expected).contains("heartbeat"));
+            starts_heartbeats && json(&step.input).contains(r#""type":"vote""#)
+        });
+        let parts = [r#""k0""#, r#""k1""#, r#""k2""#, r#""epoch":11"#, r#""index":11"#];
+        wins.count() > 1 && parts.iter().all(|part| text.contains(part))
+    };
+    assert!(cases.iter().any(has_all));
+}
+
 /// Other projects pass these cases, so they must not change by accident. To see how they have, compare two exports.
 #[test]
 fn the_vectors_stay_the_same() {
     let dir = tempfile::tempdir().unwrap();
-    let files = Stage::ALL.map(|stage| std::fs::read(sample(stage).export(dir.path()).unwrap()).unwrap());
+    let export = |cases: Cases| std::fs::read_to_string(cases.export(dir.path()).unwrap()).unwrap();
+    let released = Stage::ALL.map(|stage| export(sample(stage).with(Keys::One)));
+    let all = Stage::ALL.map(|stage| export(sample(stage)));
+    assert!(
+        all.iter()
+            .zip(&released)
+            .all(|(all, released)| all.starts_with(released))
+    );
+    assert_eq!(digest(&all), 7972049534374338599);
+    let files = released.map(String::into_bytes);
     assert_eq!(digest(&files), 6062932664399922038);
 }

@@ -2,21 +2,11 @@
 
 use super::*;
 use katakv_model_trace::Trace;
-use std::collections::BTreeMap;
-
-#[derive(serde::Deserialize)]
-struct Variant {
-    fails: Option<String>,
-    steps: Option<u64>,
-    rule: Option<String>,
-    edits: Vec<[String; 2]>,
-}
 
 fn variants(are_mistakes: bool) -> BTreeMap<String, Variant> {
-    let mut all: BTreeMap<String, Variant> =
-        toml::from_str(&read("conformance/examples/node/variants.toml")).unwrap();
+    let mut all = super::variants();
     all.retain(|_, variant| variant.fails.is_some() == are_mistakes);
-    assert_eq!(all.len(), if are_mistakes { 10 } else { 3 });
+    assert_eq!(all.len(), if are_mistakes { 16 } else { 3 });
     all
 }
 
@@ -42,6 +32,24 @@ fn a_node_may_write_a_record_in_every_answer() {
 }
 
 #[test]
+fn a_whole_number_may_have_a_point() {
+    let program = example(&[
+        [
+            "**replica.step(event)}), flush",
+            "**with_points(replica.step(event))}), flush",
+        ],
+        ["\"seq\": event[\"seq\"]", "\"seq\": float(event[\"seq\"])"],
+        [
+            "def main() -> None:",
+            "def with_points(answer):\n    \
+             return {**json.loads(json.dumps(answer), parse_int=float), 'records': answer['records']}\n\
+             def main() -> None:",
+        ],
+    ]);
+    assert_passes("it", Stage::DurableWrites, &program);
+}
+
+#[test]
 fn each_mistake_fails_its_stage_and_no_earlier_one() {
     for (name, variant) in variants(true) {
         let program = example(&variant.edits);
@@ -49,10 +57,19 @@ fn each_mistake_fails_its_stage_and_no_earlier_one() {
             .iter()
             .position(|stage| Some(stage.name()) == variant.fails.as_deref())
             .unwrap();
-        for stage in &Stage::ALL[..position] {
-            assert_passes(&name, *stage, &program);
+        let mut cases = cases(Stage::ALL[position]).clone();
+        match variant.case.filter(|_| !is_whole()) {
+            Some(case) => cases = cases.shard(format!("{case}/1000000").parse().unwrap()).unwrap(),
+            None => Stage::ALL[..position]
+                .iter()
+                .for_each(|stage| assert_passes(&name, *stage, &program)),
         }
-        let failure = failure(Stage::ALL[position], &program);
+        let failure = cases.test(&program, || {}).unwrap().expect(&name);
+        let text = failure.to_string();
+        assert!(
+            !text.contains(r#""key":"k1""#) || text.contains("N modulo 3"),
+            "{text}"
+        );
         let json = failure.json();
         assert_eq!(json["steps"].as_u64(), variant.steps, "{name}: {failure}");
         assert!(
@@ -89,6 +106,10 @@ fn a_failure_is_told_drawn_and_saved() {
         !text.contains("stderr") && !text.contains("A new process"),
         "{text}"
     );
+    assert!(
+        text.contains("need not be unsafe") && text.contains("test --promises"),
+        "{text}"
+    );
     assert_eq!(failure.json()["came"][0]["leader"], 7);
 
     let dir = tempfile::tempdir().unwrap();
@@ -96,6 +117,7 @@ fn a_failure_is_told_drawn_and_saved() {
     assert_eq!(Trace::read(&files[1]).unwrap()[0].steps.len(), 2);
     let [page, _, stdin] = files.map(|file| std::fs::read_to_string(file).unwrap());
     assert!(page.contains("<svg") && page.contains("specs/protocol.md#1-") && page.contains(r#"leader\":7"#));
+    assert!(page.contains(r#""opens_at_end":true"#) && page.contains("need not be unsafe"));
     assert!(stdin.starts_with("{\"seq\":0,") && stdin.lines().last().unwrap().contains("refused"));
 }
 
