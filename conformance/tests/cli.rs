@@ -343,3 +343,104 @@ fn a_stage_that_fails_ends_the_test_of_a_node() {
         )
     );
 }
+
+#[test]
+fn a_saved_finding_opens_in_the_explorer() {
+    use std::io::{BufRead, BufReader, Read, Write};
+    let ours = env!("CARGO_BIN_EXE_katakv-conformance");
+    let saved = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/suite/src/promises/tests/forgotten-vote.json"
+    );
+    let dir = tempfile::tempdir().unwrap();
+    for (node, words) in [
+        (&[ours, "replica"][..], "the timer `election` of n1 fires"),
+        (&["sh", "-c", EXITS_LATER], "has exited"),
+    ] {
+        let mut command = program();
+        command
+            .current_dir(&dir)
+            .args(["test", "--replay", saved, "--explore", "--port", "0", "--"])
+            .args(node);
+        let mut explorer = command
+            .stdout(std::process::Stdio::null())
+            .stderr(std::process::Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut notes = BufReader::new(explorer.stderr.take().unwrap())
+            .lines()
+            .map(Result::unwrap);
+        let note = notes.find(|note| note.contains("http://")).unwrap();
+        let address = note.split('/').nth(2).unwrap();
+        let connect = |_| {
+            std::thread::sleep(std::time::Duration::from_millis(10));
+            std::net::TcpStream::connect(address).ok()
+        };
+        let mut page = String::new();
+        if let Some(mut stream) = (0..6000).find_map(connect) {
+            stream.write_all(b"GET /.states/0 HTTP/1.0\r\n\r\n").unwrap();
+            stream.read_to_string(&mut page).unwrap();
+        }
+        explorer.kill().unwrap();
+        explorer.wait().unwrap();
+        assert!(note.contains("/#/steps/0/0") && page.contains(words), "{note}");
+    }
+}
+
+/// A node that starts its timer, and exits at its next input.
+const EXITS_LATER: &str = r#"
+while read line; do
+    case $line in *'"start"'*) echo '{"seq":0,"timer":"election"}';; *) exit;; esac
+done"#;
+
+#[test]
+fn a_node_is_tested_by_its_promises() {
+    let dir = tempfile::tempdir().unwrap();
+    let test = |args: &str, node: &[&str]| {
+        output(
+            program()
+                .current_dir(&dir)
+                .arg("test")
+                .args(args.split(' '))
+                .args(node),
+        )
+    };
+    let ours = [env!("CARGO_BIN_EXE_katakv-conformance"), "replica"];
+    let (code, out, err) = test(
+        "--promises --steps 2000 --seed 7 --shard 2/3 --json --junit junit.xml --",
+        &ours,
+    );
+    assert_eq!(code, 0, "{out}{err}");
+    let found: serde_json::Value = serde_json::from_str(&out).unwrap();
+    assert!(found["seed"] == 7 && found["result"] == "nothing found", "{out}");
+    let junit = std::fs::read_to_string(dir.path().join("junit.xml")).unwrap();
+    assert!(
+        junit.contains(r#"tests="6" failures="0" errors="0" skipped="0""#),
+        "{junit}"
+    );
+    assert_eq!(
+        test("--promises --seconds 1 --without progress,sessions --", &ours).0,
+        0
+    );
+
+    let (code, out, _) = test("--promises -o found --", &["false"]);
+    assert!(
+        code == 1 && out.contains("test --replay found/finding.json -- COMMAND"),
+        "{out}"
+    );
+    assert_eq!(test("--replay found/finding.json --", &["false"]).0, 1);
+    assert_eq!(test("--replay found/finding.json --", &ours).0, 0);
+
+    let (code, out, _) = test("--promises --json --", &["./missing"]);
+    assert!(code == 1 && out.contains(r#""error": "cannot start"#), "{out}");
+    for wrong in [
+        "--seed 1 --",
+        "--without progress --",
+        "--explore --",
+        "--promises --stage 1 --",
+        "--promises --seconds 0 --",
+        "--promises --replay finding.json --steps 1 --",
+    ] {
+        assert_eq!(test(wrong, &["false"]).0, 2, "{wrong}");
+    }
+}

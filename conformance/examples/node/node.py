@@ -155,6 +155,8 @@ class Replica:
             self.advance_commit()
             self.acknowledge_writes()
         self.apply()
+        # Only `test --promises` looks at this.
+        self.output["leads"] = self.epoch if self.role is Role.LEADER else None
         return self.output
 
     def on_message(self, sender: int, message: Json) -> None:
@@ -298,6 +300,7 @@ class Replica:
 
     def on_append(self, leader: int, append: Json) -> None:
         self.follow(leader)
+        append["entries"] = append["entries"] or []
         prev = EntryId.parse(append["prev"])
         if not self.log.has(prev):
             hint = self.log.may_agree_at(EntryId(prev.epoch, prev.index_ - 1))

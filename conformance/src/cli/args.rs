@@ -41,6 +41,8 @@ Examples:
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
   katakv-conformance replay --traces FILE a counterexample or another trace, on real nodes
   katakv-conformance test -- COMMAND...   your own implementation of a replica, stage by stage
+  katakv-conformance test --promises -- COMMAND...
+                                          your own protocol: does it keep its promises?
   katakv-conformance simulate             whole clusters with faults, each from one seed
   katakv-conformance validate DIR         check what `katakv serve --record DIR` has recorded
   katakv-conformance show DIR -o why.html the steps that have led to what is wrong there
@@ -231,7 +233,8 @@ Examples:
         #[arg(long, conflicts_with = "data")]
         on_disk: bool,
     },
-    /// Test your own implementation: any program, as one replica of a partition.
+    /// Test your own implementation: any program, as one replica of our protocol, or with a protocol of its
+    /// own.
     Test(super::test::Test),
     /// Be our own replica for `test`: JSON Lines on stdin and stdout.
     Replica,

@@ -8,6 +8,7 @@
 //! | `model.rs` | the three promises, `check` and `mutants`, which need the model alone |
 //! | `replay.rs` | `generate` and `replay` |
 //! | `test.rs` | `test`: any program as a replica |
+//! | `promises.rs` | `test --promises`: any program as all three replicas |
 //! | `simulate.rs` | `simulate`: whole clusters, each from one seed |
 //! | `recorded.rs` | `failover`, `lifecycle`, `validate` and `show`, which validate what nodes have recorded |
 //! | `wrong_code.rs` | `matrix` and `mutate`, which need the sources |
@@ -22,6 +23,7 @@ mod mix;
 mod model;
 #[doc(hidden)]
 pub mod part;
+mod promises;
 mod recorded;
 mod replay;
 mod simulate;

@@ -1,5 +1,6 @@
 //! `test`: any program as a replica, stage by stage.
 
+use super::promises::{Promises, Shared};
 use katakv_model_lib::process::terminal::{ParallelProgress, note, say};
 use katakv_model_lib::process::text::grouped;
 use katakv_model_search::check::Verdict;
@@ -13,18 +14,35 @@ use std::time::{Duration, Instant};
 
 const HELP: &str = "\
 The program reads one JSON object a line from stdin, and answers each with one on stdout. The suite is its network, its
-clock and its disk. specs/your-node.md describes the lines. The first stage that fails ends the run.
+clock and its disk. specs/your-node.md describes the lines. There are two modes:
+
+  exact       The program is one replica of our protocol, and must do what the model does. The first stage
+              that fails ends the run.
+  --promises  The program is all three replicas of any protocol. Random walks with crashes and lost messages
+              look for a broken promise: see specs/promises.md. Exit code 0 says that they have found none.
 
 Examples:
   katakv-conformance test -- python3 conformance/examples/node/node.py
   katakv-conformance test -- katakv-conformance replica    our own replica
   katakv-conformance test --stage election -- ./my-node    one stage
   katakv-conformance test --export vectors                 the cases, for your own test runner
+  katakv-conformance test --promises -- ./my-node          search for a minute
+  katakv-conformance test --replay finding.json -- ./my-node
+                                                           take the steps of a finding again
 
 JSON:
   {holds, stages: [{stage, result, cases, passed, edges, walks, seconds, failure}]}, or {holds, error}
   result   passed, failed, not run, or exported
-  failure  null, or {summary, node, steps, expected, came, rule, reproducible, stderr, trace, files}";
+  failure  null, or {summary, node, steps, expected, came, rule, reproducible, stderr, trace, files}
+
+JSON with --promises or --replay:
+  {result, promises: [{promise, result, why, judged}], offers, not_offered, seed, seconds, steps, walks,
+   crashes, settings, longest_path, replayed, finding}, or {result, error}
+  result    nothing found, failed, or error. Of a promise: nothing found, broken, or not tested
+  replayed  null, or {unchanged, saved}: steps of the file
+  finding   null, or {kind, summary, steps, steps_before_shrinking, reproducible, answers, stderr, path,
+            files}
+  kind      a promise, exits, hangs, no-answer, or not-deterministic";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = HELP)]
@@ -32,13 +50,14 @@ pub struct Test {
     /// Only these stages, by name or number [default: all].
     #[arg(long = "stage", value_name = "STAGE", value_delimiter = ',')]
     stages: Vec<Stage>,
-    /// Only share K of N of each stage, to divide the cases among machines.
+    /// Only share K of N of each stage, to divide the cases among machines. With --promises: walks of its
+    /// own.
     #[arg(long, value_name = "K/N")]
     shard: Option<Shard>,
     /// How long one answer may take. The first one includes the start of the program.
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
     timeout: u32,
-    /// Where the picture, the trace and the input of a failure go.
+    /// Where the files of a failure go: the picture, the steps and the input.
     #[arg(long, short, value_name = "DIR", default_value = ".")]
     output: PathBuf,
     /// Run nothing, and write the cases to DIR as test vectors, a file for each stage.
@@ -50,11 +69,22 @@ pub struct Test {
     /// The program and its arguments.
     #[arg(last = true, value_name = "COMMAND", required_unless_present = "export")]
     program: Vec<OsString>,
+    #[command(flatten)]
+    promises: Promises,
 }
 
 impl Test {
     /// Returns whether no stage has failed.
     pub(super) fn run(&self, junit: Option<&Path>) -> anyhow::Result<bool> {
+        if self.promises.is_chosen() {
+            return self.promises.run(&Shared {
+                program: self.program(),
+                shard: self.shard.unwrap_or(Shard::first(1)),
+                output: &self.output,
+                json: self.json,
+                junit,
+            });
+        }
         let (mut holds, mut results, mut tests) = (true, Vec::new(), Vec::new());
         let is_chosen = |stage: &Stage| self.stages.is_empty() || self.stages.contains(stage);
         for stage in Stage::ALL.into_iter().filter(is_chosen) {
@@ -76,6 +106,13 @@ impl Test {
         self.print_json(&json!({"holds": holds, "stages": results}));
         junit::write(junit, "test", &tests).map_err(anyhow::Error::msg)?;
         Ok(holds)
+    }
+
+    fn program(&self) -> Program {
+        Program {
+            command: self.program.clone(),
+            timeout: Duration::from_secs(self.timeout.into()),
+        }
     }
 
     fn print_json(&self, value: &Value) {
@@ -103,10 +140,7 @@ impl Test {
                 format!("{count} in {}", cases.export(dir)?.display()),
             ));
         }
-        let program = Program {
-            command: self.program.clone(),
-            timeout: Duration::from_secs(self.timeout.into()),
-        };
+        let program = self.program();
         let (progress, mut passed) = (ParallelProgress::new(cases.count(), "cases"), 0);
         let failure = cases.test(&program, || {
             passed += 1;

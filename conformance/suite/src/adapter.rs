@@ -3,7 +3,7 @@
 use crate::lines::{self, Answer, Event, Output, json};
 use anyhow::{Context, ensure};
 use katakv_core::{
-    Config, Effect, Input, Limits, MemLog, MemStore, Node, NodeId, Op, Payload, Record, Sound, Timer,
+    Config, Effect, Input, Limits, MemLog, MemStore, Node, NodeId, Op, Payload, Record, Role, Sound, Timer,
     recover, step,
 };
 use std::io::{BufRead, Write};
@@ -23,6 +23,15 @@ pub fn serve(input: impl BufRead, mut output: impl Write) -> anyhow::Result<()> 
 #[derive(Default)]
 struct Adapter(Option<Node<MemLog, MemStore>>);
 
+/// `test --promises` wants to know who leads.
+#[derive(serde::Serialize)]
+struct WithLeader {
+    #[serde(flatten)]
+    answer: Answer,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    leads: Option<u64>,
+}
+
 impl Adapter {
     fn answer(&mut self, line: &str) -> anyhow::Result<String> {
         let lines::Input { seq, event } = serde_json::from_str(line)?;
@@ -41,7 +50,9 @@ impl Adapter {
                 None => {}
             }
         }
-        Ok(json(&answer))
+        let node = self.node()?;
+        let leads = matches!(node.role(), Role::Leader(_)).then_some(node.epoch().0);
+        Ok(json(&WithLeader { answer, leads }))
     }
 
     fn effects(&mut self, event: Event) -> anyhow::Result<Vec<Effect>> {

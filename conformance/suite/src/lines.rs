@@ -4,6 +4,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
+use std::fmt;
 
 macro_rules! json_types {
     ($($item:item)*) => {$(
@@ -142,6 +143,25 @@ fn or_empty<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Entry>, D::Error> 
 
 pub fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("all keys are strings")
+}
+
+impl Level {
+    pub const ALL: [Level; 3] = [Level::Leader, Level::Quorum, Level::All];
+
+    pub fn name(self) -> &'static str {
+        ["leader", "quorum", "all"][self as usize]
+    }
+
+    /// On how many disks a write is when it is acknowledged.
+    pub fn disks(self) -> usize {
+        self as usize + 1
+    }
+}
+
+impl fmt::Display for EntryId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "e{}:{}", self.epoch, self.index)
+    }
 }
 
 impl Answer {

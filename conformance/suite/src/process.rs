@@ -4,6 +4,7 @@ use anyhow::Context;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::ioctl_fionbio;
 use rustix::process::{Pid, Signal, kill_process};
+use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::fs;
 use std::io::{Read, Write};
@@ -20,6 +21,7 @@ const STDERR_BYTES_MAX: usize = 4096;
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node's program.
+#[derive(Clone)]
 pub struct Program {
     /// Its name and its arguments.
     pub command: Vec<OsString>,
@@ -38,7 +40,7 @@ pub enum Broken {
     Exits(ExitStatus),
     #[error("has closed stdout without an answer")]
     Closes,
-    #[error("floods stdout, with more than {} MiB in one case", PRINTED_BYTES_MAX >> 20)]
+    #[error("floods stdout, with more than {} MiB", PRINTED_BYTES_MAX >> 20)]
     Floods,
     #[error(
         "has printed a line that is no answer: {0}. Print one answer for each input, as in specs/your-node.md, and log to stderr"
@@ -49,7 +51,9 @@ pub enum Broken {
 /// Dropping it kills it.
 pub struct Process {
     child: Child,
-    timeout: Duration,
+    pub timeout: Duration,
+    /// Of stdin, what the pipe has not taken yet.
+    unwritten: VecDeque<u8>,
     /// Of stdout, what is not returned yet.
     unread: Vec<u8>,
     printed_bytes: usize,
@@ -71,6 +75,7 @@ impl Program {
         let process = Process {
             child: command.spawn().with_context(cannot)?,
             timeout: self.timeout,
+            unwritten: VecDeque::new(),
             unread: Vec::new(),
             printed_bytes: 0,
             stderr: Vec::new(),
@@ -88,14 +93,34 @@ impl Process {
         self.stderr.clear();
     }
 
+    /// From here on, the node may print as much as in a case.
+    pub fn begin_answer(&mut self) {
+        self.printed_bytes = self.unread.len();
+    }
+
     /// Writes a line, and reads one.
     pub fn ask(&mut self, line: &str) -> Result<Vec<u8>, Broken> {
-        let (line, started) = (format!("{line}\n"), Instant::now());
-        let (mut unwritten, mut searched) = (line.as_bytes(), 0);
+        self.send(line);
+        self.receive()
+    }
+
+    /// The line is written while answers are awaited. So many can be sent ahead, and no pipe blocks.
+    pub fn send(&mut self, line: &str) {
+        self.unwritten.extend(line.as_bytes());
+        self.unwritten.push_back(b'\n');
+    }
+
+    /// Reads a line.
+    pub fn receive(&mut self) -> Result<Vec<u8>, Broken> {
+        let started = Instant::now();
+        let mut searched = 0;
         loop {
             // The pipe may be full, or closed. Then what it prints, and how it ends, say more than the error.
-            if let Some(Ok(count)) = self.child.stdin.as_mut().map(|stdin| stdin.write(unwritten)) {
-                unwritten = &unwritten[count..];
+            if let (Some(stdin), (unwritten @ [_, ..], _)) =
+                (&mut self.child.stdin, self.unwritten.as_slices())
+                && let Ok(count) = stdin.write(unwritten)
+            {
+                self.unwritten.drain(..count);
             }
             if self.printed_bytes > PRINTED_BYTES_MAX {
                 return Err(Broken::Floods);
@@ -115,7 +140,7 @@ impl Process {
             };
             // After an error, the loop looks again.
             let _ = poll(
-                &mut self.pipes(!unwritten.is_empty()),
+                &mut self.pipes(!self.unwritten.is_empty()),
                 Timespec::try_from(left).ok().as_ref(),
             );
             self.printed_bytes += read_available(&mut self.child.stdout, &mut self.unread);

@@ -1,0 +1,139 @@
+//! A node's line. Beside the keys of `specs/your-node.md` it may say who leads, which timers run, and what
+//! the node offers.
+
+use super::offers::Offers;
+use super::payload::Payload;
+use crate::lines::EntryId;
+use crate::printed::{self, elements, field};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::sync::Arc;
+
+/// All that follows from one input. The order of replies, and of messages to different replicas, is not the
+/// node's.
+#[derive(Debug, PartialEq)]
+pub struct Answer {
+    pub records: Vec<Payload>,
+    /// Each with its receiver.
+    pub messages: Vec<(u8, Arc<Payload>)>,
+    pub replies: Vec<Reply>,
+    /// Starts in place of all that run.
+    pub timer: Option<String>,
+    pub stop_timers: Vec<String>,
+    pub start_timers: Vec<String>,
+    /// The epoch in which the replica leads now.
+    pub leads: Option<u64>,
+    pub offers: Option<Offers>,
+}
+
+#[derive(Debug, PartialEq, Deserialize)]
+pub struct Reply {
+    pub id: u64,
+    #[serde(rename = "type")]
+    pub outcome: Outcome,
+    /// `written` and `value` have it.
+    pub at: Option<EntryId>,
+    pub value: Option<String>,
+    /// `lost` may name its entries: those of `epoch` from `first` to `last`.
+    pub epoch: Option<u64>,
+    pub first: Option<u64>,
+    pub last: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Hash, Deserialize, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    Written,
+    Unknown,
+    NotLeader,
+    NotServing,
+    Busy,
+    Value,
+    NotCaughtUp,
+    Lost,
+}
+
+impl Answer {
+    /// The error says why `line` is no answer to the input `seq`. Unless the links `keep_order`, that of
+    /// messages means nothing.
+    pub fn parse(line: &[u8], seq: usize, keep_order: bool) -> Result<Answer, String> {
+        let (line, mut object) = printed::object(line)?;
+        printed::check_seq(take(&mut object, "seq")?.ok_or("it has no `seq`")?, seq)?;
+        let records = with_texts(line, &object, "records")?;
+        let records = Vec::from_iter(records.map(|(text, record)| Payload::new(text, record)));
+        let messages = with_texts(line, &object, "messages")?.map(|(text, value)| envelope(text, value));
+        let mut messages = messages.collect::<Result<Vec<_>, _>>()?;
+        messages.sort_by_key(|(to, message)| (*to, if keep_order { 0 } else { message.digest }));
+        let mut replies: Vec<Reply> = take(&mut object, "replies")?.unwrap_or_default();
+        replies.iter().try_for_each(Reply::check)?;
+        replies.sort_by_key(|reply| reply.id);
+        let offers: Option<Offers> = take(&mut object, "offers")?;
+        offers.iter().try_for_each(Offers::check)?;
+        let mut names = |key| {
+            let mut names: Vec<String> = take(&mut object, key)?.unwrap_or_default();
+            names.sort();
+            Ok::<_, String>(names)
+        };
+        Ok(Answer {
+            records,
+            messages,
+            replies,
+            stop_timers: names("stop_timers")?,
+            start_timers: names("start_timers")?,
+            timer: take(&mut object, "timer")?,
+            leads: take(&mut object, "leads")?,
+            offers,
+        })
+    }
+}
+
+impl Reply {
+    fn check(&self) -> Result<(), String> {
+        match (self.outcome, self.at) {
+            (Outcome::Written | Outcome::Value, None) => {
+                Err(format!("the reply to request {} has no `at`", self.id))
+            }
+            (Outcome::Written, Some(EntryId { index: 0, .. })) => Err(format!(
+                "request {} is written at index 0, which stands for the empty log",
+                self.id
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Null is the same as a missing key.
+fn take<T: DeserializeOwned>(object: &mut Value, key: &str) -> Result<Option<T>, String> {
+    let Some(mut value) = object.get_mut(key).map(Value::take) else {
+        return Ok(None);
+    };
+    printed::whole_numbers(&mut value);
+    serde_json::from_value(value).map_err(|error| format!("in `{key}`, {error}"))
+}
+
+/// The elements of the list `key`, each with its text in `line`.
+fn with_texts<'a>(
+    line: &'a str,
+    object: &'a Value,
+    key: &str,
+) -> Result<impl Iterator<Item = (&'a str, &'a Value)>, String> {
+    let values = match &object[key] {
+        Value::Null => &[][..],
+        Value::Array(values) => values,
+        _ => return Err(format!("`{key}` is no list")),
+    };
+    let texts = if values.is_empty() {
+        Vec::new()
+    } else {
+        elements(line, key)
+    };
+    Ok(texts.into_iter().zip(values))
+}
+
+fn envelope(text: &str, value: &Value) -> Result<(u8, Arc<Payload>), String> {
+    let to = (0..3).find(|id| value["to"].as_f64() == Some(f64::from(*id)));
+    let to = to.ok_or("the `to` of a message must be 0, 1 or 2")?;
+    let message = field(text, "message").ok_or("an element of `messages` has no `message`")?;
+    Ok((to, Arc::new(Payload::new(message, &value["message"]))))
+}

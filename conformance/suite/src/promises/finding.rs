@@ -1,0 +1,187 @@
+//! A finding: shrunk, confirmed by new processes, told and saved.
+
+use super::alarm::{Alarm, Kind, Promise};
+use super::nodes::Nodes;
+use super::offers::Offers;
+use super::path::Path;
+use super::recovery::{PATIENCE, SHORT_PATIENCE};
+use super::shrink::shrink;
+use super::story::{Story, sentence};
+use crate::printed::printable;
+use anyhow::Context;
+use katakv_model_show::diagram;
+use serde_json::{Value, json};
+use std::path::PathBuf;
+use std::{fmt, fs};
+
+/// How many of the last inputs of a process are shown.
+const INPUTS_MAX: usize = 4;
+
+const NOT_DETERMINISTIC: &str = "\
+The same inputs since `start` must give the same answers, in any process. Look for a clock, for random numbers
+that do not come from the `seed` of `start`, for the order of a hash table, for threads, and for state that
+outlives `start`.";
+
+/// A path at whose end a node breaks a promise, or does not keep to the lines.
+pub struct Finding {
+    pub(super) alarm: Alarm,
+    pub(super) path: Path,
+    /// A node that is not deterministic has none.
+    story: Option<Story>,
+    /// The length of the path before it was shrunk.
+    walked: usize,
+}
+
+impl Finding {
+    /// The shortest path that was found to `alarm`, as new processes take it.
+    pub(super) fn shrunk(nodes: &mut Nodes, offers: &Offers, path: Path, alarm: Alarm) -> Finding {
+        // With little patience an attempt is cheap, but may end at a path on which the node is merely slow.
+        let patiences: &[f64] = match alarm.kind {
+            Kind::NotDeterministic => &[],
+            _ if path.steps.is_empty() => &[],
+            Kind::Breaks(Promise::Progress) => &[SHORT_PATIENCE, PATIENCE / 10.0],
+            _ => &[PATIENCE],
+        };
+        for patience in patiences {
+            let shorter = shrink(nodes, offers, &path, alarm.kind, *patience);
+            nodes.renew();
+            let mut finding = Finding::told(nodes, offers, shorter, alarm.clone());
+            if finding.alarm.kind == alarm.kind {
+                finding.walked = path.steps.len();
+                return finding;
+            }
+        }
+        nodes.renew();
+        Finding::told(nodes, offers, path, alarm)
+    }
+
+    /// Takes `path` once more, which has led to the `first` alarm.
+    pub(super) fn told(nodes: &mut Nodes, offers: &Offers, mut path: Path, first: Alarm) -> Finding {
+        let walked = path.steps.len();
+        let story = (first.kind != Kind::NotDeterministic).then(|| Story::of(nodes, offers, &path));
+        let alarm = match &story {
+            None => first,
+            Some(story) => {
+                path.steps.truncate(story.steps.len() - 1);
+                story.alarm.clone().unwrap_or_else(|| Alarm {
+                    kind: Kind::NotDeterministic,
+                    why: format!("New processes take the same steps without this: {}", first.why),
+                    ..first
+                })
+            }
+        };
+        Finding {
+            story: story.filter(|_| alarm.kind != Kind::NotDeterministic),
+            alarm,
+            path,
+            walked,
+        }
+    }
+
+    pub(super) fn promise(&self) -> Option<Promise> {
+        match self.alarm.kind {
+            Kind::Breaks(promise) => Some(promise),
+            _ => None,
+        }
+    }
+
+    /// Whether the steps can be taken again.
+    pub fn is_reproducible(&self) -> bool {
+        self.story.is_some()
+    }
+
+    fn title(&self) -> String {
+        match self.promise() {
+            Some(promise) => format!("Your node breaks the promise `{}`", promise.name()),
+            None => "Your node fails to answer".to_owned(),
+        }
+    }
+
+    pub(super) fn json(&self) -> Value {
+        json!({
+            "kind": self.alarm.kind.name(),
+            "summary": sentence(&self.alarm),
+            "steps": self.path.steps.len(),
+            "steps_before_shrinking": self.walked,
+            "reproducible": self.is_reproducible(),
+            "answers": self.alarm.answers,
+            "stderr": self.alarm.stderr,
+            "path": self.path,
+        })
+    }
+
+    /// Writes into `dir` what there is of these: the page, its picture, the path, and the inputs of the
+    /// process that is at fault. The file that was `replayed` stays as it is.
+    pub(super) fn save(
+        &self,
+        dir: &std::path::Path,
+        replayed: Option<&std::path::Path>,
+    ) -> anyhow::Result<[Option<PathBuf>; 4]> {
+        let summary = sentence(&self.alarm);
+        let about = format!("{summary} {}", self.path.limits_in_words());
+        let inputs = &self.alarm.inputs;
+        let drawn = self
+            .story
+            .as_ref()
+            .map(|story| story.drawn(&self.title(), &about));
+        let path = self.is_reproducible().then(|| self.path.to_text(&summary));
+        let stdin = (!inputs.is_empty()).then(|| inputs.join("\n") + "\n");
+        let write = |name: &str, text: Option<String>| {
+            let Some(text) = text else { return anyhow::Ok(None) };
+            let file = dir.join(name);
+            let real = |file: &std::path::Path| fs::canonicalize(file).ok();
+            if replayed
+                .and_then(real)
+                .is_some_and(|replayed| Some(replayed) == real(&file))
+            {
+                return Ok(Some(file));
+            }
+            let written = fs::create_dir_all(dir).and_then(|()| fs::write(&file, text));
+            written.with_context(|| format!("cannot write {}", file.display()))?;
+            Ok(Some(file))
+        };
+        Ok([
+            write("finding.html", drawn.as_ref().map(diagram::page))?,
+            write("finding.svg", drawn.as_ref().map(diagram::picture))?,
+            write("finding.json", path)?,
+            write("finding.stdin", stdin)?,
+        ])
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Alarm {
+            inputs,
+            answers,
+            stderr,
+            ..
+        } = &self.alarm;
+        writeln!(f, "{}", sentence(&self.alarm))?;
+        match &self.story {
+            Some(story) if story.steps.len() > 1 => {
+                write!(f, "\n{}\n{}", self.path.limits_in_words(), story.lines())?
+            }
+            Some(_) => {}
+            None => writeln!(f, "{NOT_DETERMINISTIC}")?,
+        }
+        if !inputs.is_empty() {
+            writeln!(
+                f,
+                "\nThe last lines to it (>), and what it has answered to the last one (<):"
+            )?;
+        }
+        for input in &inputs[inputs.len().saturating_sub(INPUTS_MAX)..] {
+            writeln!(f, "  > {}", printable(input))?;
+        }
+        for answer in answers {
+            writeln!(f, "  < {}", printable(answer))?;
+        }
+        if !stderr.is_empty() {
+            writeln!(f, "\nThe end of its stderr:")?;
+        }
+        stderr
+            .lines()
+            .try_for_each(|line| writeln!(f, "  {}", printable(line)))
+    }
+}

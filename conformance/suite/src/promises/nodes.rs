@@ -1,0 +1,246 @@
+//! The three processes, as a function from a replica's inputs since its `start` to its next answer.
+//!
+//! A process cannot be copied. To go on from an earlier state, it gets the same inputs again. It must give
+//! the same answers, so each such replay also tests that the node is deterministic. A step that is known
+//! needs no process.
+
+use super::alarm::{Alarm, Kind};
+use super::answer::Answer;
+use crate::printed::printable;
+use crate::process::{Broken, Process, Program};
+use katakv_core::REPLICAS;
+use katakv_model_lib::world::digest::digest;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// From so many bytes of lines on, the exchanges should be forgotten.
+const KEPT_BYTES_MAX: usize = 32 << 20;
+
+/// One path must not print more: 1 GiB.
+const PRINTED_BYTES_MAX: usize = 1 << 30;
+
+/// A line to a replica, and its line back.
+pub struct Exchange {
+    /// Its place among all that are kept, and that of the one before it in the same life.
+    place: usize,
+    previous: Option<usize>,
+    seq: usize,
+    input: String,
+    line: String,
+    pub answer: Answer,
+}
+
+pub struct Nodes {
+    program: Program,
+    /// Each with the place of its last exchange.
+    processes: [Option<(Process, usize)>; REPLICAS],
+    exchanges: Vec<Arc<Exchange>>,
+    /// The place of the exchange for each previous one and input.
+    known: HashMap<(Option<usize>, u64), usize>,
+    /// What processes that have ended have answered. Their successors are asked again.
+    former: HashMap<(Option<usize>, u64), usize>,
+    bytes: usize,
+    /// Whether the order of the messages to one replica counts.
+    pub keep_order: bool,
+    /// How long an answer may take, if that is less than the program's timeout. The first answer of a process
+    /// has the whole timeout.
+    pub hurry: Option<Duration>,
+}
+
+impl Nodes {
+    pub fn new(program: &Program) -> Nodes {
+        Nodes {
+            program: program.clone(),
+            processes: Default::default(),
+            exchanges: Vec::new(),
+            known: HashMap::new(),
+            former: HashMap::new(),
+            bytes: 0,
+            keep_order: false,
+            hurry: None,
+        }
+    }
+
+    /// What `node` answers after the exchange `previous`, or at a start. `fields` are those of the input,
+    /// without `seq`.
+    pub fn ask(
+        &mut self,
+        node: u8,
+        previous: Option<&Exchange>,
+        fields: &str,
+    ) -> Result<Arc<Exchange>, Alarm> {
+        let seq = previous.map_or(0, |previous| previous.seq + 1);
+        let previous = previous.map(|previous| previous.place);
+        let key = (previous, digest(&fields));
+        if let Some(place) = self.known.get(&key) {
+            return Ok(Arc::clone(&self.exchanges[*place]));
+        }
+        let input = format!("{{\"seq\":{seq},{fields}}}");
+        let (mut process, at) = self.process(node)?;
+        let repeated = if at == previous {
+            Vec::new()
+        } else {
+            self.life(previous)
+        };
+        if previous.is_none() || at != previous {
+            process.begin_case();
+        }
+        for exchange in &repeated {
+            process.send(&exchange.input);
+        }
+        process.send(&input);
+        for exchange in &repeated {
+            self.receive(
+                &mut process,
+                node,
+                exchange.previous,
+                &exchange.input,
+                Some(exchange),
+            )?;
+        }
+        let former = self
+            .former
+            .get(&key)
+            .map(|place| Arc::clone(&self.exchanges[*place]));
+        let exchange = self.receive(&mut process, node, previous, &input, former.as_ref())?;
+        if former.is_none() {
+            self.bytes += exchange.input.len() + exchange.line.len();
+            self.exchanges.push(Arc::clone(&exchange));
+        }
+        self.known.insert(key, exchange.place);
+        self.processes[usize::from(node)] = Some((process, exchange.place));
+        Ok(exchange)
+    }
+
+    /// The alarm for an answer that can be read, but makes no sense where it stands.
+    pub fn refuse(&self, node: u8, exchange: &Exchange, why: String) -> Alarm {
+        let mut alarm = self.alarm(node, exchange.previous, &exchange.input, &Broken::Garbles(why));
+        alarm.answers.push(exchange.line.clone());
+        alarm
+    }
+
+    /// From now on new processes answer, and each must answer as the former ones did.
+    pub fn renew(&mut self) {
+        self.finish();
+        self.former.extend(self.known.drain());
+    }
+
+    /// Frees the memory, if much is used. No earlier exchange may be continued afterwards.
+    pub fn tidy(&mut self) {
+        if self.is_full() {
+            self.forget();
+        }
+    }
+
+    /// Frees the memory, however little is used.
+    pub fn forget(&mut self) {
+        self.exchanges.clear();
+        self.known.clear();
+        self.former.clear();
+        self.bytes = 0;
+        for (_, at) in self.processes.iter_mut().flatten() {
+            *at = usize::MAX;
+        }
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.bytes > KEPT_BYTES_MAX
+    }
+
+    /// Lets the processes exit in good order.
+    pub fn finish(&mut self) {
+        for (process, _) in self.processes.iter_mut().filter_map(Option::take) {
+            process.finish();
+        }
+    }
+
+    /// The process of `node`, and the place of its last exchange. The caller puts it back, unless it fails.
+    fn process(&mut self, node: u8) -> Result<(Process, Option<usize>), Alarm> {
+        if let Some((process, at)) = self.processes[usize::from(node)].take() {
+            return Ok((process, Some(at)));
+        }
+        let started = self.program.start();
+        let process = started.map_err(|error| Alarm::new(Kind::CannotStart, format!("{error:#}")))?;
+        Ok((process, None))
+    }
+
+    /// The exchanges from a start up to `last`.
+    fn life(&self, last: Option<usize>) -> Vec<Arc<Exchange>> {
+        let backwards = std::iter::successors(last, |place| self.exchanges[*place].previous);
+        let mut life = Vec::from_iter(backwards.map(|place| Arc::clone(&self.exchanges[place])));
+        life.reverse();
+        life
+    }
+
+    /// Reads the answer to `input`. If there is an `earlier` one, the two must say the same.
+    fn receive(
+        &self,
+        process: &mut Process,
+        node: u8,
+        previous: Option<usize>,
+        input: &str,
+        earlier: Option<&Arc<Exchange>>,
+    ) -> Result<Arc<Exchange>, Alarm> {
+        let failed = |process: &mut Process, broken: Broken, line: Option<String>| Alarm {
+            answers: Vec::from_iter(line),
+            stderr: process.stderr(),
+            ..self.alarm(node, previous, input, &broken)
+        };
+        process.begin_answer();
+        let bytes = process
+            .receive()
+            .map_err(|broken| failed(process, broken, None))?;
+        process.timeout = self.program.timeout.min(self.hurry.unwrap_or(Duration::MAX));
+        if let Some(earlier) = earlier.filter(|earlier| earlier.line.as_bytes() == bytes.trim_ascii()) {
+            return Ok(Arc::clone(earlier));
+        }
+        let line = String::from_utf8_lossy(bytes.trim_ascii()).into_owned();
+        let seq = previous.map_or(0, |previous| self.exchanges[previous].seq + 1);
+        let parsed = if self.bytes > PRINTED_BYTES_MAX {
+            Err("the answers of one path have more than 1 GiB".to_owned())
+        } else {
+            Answer::parse(&bytes, seq, self.keep_order)
+        };
+        let answer = parsed.map_err(|why| failed(process, Broken::Garbles(why), Some(line.clone())))?;
+        match earlier {
+            Some(earlier) if earlier.answer == answer => Ok(Arc::clone(earlier)),
+            Some(earlier) => Err(Alarm {
+                inputs: self.inputs(previous, input),
+                answers: vec![earlier.line.clone(), line],
+                ..Alarm::new(
+                    Kind::NotDeterministic,
+                    format!("n{node} has got the same inputs twice, and has answered in two ways"),
+                )
+            }),
+            None => Ok(Arc::new(Exchange {
+                place: self.exchanges.len(),
+                previous,
+                seq,
+                input: input.to_owned(),
+                line,
+                answer,
+            })),
+        }
+    }
+
+    fn alarm(&self, node: u8, previous: Option<usize>, input: &str, broken: &Broken) -> Alarm {
+        let kind = match broken {
+            Broken::Hangs(_) => Kind::Hangs,
+            Broken::Exits(_) | Broken::Closes => Kind::Exits,
+            Broken::Floods | Broken::Garbles(_) => Kind::Garbles,
+        };
+        Alarm {
+            inputs: self.inputs(previous, input),
+            ..Alarm::new(kind, format!("n{node} {}", printable(&broken.to_string())))
+        }
+    }
+
+    fn inputs(&self, previous: Option<usize>, input: &str) -> Vec<String> {
+        let earlier = self
+            .life(previous)
+            .into_iter()
+            .map(|exchange| exchange.input.clone());
+        earlier.chain([input.to_owned()]).collect()
+    }
+}

@@ -1,0 +1,201 @@
+//! Chooses the steps of one walk, as `mix` does: each kind of fault, request and timer has a weight of its
+//! own, mostly far below that of a delivery, and links, disks and kinds of messages are held for a while.
+//!
+//! `mix` aims by the state of the replicas. Here that is unknown, so faults aim at [moments](Moment) that can
+//! be observed. And most elections of a free walk fail. So every second walk consists of [turns](Turn), in
+//! each of which one replica gets to lead.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `weights` | the possible steps, and how likely each is |
+//! | `turns` | who gets to lead next, and what befalls the others |
+//! | `cuts` | the links that deliver nothing for now |
+//! | `situation` | what can be observed of a state |
+
+mod cuts;
+mod situation;
+mod turns;
+mod weights;
+
+pub use cuts::Cuts;
+pub use situation::{Habits, Moment};
+
+use super::action::Action;
+use super::world::{NODES, World};
+use katakv_model_search::mix::bias::Bias;
+use katakv_model_search::mix::dice::Dice;
+use std::collections::VecDeque;
+use turns::Turn;
+use weights::Choice;
+
+/// So many messages stay in the network. Then one is lost for each new one.
+const IN_FLIGHT_MAX: usize = 24;
+
+/// A timer without any effect may be a clock's tick. It fires so many times in a row at most.
+const TICKS_MAX: usize = 40;
+
+pub struct Schedule {
+    dice: Dice,
+    bias: Bias,
+    /// Steps that are decided already.
+    planned: VecDeque<Action>,
+    pub cuts: Cuts,
+    /// A free walk has none.
+    turn: Option<Turn>,
+    /// A replica whose disk syncs nothing more, and the step in which it crashes for that at the latest.
+    doomed: Option<(u8, u64)>,
+    /// The chance of a fault at a moment that invites one.
+    spite: f64,
+    /// The chance that a message is lost.
+    loss: f64,
+    /// The weight of a message that overtakes another one, or comes again.
+    disorder: f64,
+    /// The weight of timers and crashes while messages or syncs wait.
+    haste: f64,
+    /// The weight of puts, and of all timers but the longest, while messages or syncs wait.
+    pulse: f64,
+    /// The chance of a read after a step.
+    curiosity: f64,
+    ticks: usize,
+}
+
+impl Schedule {
+    /// For a walk that goes on from a step of `last` with these `cuts`, or begins at the start.
+    pub fn new(mut dice: Dice, last: Option<u8>, cuts: Cuts, world: &mut World, habits: &Habits) -> Schedule {
+        let mut schedule = Schedule {
+            bias: Bias::new(&mut dice),
+            planned: VecDeque::new(),
+            cuts,
+            turn: None,
+            doomed: None,
+            spite: dice.one_of(&[0.0, 0.2, 0.5, 0.8]),
+            loss: dice.one_of(&[0.0, 0.0, 0.05, 0.2]),
+            disorder: dice.one_of(&[0.0, 0.0, 0.03, 0.3]),
+            haste: dice.one_of(&[0.003, 0.003, 0.03, 0.2]),
+            pulse: dice.one_of(&[0.003, 0.03, 0.3, 1.0]),
+            curiosity: dice.one_of(&[0.02, 0.05, 0.2]),
+            ticks: 0,
+            dice,
+        };
+        match (last, schedule.dice.below(12)) {
+            (_, 0..6) => {
+                schedule.bias.held = 0.0;
+                schedule.loss /= 4.0;
+                schedule.haste /= 10.0;
+                schedule.begin_turn(world, habits);
+            }
+            (Some(node), 6 | 7) => schedule.strike(world, node),
+            (_, 8) => schedule.change_cuts(world),
+            _ => {}
+        }
+        schedule
+    }
+
+    /// The next step. Messages that are lost on the way there leave the network.
+    pub fn next(&mut self, world: &mut World, habits: &Habits) -> Action {
+        self.bias.steps += 1;
+        if self.doomed.is_some_and(|(_, step)| step <= self.bias.steps) {
+            self.crash_the_doomed();
+        }
+        while let Some(planned) = self.planned.pop_front() {
+            if let Some(action) = world.closest(&planned) {
+                return action;
+            }
+        }
+        if self.turn.is_none() && self.dice.below(50) == 0 {
+            self.change_cuts(world);
+        }
+        self.thin_out(world);
+        loop {
+            let (choices, weights): (Vec<_>, Vec<_>) = self.choices(world, habits).into_iter().unzip();
+            match choices[self.dice.weighted(&weights)] {
+                Choice::Deliver(place) if self.dice.share() < self.loss => drop(world.network.remove(place)),
+                choice => return self.detailed(world, choice),
+            }
+        }
+    }
+
+    /// Plans what follows from `action`, which has led to `world`.
+    pub fn react(&mut self, world: &mut World, habits: &Habits, action: &Action, moment: Option<Moment>) {
+        let node = action.node();
+        let answer = world.replica(node).answer();
+        let is_silent = answer.is_some_and(|answer| answer.messages.is_empty() && answer.records.is_empty());
+        if matches!(action, Action::Timeout { .. }) && is_silent && self.ticks < TICKS_MAX {
+            self.ticks += 1;
+            return self.planned.push_back(action.clone());
+        }
+        self.ticks = 0;
+        let doom = match moment {
+            Some(Moment::Exposes) => self.spite,
+            Some(Moment::Wins) => self.spite / 8.0,
+            _ => 0.0,
+        };
+        if self.doomed.is_none() && self.dice.share() < doom {
+            self.doomed = Some((node, self.bias.steps + self.dice.one_of(&[1, 4, 12, 32])));
+        }
+        let spite = match moment {
+            _ if self.turn.is_some() => 0.0,
+            Some(Moment::Wins) => self.spite,
+            Some(Moment::Acknowledges | Moment::Reveals) => self.spite / 2.0,
+            Some(Moment::Hears | Moment::Promises) => self.spite / 6.0,
+            Some(Moment::Exposes) | None => 0.0,
+        };
+        // What a leader has just heard may have committed something.
+        let curiosity = match (moment, self.turn.as_ref().and_then(|turn| turn.until)) {
+            (Some(Moment::Hears), Some(Moment::Reveals)) => 1.0,
+            (Some(Moment::Hears), _) => 4.0 * self.curiosity,
+            _ if matches!(action, Action::Read { .. }) => 0.0,
+            _ => self.curiosity,
+        };
+        if self.dice.share() < spite {
+            self.strike(world, node);
+        } else if self.dice.share() < curiosity {
+            self.planned.push_back(Action::Read { node, key: None });
+        }
+        self.go_on_with_turn(world, habits, action, moment);
+    }
+
+    /// Clients see what `node` has. Then it crashes, or is cut off, or both.
+    fn strike(&mut self, world: &mut World, node: u8) {
+        self.planned.push_back(Action::Read { node, key: None });
+        let fault = self.dice.below(4);
+        if fault < 2 {
+            self.plan_crash(world, node);
+        }
+        if fault > 0 {
+            self.cuts.mend(world, &mut self.dice);
+            self.cuts.disturb(node, &mut self.dice);
+        }
+    }
+
+    fn plan_crash(&mut self, world: &World, node: u8) {
+        let crash = self.detailed(world, Choice::Crash(node));
+        self.planned.push_back(crash);
+    }
+
+    fn crash_the_doomed(&mut self) {
+        self.planned.extend(
+            self.doomed
+                .take()
+                .map(|(node, _)| Action::Crash { node, keep: 0 }),
+        );
+    }
+
+    fn change_cuts(&mut self, world: &mut World) {
+        self.cuts.mend(world, &mut self.dice);
+        if let Some(node) = NODES.get(self.dice.below(5)) {
+            self.cuts.disturb(*node, &mut self.dice);
+        }
+    }
+
+    /// Messages that have arrived go first.
+    fn thin_out(&mut self, world: &mut World) {
+        while world.network.len() > IN_FLIGHT_MAX {
+            let places = [0; 3].map(|_| self.dice.below(world.network.len()));
+            let place = places
+                .into_iter()
+                .min_by_key(|place| (!world.network[*place].is_delivered, *place));
+            world.network.remove(place.expect("three were drawn"));
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Turns: who gets to lead next, and what befalls the others.
+
+use super::Schedule;
+use super::situation::{Habits, Moment};
+use super::weights::Choice;
+use crate::promises::action::Action;
+use crate::promises::world::{NODES, World};
+
+/// A turn ends when its replica has asked so often to be elected.
+const CAMPAIGNS_MAX: usize = 4;
+
+/// A stretch of a walk in which only one replica may start an election, and the leader before it is mostly
+/// cut off. Figure 8 of the Raft paper is four of them.
+pub struct Turn {
+    pub node: u8,
+    /// The turn ends at this moment of its replica, or else after so many steps.
+    pub until: Option<Moment>,
+    steps: usize,
+    campaigns: usize,
+}
+
+impl Schedule {
+    pub(super) fn begin_turn(&mut self, world: &mut World, habits: &Habits) {
+        let before = habits.last_to_lead().unwrap_or_else(|| self.dice.one_of(&NODES));
+        let node = (before + self.dice.one_of(&[0, 1, 1, 1, 2, 2, 2])) % 3;
+        let other = (node + self.dice.one_of(&[1, 2])) % 3;
+        self.cuts.mend(world, &mut self.dice);
+        match self.dice.below(8) {
+            0 => {}
+            1..6 if node != before => self.cuts.isolate(before, &mut self.dice),
+            _ => self.cuts.isolate(other, &mut self.dice),
+        }
+        if self.dice.below(2) == 0 {
+            self.planned.push_back(Action::Read {
+                node: before,
+                key: None,
+            });
+        }
+        // What a leader takes now, it takes alone. So the logs diverge.
+        if habits.seems_to_lead(before) && self.dice.below(3) == 0 {
+            let put = self.detailed(world, Choice::Put(before));
+            self.planned.push_back(put);
+        }
+        self.crash_the_doomed();
+        // The voter of the turn before must remember its vote.
+        let voter = NODES.into_iter().find(|voter| ![before, node].contains(voter));
+        if let Some(voter) = voter.filter(|_| self.dice.below(4) == 0) {
+            self.plan_crash(world, voter);
+        }
+        // A leader that was replaced may never hear of it.
+        if habits.seems_to_lead(node) && self.dice.below(6) > 0 {
+            self.plan_crash(world, node);
+        }
+        let moments = [
+            Moment::Wins,
+            Moment::Wins,
+            Moment::Reveals,
+            Moment::Reveals,
+            Moment::Acknowledges,
+        ];
+        self.turn = Some(Turn {
+            node,
+            until: moments.get(self.dice.below(moments.len() + 2)).copied(),
+            steps: self.dice.one_of(&[16, 24, 32, 48, 80]),
+            campaigns: 0,
+        });
+    }
+
+    pub(super) fn go_on_with_turn(
+        &mut self,
+        world: &mut World,
+        habits: &Habits,
+        action: &Action,
+        moment: Option<Moment>,
+    ) {
+        let Some(turn) = &mut self.turn else { return };
+        let node = turn.node;
+        let campaigns = matches!(action, Action::Timeout { .. }) && !habits.seems_to_lead(action.node());
+        turn.campaigns += usize::from(campaigns && action.node() == node);
+        turn.steps -= 1;
+        let has_arrived = action.node() == node && moment.is_some() && moment == turn.until;
+        // A later acknowledgement has more history behind it than the first one.
+        let has_arrived = has_arrived && (moment != Some(Moment::Acknowledges) || self.dice.below(2) == 0);
+        if has_arrived || turn.steps == 0 || turn.campaigns > CAMPAIGNS_MAX {
+            self.begin_turn(world, habits);
+        } else if campaigns && turn.campaigns == 2 {
+            // With pre-votes or leases, a replica refuses for as long as it remembers a leader.
+            let voter = NODES
+                .into_iter()
+                .find(|voter| *voter != node && self.cuts.connects(node, *voter));
+            if let Some(voter) = voter.filter(|_| self.dice.below(2) == 0) {
+                self.plan_crash(world, voter);
+            }
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Programs that do not keep to the lines, or are not deterministic.
+
+use super::*;
+
+#[test]
+fn a_wrong_answer_gets_an_error_that_names_it() {
+    for (fields, error) in [
+        (r#""seq":1"#, "its `seq` is 1"),
+        (r#""x":0"#, "it has no `seq`"),
+        (r#""seq":0,"records":7"#, "`records` is no list"),
+        (
+            r#""seq":0,"messages":[{"to":3,"message":0}]"#,
+            "must be 0, 1 or 2",
+        ),
+        (r#""seq":0,"messages":[{"to":1}]"#, "has no `message`"),
+        (r#""seq":0,"replies":[{"id":1,"type":"value"}]"#, "has no `at`"),
+        (
+            r#""seq":0,"replies":[{"id":1,"type":"written","at":{"epoch":1,"index":0}}]"#,
+            "at index 0",
+        ),
+        (
+            r#""seq":0,"replies":[{"id":1,"type":"busy"}]"#,
+            "no request has the id 1",
+        ),
+        (r#""seq":0,"leads":true"#, "in `leads`"),
+        (r#""seq":0,"timer":"soon""#, "is not declared in `offers.timers`"),
+        (r#""seq":0,"offers":{"link":"ordered"}"#, "unknown field `link`"),
+        (r#""seq":0,"offers":{"levels":[]}"#, "is empty"),
+        (r#""seq":0,"offers":{"limits":{"x":[]}}"#, "has no value for"),
+        (r#""seq":0,"offers":{"timers":{"x":0}}"#, "must be above 0"),
+        (r#""seq":0,"offers":{"timers":{"x":2,"y":2001}}"#, "times as long"),
+    ] {
+        let program = script("sh", &format!("while read line; do echo '{{{fields}}}'; done"));
+        let (text, json) = search(&program, 1);
+        assert!(text.contains(error) && text.contains(fields), "{fields}: {text}");
+        assert_eq!(json["finding"]["kind"], "no-answer");
+    }
+}
+
+#[test]
+fn a_program_that_exits_hangs_or_is_missing() {
+    let (text, json) = search(&script("sh", "echo sorry >&2; exit 3"), 1);
+    assert!(
+        text.starts_with("FAILED. n0 has exited") && text.contains("stderr:\n  sorry"),
+        "{text}"
+    );
+    assert_eq!(json["finding"]["kind"], "exits");
+    let mut program = script("sh", "sleep 60");
+    program.timeout = Duration::from_millis(50);
+    assert_eq!(search(&program, 1).1["finding"]["kind"], "hangs");
+    program.command = vec!["./missing".into()];
+    assert!(
+        plan(0, 1)
+            .search(&program)
+            .is_err_and(|error| error.to_string().contains("cannot start"))
+    );
+}
+
+#[test]
+fn an_exception_is_shrunk_and_its_input_saved() {
+    let program = example(&[[
+        "            self.vote = candidate\n",
+        "            raise KeyError('vote')\n",
+    ]]);
+    let dir = tempfile::tempdir().unwrap();
+    let verdict = plan(0, 1000).search(&program).unwrap();
+    let (text, json) = verdict.tell(dir.path());
+    assert!(
+        text.contains("KeyError: 'vote'") && text.contains("COMMAND < "),
+        "{text}"
+    );
+    assert_eq!(json["finding"]["steps"], 3, "{text}");
+    let stdin = std::fs::read_to_string(dir.path().join("finding.stdin")).unwrap();
+    assert!(
+        stdin.lines().count() == 2 && stdin.contains("request_vote"),
+        "{stdin}"
+    );
+    let failed = verdict
+        .cases()
+        .into_iter()
+        .filter(|case| case.text.contains("KeyError"));
+    assert_eq!(Vec::from_iter(failed.map(|case| case.name)), ["answers"]);
+}
+
+#[test]
+fn a_node_that_is_not_deterministic_gets_that_as_its_error() {
+    for edit in [
+        // Only another process differs.
+        [
+            "\"epoch\": self.epoch, **fields",
+            "\"epoch\": self.epoch, \"by\": __import__('os').getpid(), **fields",
+        ],
+        // Only a later life differs.
+        [
+            "        self.epoch = 0\n",
+            "        self.epoch = sys.lives = getattr(sys, 'lives', 0) + 1\n",
+        ],
+    ] {
+        let (text, json) = search(&example(&[edit]), 5000);
+        assert!(
+            text.contains("not deterministic") && text.contains("Look for a clock"),
+            "{text}"
+        );
+        let finding = &json["finding"];
+        assert!(
+            finding["kind"] == "not-deterministic" && finding["reproducible"] == false,
+            "{json}"
+        );
+        assert!(
+            finding["answers"][1].is_string() && finding["answers"][0] != finding["answers"][1],
+            "{json}"
+        );
+    }
+}
+
+#[test]
+fn what_new_processes_do_not_repeat_is_no_finding_of_its_kind() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("has run");
+    let source =
+        format!(r#"[ -e {file:?} ] || {{ : > {file:?}; exit; }}; while read l; do echo '{{"seq":0}}'; done"#);
+    let (text, json) = search(&script("sh", &source), 1);
+    assert!(
+        text.contains("the same steps without this: n0 has exited"),
+        "{text}"
+    );
+    assert_eq!(json["finding"]["kind"], "not-deterministic");
+}
+
+#[test]
+fn spelling_and_order_may_differ_from_process_to_process() {
+    let program = example(&[[
+        "        return self.output\n",
+        "        from random import random, shuffle\n        \
+         for outputs in self.output['messages'], self.output['replies']:\n            \
+             shuffle(outputs)\n        \
+         for it in self.output['messages']:\n            \
+             it['message'] = dict(sorted(it['message'].items(), key=lambda _: random()))\n        \
+         return {**self.output, 'took': random()}\n",
+    ]]);
+    let (text, json) = search(&program, 1000);
+    assert_eq!(json["result"], "nothing found", "{text}");
+}

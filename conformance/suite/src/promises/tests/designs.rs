@@ -1,0 +1,252 @@
+//! Correct designs raise no alarm, and wrong ones do. With `KATAKV_SUITE=whole`, every variant is searched
+//! with three seeds.
+
+use super::*;
+use crate::promises::Promise;
+use crate::tests::{is_whole, read};
+
+#[track_caller]
+fn assert_nothing_found(program: &Program, steps: usize) -> (String, Value) {
+    let (text, json) = search(program, steps);
+    assert_eq!(json["result"], "nothing found", "{text}");
+    assert!(
+        !text.contains("holds") && json["steps"].as_u64() >= Some(steps as u64),
+        "{text}"
+    );
+    (text, json)
+}
+
+/// `node.py`, which declares this.
+fn offering(offers: &str, edits: &[[&str; 2]]) -> Program {
+    let declares = format!("case \"start\":\n                self.output['offers'] = {offers}");
+    example(&[&[["case \"start\":", declares.as_str()]], edits].concat())
+}
+
+#[test]
+fn each_seed_and_each_share_has_walks_of_its_own() {
+    let figures = |plan: Plan| {
+        let (text, mut json) = told(&plan.search(&example(&[[""; 2]; 0])).unwrap());
+        for promise in json["promises"].as_array().unwrap() {
+            assert!(
+                promise["result"] == "nothing found" && promise["judged"].as_u64() > Some(1),
+                "{text}"
+            );
+        }
+        for figure in ["walks", "crashes", "settings", "longest_path"] {
+            assert!(json[figure].as_u64() > Some(0), "{json}");
+        }
+        assert!(
+            text.contains("proves nothing") && !text.contains("Not offered"),
+            "{text}"
+        );
+        json["seconds"].take();
+        json["seed"].take();
+        json
+    };
+    let first = figures(plan(1, 600));
+    assert_ne!(first, figures(plan(2, 600)));
+    let shard = "2/2".parse().unwrap();
+    assert_ne!(
+        first,
+        figures(Plan {
+            shard,
+            ..plan(1, 600)
+        })
+    );
+}
+
+/// A seed that someone has noted should find the same again. If the search is meant to change, so do these
+/// figures.
+#[test]
+fn a_seed_takes_the_same_steps_in_every_build() {
+    let figures = |program: &Program, steps| {
+        let (_, json) = assert_nothing_found(program, steps);
+        let judged = json["promises"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|promise| &promise["judged"]);
+        let sizes = ["steps", "walks", "crashes", "settings", "longest_path"].map(|name| &json[name]);
+        json!(Vec::from_iter(sizes.into_iter().chain(judged))).to_string()
+    };
+    let says_who_leads = figures(&example(&[[""; 2]; 0]), 8000);
+    let does_not = figures(&example(&[[r#"self.output["leads"]"#, "_"]]), 3000);
+    assert_eq!(
+        [says_who_leads, does_not],
+        [
+            "[8040,65,162,2,348,175,237,6708,1471,12]",
+            "[3079,13,59,1,348,0,106,2563,742,4]"
+        ]
+    );
+}
+
+#[test]
+fn harmless_variants_raise_no_alarm() {
+    for variant in variants().values().filter(|variant| variant.fails.is_none()) {
+        assert_nothing_found(&example(&variant.edits), 1000);
+    }
+}
+
+#[test]
+fn another_design_raises_no_alarm_and_hears_what_was_not_tested() {
+    let paxos = script("python3", &read("conformance/suite/src/promises/tests/paxos.py"));
+    let (text, json) = assert_nothing_found(&paxos, 4000);
+    assert!(
+        text.contains("one-leader  not tested: no answer has said `leads`"),
+        "{text}"
+    );
+    assert_eq!(json["not_offered"], json!(["level leader", "level all"]));
+}
+
+#[test]
+fn what_is_not_offered_is_not_asked_for() {
+    let refuses = [
+        "        at = self.log.id_at(self.applied)\n",
+        "        raise KeyError\n",
+    ];
+    let program = offering("{'reads': 'none', 'links': 'ordered'}", &[refuses]);
+    let (text, _) = assert_nothing_found(&program, 1000);
+    for words in [
+        "agreement   not tested: the node offers no reads",
+        "sessions    not tested: the node offers no session reads",
+        "not tested: reordered messages, repeated messages, reads at followers.",
+    ] {
+        assert!(text.contains(words), "{text}");
+    }
+    let only_leader = [
+        "            if request[\"type\"] == \"get\":",
+        "            if request[\"type\"] == \"get\" and self.role is Role.LEADER:",
+    ];
+    assert_nothing_found(&offering("{'reads': 'leader'}", &[only_leader]), 1000);
+}
+
+#[test]
+fn walks_vary_the_limits_that_a_node_declares() {
+    let fails = [
+        "        self.barrier = len",
+        "        assert self.limits['own'] != 'rare'\n        self.barrier = len",
+    ];
+    let (text, _) = search(
+        &offering("{'limits': {'own': ['usual', 'rare']}}", &[fails]),
+        50_000,
+    );
+    assert!(
+        text.contains("own=\"rare\"") && text.contains("AssertionError"),
+        "{text}"
+    );
+}
+
+/// The leader waits for 30 heartbeats in a row, and its followers start elections although they hear it.
+#[test]
+fn slow_is_not_wrong() {
+    let program = example(&[
+        [
+            "self.leader = leader\n        self.start_timer(\"election\")",
+            "self.leader = leader",
+        ],
+        [
+            "        self.barrier = len",
+            "        self.beats = 0\n        self.barrier = len",
+        ],
+        [
+            "        silence_max = ",
+            "        self.beats += 1\n        silence_max = ",
+        ],
+        [
+            "elif self.commit < self.barrier:",
+            "elif self.commit < self.barrier or self.beats < 30:",
+        ],
+    ]);
+    let (_, json) = assert_nothing_found(&program, 1);
+    assert!(json["longest_path"].as_u64() > Some(1000), "{json}");
+}
+
+#[test]
+fn a_cluster_that_does_not_recover_is_told_what_it_lacks() {
+    // Each has no timer, so the patience takes few steps.
+    let replying = |put: &str, get: &str| {
+        answering(&format!(
+            "{{'offers': {{'levels': ['leader']}}, 'records': [0] * (event['type'] == 'requests'), \
+               'replies': [{{'id': it['id'], **({get})}} \
+                           for it in event.get('requests', []) if it['type'] == 'get'] \
+                 + [{{'id': 1, **{put}}}] * (event['type'] == 'synced' and event['seq'] == 2 and sys.first), \
+               'x': event['type'] == 'start' and setattr(sys, 'first', event['id'] == 0)}}"
+        ))
+    };
+    let written = "{'type': 'written', 'at': {'epoch': 1, 'index': 2}}";
+    let value = |value, index| {
+        format!("{{'type': 'value', 'value': {value}, 'at': {{'epoch': 1, 'index': {index}}}}}")
+    };
+    let never_caught_up = format!(
+        "{{'type': 'not_caught_up'}} if it['seen']['index'] else {}",
+        value("'v1'", 2)
+    );
+    for (put, get, lack) in [
+        (
+            "{'type': 'busy'}",
+            "{}",
+            "no replica has acknowledged a new write",
+        ),
+        (written, "{'type': 'busy'}", "n0 answers no read with a value"),
+        (
+            written,
+            &format!(
+                "{{'type': 'busy'}} if it['seen']['index'] else {}",
+                value("None", 1)
+            ),
+            "stays at index 1",
+        ),
+        (
+            written,
+            &never_caught_up,
+            "`not_caught_up` to a session that has seen e1:2",
+        ),
+    ] {
+        let (text, json) = search(&replying(put, get), 1);
+        assert!(
+            json["finding"]["kind"] == "progress" && text.contains(lack),
+            "{text}"
+        );
+        assert!(
+            text.contains("more steps without a fault") && text.contains("--without progress"),
+            "{text}"
+        );
+        let without = vec![Promise::Progress];
+        let (text, _) = told(
+            &Plan {
+                without,
+                ..plan(0, 1)
+            }
+            .search(&replying(put, get))
+            .unwrap(),
+        );
+        assert!(text.contains("progress    not tested: --without"), "{text}");
+    }
+}
+
+#[test]
+fn mistakes_that_break_a_promise_are_found() {
+    // With these seeds they take few steps.
+    let quick = [
+        ("follower-acknowledges-before-sync", 1),
+        ("vote-is-forgotten-in-a-crash", 1),
+        ("copies-of-older-epochs-commit", 1),
+        ("store-keeps-only-its-last-put", 1),
+    ];
+    let variants = variants();
+    let breaking = variants.iter().filter(|(_, variant)| variant.breaks);
+    let whole = breaking.flat_map(|(name, _)| [1, 2, 3].map(|seed| (name.as_str(), seed)));
+    for (name, seed) in if is_whole() {
+        whole.collect()
+    } else {
+        Vec::from(quick)
+    } {
+        let (text, json) = told(&plan(seed, 200_000).search(&variant(name)).unwrap());
+        let finding = &json["finding"];
+        assert!(finding["reproducible"] == true, "{name}, seed {seed}: {text}");
+        assert!(
+            finding["steps"].as_u64() < finding["steps_before_shrinking"].as_u64(),
+            "{name}: {text}"
+        );
+    }
+}

@@ -1,0 +1,173 @@
+//! The disks, timers and links that a node gets.
+
+use super::*;
+use crate::lines::Level;
+use crate::promises::action::{Action, Write};
+use crate::promises::nodes::Nodes;
+use crate::promises::offers::Setup;
+use crate::promises::payload::Payload;
+use crate::promises::world::{World, ask_for_offers, records};
+use std::sync::Arc;
+
+struct Cluster {
+    world: World,
+    nodes: Nodes,
+}
+
+/// A node that answers `start` so, and each other input with a record of it.
+fn cluster(start: &str) -> Cluster {
+    let program = answering(&format!(
+        "{start} if event['type'] == 'start' else {{'records': [event, 0], 'stop_timers': ['heartbeat']}}"
+    ));
+    let mut nodes = Nodes::new(&program);
+    let offers = ask_for_offers(&mut nodes).unwrap();
+    let mut world = World::new(Arc::new(Setup {
+        limits: offers.draw_limits(None),
+        offers,
+        seed: 0,
+        without: Vec::new(),
+    }));
+    world.start(&mut nodes).unwrap();
+    Cluster { world, nodes }
+}
+
+/// n0 sends the messages 1, 2 and 3 to n1.
+fn with_links(links: &str) -> Cluster {
+    cluster(&format!(
+        "{{'offers': {{'links': '{links}'}}, \
+           'messages': [{{'to': 1.0, 'message': {{'type': 'm', 'n': n}}}} \
+                        for n in (1, 2, 3) if event['id'] == 0]}}"
+    ))
+}
+
+fn payload(value: Value) -> Payload {
+    Payload::new(&value.to_string(), &value)
+}
+
+fn deliver(number: u64, again: bool) -> Action {
+    Action::Deliver {
+        from: 0,
+        to: 1,
+        message: Arc::new(payload(json!({"n": number, "type": "m"}))),
+        again,
+    }
+}
+
+impl Cluster {
+    fn take(&mut self, action: Action) {
+        assert_eq!(self.world.closest(&action).as_ref(), Some(&action));
+        self.world.take(&mut self.nodes, &action).unwrap();
+    }
+
+    fn has(&self, action: Action) -> bool {
+        self.world.place_of(&action).is_some()
+    }
+
+    fn last_record(&self, node: u8) -> Value {
+        let answer = self.world.replica(node).answer().unwrap();
+        answer.records[0].text.parse().unwrap()
+    }
+}
+
+#[test]
+fn links_do_what_the_node_allows() {
+    for (links, overtaken, repeated, after_crash) in [
+        ("ordered", false, false, false),
+        ("unordered", true, false, true),
+        ("duplicating", true, true, true),
+    ] {
+        let mut cluster = with_links(links);
+        cluster.take(deliver(2, false));
+        assert_eq!(cluster.last_record(1)["message"]["n"], 2);
+        assert!(
+            !cluster.has(deliver(2, false)) && cluster.has(deliver(3, false)),
+            "{links}"
+        );
+        assert_eq!(cluster.has(deliver(1, false)), overtaken, "{links}");
+        assert_eq!(cluster.has(deliver(2, true)), repeated, "{links}");
+        cluster.take(Action::Crash { node: 2, keep: 0 });
+        assert!(cluster.has(deliver(3, false)), "{links}");
+        cluster.take(Action::Crash { node: 1, keep: 0 });
+        assert_eq!(cluster.has(deliver(3, false)), after_crash, "{links}");
+    }
+}
+
+#[test]
+fn a_crash_keeps_the_synced_records_and_some_others() {
+    let mut cluster = cluster("{'records': [event['records']]}");
+    for _ in 0..3 {
+        cluster.take(Action::Read { node: 0, key: None });
+    }
+    cluster.take(Action::Sync { node: 0, answers: 2 });
+    assert_eq!(cluster.last_record(0)["count"], 3);
+    cluster.take(Action::Crash { node: 0, keep: 1 });
+    assert_eq!(cluster.last_record(0).as_array().unwrap().len(), 5);
+    assert_eq!(records(&cluster.world.replica(0).disk).count(), 6);
+    assert_eq!(cluster.world.replica(0).unsynced(), 1);
+}
+
+#[test]
+fn timers_run_until_they_fire_or_are_stopped() {
+    let mut cluster = cluster("{'start_timers': ['heartbeat', 'election']}");
+    let timers = |cluster: &Cluster, node| Vec::from_iter(cluster.world.replica(node).timers.keys().cloned());
+    assert_eq!(timers(&cluster, 0), ["election", "heartbeat"]);
+    cluster.take(Action::Read { node: 0, key: None });
+    assert_eq!(timers(&cluster, 0), ["election"]);
+    let timer = "election".to_owned();
+    cluster.take(Action::Timeout { node: 0, timer });
+    assert!(timers(&cluster, 0).is_empty());
+}
+
+#[test]
+fn a_step_that_is_impossible_becomes_the_closest_one() {
+    let mut cluster = with_links("unordered");
+    let put = |ids: &[u16]| {
+        let write = |id: &u16| Write {
+            id: *id,
+            key: "k".into(),
+            level: Level::All,
+        };
+        let writes = ids.iter().map(write).collect();
+        Action::Put { node: 0, writes }
+    };
+    cluster.take(put(&[2]));
+    let sync = |node, answers| Action::Sync { node, answers };
+    let crash = |keep| Action::Crash { node: 0, keep };
+    let timer = "election".to_owned();
+    let stranger = Action::Deliver {
+        from: 0,
+        to: 1,
+        message: Arc::new(payload(json!({"type": "other", "n": 1}))),
+        again: false,
+    };
+    for (step, closest) in [
+        (deliver(7, true), Some(deliver(3, false))),
+        (deliver(0, false), Some(deliver(1, false))),
+        (stranger, None),
+        (sync(0, 9), Some(sync(0, 1))),
+        (sync(1, 1), None),
+        (crash(9), Some(crash(1))),
+        (put(&[2, 3, 3]), Some(put(&[3]))),
+        (put(&[1]), None),
+        (Action::Timeout { node: 0, timer }, None),
+    ] {
+        assert_eq!(cluster.world.closest(&step), closest, "{step}");
+    }
+}
+
+#[test]
+fn a_payload_is_drawn_in_its_own_words() {
+    for (text, label, words) in [
+        (
+            r#"{"z":"a \"b\"", "type":"vote","y":[1,""]}"#,
+            "vote",
+            r#"{z: a "b", type: vote, y: [1, ""]}"#,
+        ),
+        (r#"["accept",3]"#, "accept", "[accept, 3]"),
+        (r#"{"Vote":{"term":1}}"#, "{Vote: {term: 1}}", "{Vote: {term: 1}}"),
+        ("7", "7", "7"),
+    ] {
+        let caption = Payload::new(text, &text.parse().unwrap()).caption();
+        assert_eq!([caption.label, caption.text], [label, words]);
+    }
+}

@@ -1,0 +1,318 @@
+//! Three replicas with their disks and timers, the messages between them, and what clients were told.
+
+use super::action::Action;
+use super::alarm::{Alarm, Kind};
+use super::answer::Answer;
+use super::judge::{Heard, Judge, Objection};
+use super::nodes::{Exchange, Nodes};
+use super::offers::{Links, Offers, Reads, Setup};
+use super::payload::Payload;
+use crate::lines::json;
+use katakv_core::REPLICAS;
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::world::digest::mix;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub const NODES: [u8; REPLICAS] = [0, 1, 2];
+
+#[derive(Clone)]
+pub struct World {
+    pub setup: Arc<Setup>,
+    pub replicas: [Replica; REPLICAS],
+    /// Oldest first. Links that duplicate keep what they have delivered.
+    pub network: Vec<Letter>,
+    pub judge: Judge,
+    /// How many messages were sent.
+    pub sent: usize,
+    /// How many steps were taken.
+    pub steps: usize,
+}
+
+#[derive(Clone, Default)]
+pub struct Replica {
+    /// Its last exchange. Only a replica that has failed to start has none.
+    pub last: Option<Arc<Exchange>>,
+    /// The answers that have records, each with what the replica had heard by then.
+    pub disk: Vec<(Arc<Exchange>, Heard)>,
+    /// How many of those are durable.
+    pub synced: usize,
+    /// The timers that run, each with the step that has started it.
+    pub timers: BTreeMap<String, usize>,
+    heard: Heard,
+}
+
+/// A message on its way.
+#[derive(Clone)]
+pub struct Letter {
+    /// Its place among all that were sent.
+    pub number: usize,
+    pub from: u8,
+    pub to: u8,
+    pub message: Arc<Payload>,
+    pub is_delivered: bool,
+    heard: Heard,
+}
+
+impl Letter {
+    pub fn delivery(&self) -> Action {
+        Action::Deliver {
+            from: self.from,
+            to: self.to,
+            message: Arc::clone(&self.message),
+            again: self.is_delivered,
+        }
+    }
+}
+
+impl Replica {
+    pub fn answer(&self) -> Option<&Answer> {
+        self.last.as_ref().map(|last| &last.answer)
+    }
+
+    pub fn leads(&self) -> Option<u64> {
+        self.answer()?.leads
+    }
+
+    /// How many answers have records that are not durable.
+    pub fn unsynced(&self) -> usize {
+        self.disk.len() - self.synced
+    }
+}
+
+/// The records of these answers of a disk.
+pub fn records(answers: &[(Arc<Exchange>, Heard)]) -> impl Iterator<Item = &Payload> {
+    answers.iter().flat_map(|(exchange, _)| &exchange.answer.records)
+}
+
+/// What the program declares at its first start.
+pub fn ask_for_offers(nodes: &mut Nodes) -> Result<Offers, Alarm> {
+    let offers = Offers::default();
+    let setup = Setup {
+        limits: offers.draw_limits(None),
+        offers,
+        seed: 0,
+        without: Vec::new(),
+    };
+    let exchange = nodes.ask(0, None, &start_fields(&setup, 0, &[]))?;
+    let offers = exchange.answer.offers.clone().unwrap_or_default();
+    nodes.forget();
+    nodes.keep_order = offers.links == Links::Ordered;
+    Ok(offers)
+}
+
+fn start_fields(setup: &Setup, node: u8, disk: &[(Arc<Exchange>, Heard)]) -> String {
+    let peers = joined(NODES.iter().filter(|peer| **peer != node), ",");
+    let limits = json(&setup.limits);
+    // Every language has exact integers of 31 bits.
+    let seed = mix([setup.seed.into(), node.into(), disk.len() as u64]) >> 33;
+    let records = joined(records(disk).map(|record| &record.text), ",");
+    let replica = format!(r#""id":{node},"peers":[{peers}],"limits":{limits},"seed":{seed}"#);
+    format!(r#""type":"start",{replica},"records":[{records}]"#)
+}
+
+impl World {
+    /// No replica has started yet.
+    pub fn new(setup: Arc<Setup>) -> World {
+        World {
+            judge: Judge::new(&setup),
+            setup,
+            replicas: Default::default(),
+            network: Vec::new(),
+            sent: 0,
+            steps: 0,
+        }
+    }
+
+    /// Starts all replicas on empty disks.
+    pub fn start(&mut self, nodes: &mut Nodes) -> Result<(), Alarm> {
+        NODES.into_iter().try_for_each(|node| self.restart(nodes, node))
+    }
+
+    pub fn replica(&self, node: u8) -> &Replica {
+        &self.replicas[usize::from(node)]
+    }
+
+    /// The place in the network of the oldest letter that `action` delivers.
+    pub fn place_of(&self, action: &Action) -> Option<usize> {
+        self.network
+            .iter()
+            .position(|letter| letter.delivery() == *action)
+    }
+
+    /// `action`, or else the possible step that is most like it. Steps before it were left out, or the
+    /// program has changed.
+    pub fn closest(&self, action: &Action) -> Option<Action> {
+        let replica = self.replicas.get(usize::from(action.node()))?;
+        let offers = &self.setup.offers;
+        let mut action = action.clone();
+        let is_possible = match &mut action {
+            Action::Deliver { .. } => return self.closest_delivery(&action),
+            Action::Timeout { timer, .. } => replica.timers.contains_key(timer),
+            Action::Sync { answers, .. } => {
+                *answers = replica.unsynced().min(*answers);
+                *answers > 0
+            }
+            Action::Crash { keep, .. } => {
+                *keep = replica.unsynced().min(*keep);
+                true
+            }
+            Action::Put { writes, .. } => {
+                let mut latest = self.judge.latest_write();
+                writes.retain(|write| {
+                    let is_new = write.id > latest;
+                    latest = latest.max(write.id);
+                    is_new && offers.levels.contains(&write.level)
+                });
+                !writes.is_empty()
+            }
+            Action::Read { .. } => offers.reads != Reads::None,
+        };
+        is_possible.then_some(action)
+    }
+
+    fn closest_delivery(&self, action: &Action) -> Option<Action> {
+        let Action::Deliver {
+            from, to, message, ..
+        } = action
+        else {
+            return None;
+        };
+        if let Some(place) = self.place_of(action) {
+            return Some(self.network[place].delivery());
+        }
+        let on_link = self
+            .network
+            .iter()
+            .filter(|letter| (letter.from, letter.to) == (*from, *to));
+        let alike = on_link.filter_map(|letter| Some((letter.message.distance(message)?, letter)));
+        let closest = alike.min_by_key(|(distance, letter)| (*distance, letter.is_delivered));
+        closest.map(|(_, letter)| letter.delivery())
+    }
+
+    /// Takes a step that is possible.
+    pub fn take(&mut self, nodes: &mut Nodes, action: &Action) -> Result<(), Alarm> {
+        if let Action::Deliver { .. } = action {
+            let letter = self.pick_up(self.place_of(action).expect("the step is possible"));
+            return self.deliver(nodes, &letter);
+        }
+        self.steps += 1;
+        let node = action.node();
+        let replica = &mut self.replicas[usize::from(node)];
+        let fields = match action {
+            Action::Deliver { .. } => unreachable!("it is delivered by now"),
+            Action::Timeout { timer, .. } => {
+                replica.timers.remove(timer);
+                self.judge.may_take_over(node);
+                format!(r#""type":"timeout","timer":{}"#, json(timer))
+            }
+            Action::Sync { answers, .. } => {
+                let count = records(&replica.disk[replica.synced..][..*answers]).count();
+                replica.synced += answers;
+                format!(r#""type":"synced","count":{count}"#)
+            }
+            Action::Crash { keep, .. } => {
+                replica.synced += keep;
+                return self.restart(nodes, node);
+            }
+            Action::Put { writes, .. } => {
+                replica.heard[usize::from(node)] = self.steps;
+                let requests = self.judge.puts(node, self.steps, writes);
+                format!(r#""type":"requests","requests":[{requests}]"#)
+            }
+            Action::Read { key, .. } => {
+                let requests = self.judge.gets(node, key.as_deref());
+                format!(r#""type":"requests","requests":[{requests}]"#)
+            }
+        };
+        self.ask(nodes, node, &fields)
+    }
+
+    /// Delivers a letter that has left the network.
+    pub fn deliver(&mut self, nodes: &mut Nodes, letter: &Letter) -> Result<(), Alarm> {
+        self.steps += 1;
+        let heard = &mut self.replicas[usize::from(letter.to)].heard;
+        for (own, senders) in heard.iter_mut().zip(letter.heard) {
+            *own = senders.max(*own);
+        }
+        let Letter { from, message, .. } = letter;
+        let fields = format!(r#""type":"message","from":{from},"message":{}"#, message.text);
+        self.ask(nodes, letter.to, &fields)
+    }
+
+    fn pick_up(&mut self, place: usize) -> Letter {
+        let letter = self.network[place].clone();
+        match self.setup.offers.links {
+            Links::Duplicating => self.network[place].is_delivered = true,
+            Links::Unordered => drop(self.network.remove(place)),
+            // The connection has broken, and lost what was sent before.
+            Links::Ordered => self.network.retain(|other| {
+                (other.from, other.to) != (letter.from, letter.to) || other.number > letter.number
+            }),
+        }
+        letter
+    }
+
+    fn restart(&mut self, nodes: &mut Nodes, node: u8) -> Result<(), Alarm> {
+        if self.setup.offers.links == Links::Ordered && self.steps > 0 {
+            self.network.retain(|letter| letter.to != node);
+        }
+        let replica = &mut self.replicas[usize::from(node)];
+        replica.disk.truncate(replica.synced);
+        replica.timers.clear();
+        replica.last = None;
+        let fields = start_fields(&self.setup, node, &replica.disk);
+        self.ask(nodes, node, &fields)
+    }
+
+    /// Gives `node` an input, does what it answers, and judges that.
+    fn ask(&mut self, nodes: &mut Nodes, node: u8, fields: &str) -> Result<(), Alarm> {
+        let replica = &mut self.replicas[usize::from(node)];
+        let exchange = nodes.ask(node, replica.last.as_deref(), fields)?;
+        let answer = &exchange.answer;
+        replica.last = Some(Arc::clone(&exchange));
+        if !answer.records.is_empty() {
+            replica.disk.push((Arc::clone(&exchange), replica.heard));
+        }
+        for (to, message) in &answer.messages {
+            self.network.push(Letter {
+                number: self.sent,
+                from: node,
+                to: *to,
+                message: Arc::clone(message),
+                is_delivered: false,
+                heard: replica.heard,
+            });
+            self.sent += 1;
+        }
+        let set = self.set_timers(node, answer);
+        set.map_err(|why| nodes.refuse(node, &exchange, why))?;
+        let durable = self.replicas.each_ref().map(|replica| {
+            let newest = replica.disk[..replica.synced].last();
+            newest.map_or(Heard::default(), |(_, heard)| *heard)
+        });
+        self.judge
+            .judge(node, answer, &durable)
+            .map_err(|objection| match objection {
+                Objection::Breaks(promise, why) => Alarm::new(Kind::Breaks(promise), why),
+                Objection::Senseless(why) => nodes.refuse(node, &exchange, why),
+            })
+    }
+
+    fn set_timers(&mut self, node: u8, answer: &Answer) -> Result<(), String> {
+        let started = || answer.timer.iter().chain(&answer.start_timers);
+        let declared = &self.setup.offers.timers;
+        if let Some(unknown) = started()
+            .chain(&answer.stop_timers)
+            .find(|name| !declared.contains_key(*name))
+        {
+            return Err(format!(
+                "the timer {unknown:?} is not declared in `offers.timers`"
+            ));
+        }
+        let timers = &mut self.replicas[usize::from(node)].timers;
+        timers.retain(|name, _| answer.timer.is_none() && !answer.stop_timers.contains(name));
+        timers.extend(started().map(|name| (name.clone(), self.steps)));
+        Ok(())
+    }
+}
