@@ -165,6 +165,12 @@ fn a_divergence_shows_model_and_node_side_by_side() {
         browser.look(width, 900, dark);
         browser.open(&format!("file://{}", path.display()));
         let shown = "document.getElementById('divergence').getClientRects().length > 0";
+        assert_eq!(
+            browser.value(shown),
+            json!(true),
+            "the page opens at the last step"
+        );
+        browser.press(HOME);
         assert_eq!(browser.value(shown), json!(false), "only the last step shows it");
         browser.press(END);
         assert_eq!(browser.value(shown), json!(true));
