@@ -128,6 +128,14 @@ PARTS = (
         paths=r"conformance/(suite|examples/node)/",
     ),
     Part(
+        "libraries",
+        "real Raft libraries, by their promises: two raise no alarm, and the search finds both faults of the third",
+        "computing",
+        ('conformance/examples/libraries/check "$programs/katakv-conformance"',),
+        needs=("install", "build"),
+        paths=r"conformance/(suite|examples/libraries)/",
+    ),
+    Part(
         "cvc5",
         "a second solver proves each obligation of the proof, and so does the newest z3",
         "computing",

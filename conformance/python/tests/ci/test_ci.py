@@ -9,7 +9,19 @@ from katakv_checks.ci.lanes import Run
 from katakv_checks.ci.parts import PARTS, Part
 
 ALWAYS = {"tests", "pages", "lints", "promises", "main"}
-OTHERS = {"faults", "operators", "documents", "redis", "golden", "node", "cvc5", "portable", "scope", "long"}
+OTHERS = {
+    "faults",
+    "operators",
+    "documents",
+    "redis",
+    "golden",
+    "node",
+    "libraries",
+    "cvc5",
+    "portable",
+    "scope",
+    "long",
+}
 
 
 def chosen(*paths, commits=0):

@@ -1,0 +1,185 @@
+"""PySyncObj, unchanged, behind the lines of specs/promises.md.
+
+The adapter replaces the library's clock, transport and journal. The library takes its journal to be durable at once. So
+the outputs of a step wait until the journal's changes are synced, and a crash takes nothing that the library relies on.
+"""
+
+from __future__ import annotations
+
+import importlib
+import json
+import logging
+import sys
+from collections import deque
+from functools import partial
+from typing import Any
+
+Json = dict[str, Any]
+
+NOW = 1000.0
+NEVER = 1e9
+NO_OP = b"\1"
+
+# TCP keeps the order. A command has about 30 bytes here, so a batch of 50 bytes has two, as a batch of the default size
+# has with values of 32 KiB.
+OFFERS = {"levels": ["quorum"], "reads": "stale", "links": "ordered", "limits": {"batch_bytes": [50, 2**16]}}
+
+# The library has no type annotations.
+library: Any = importlib.import_module("pysyncobj")
+
+
+class Transport(library.transport.Transport):  # type: ignore[misc]
+    """Collects what the library sends."""
+
+    def __init__(self) -> None:
+        super().__init__(None, None, None)
+        self.sent: list[Json] = []
+
+    def send(self, node: Any, message: Json) -> bool:
+        if "entries" in message:
+            message = {**message, "entries": [to_json(entry) for entry in message["entries"]]}
+        self.sent.append({"to": int(node.id), "message": message})
+        return True
+
+
+def to_json(entry: tuple[bytes, int, int]) -> Json:
+    """A command is a byte for its type, and then the pickled call, if it is no no-op."""
+    command, index, term = entry
+    return {"term": term, "index": index, "put": None if command == NO_OP else library.pickle.loads(command[1:])[1]}
+
+
+def from_json(entry: Json) -> tuple[bytes, int, int]:
+    command = NO_OP if entry["put"] is None else b"\0" + library.pickle.dumps((0, tuple(entry["put"])))
+    return command, entry["index"], entry["term"]
+
+
+class Store(library.SyncObj):  # type: ignore[misc]
+    values: dict[str, str]
+
+    @library.replicated  # type: ignore[untyped-decorator]
+    def put(self, key: str, value: str) -> int:
+        self.values[key] = value
+        return int(self.raftLastApplied) + 1
+
+
+class Replica:
+    def __init__(self, start: Json) -> None:
+        self.journal = library.journal.MemoryJournal()
+        # The library begins each journal so.
+        self.journal.add(NO_OP, 1, 0)
+        for record in start["records"]:
+            self.journal.setCurrentTerm(record["term"], record["vote"])
+            self.journal.deleteEntriesFrom(record["kept"])
+            for entry in record["entries"]:
+                self.journal.add(*from_json(entry))
+        self.recorded = self.durable_state()
+        library.syncobj.createJournal = lambda _: self.journal
+
+        self.transport = Transport()
+        self.peers = {peer: library.node.Node(str(peer)) for peer in start["peers"]}
+        conf = library.SyncObjConf(
+            autoTick=False,
+            useFork=False,
+            appendEntriesBatchSizeBytes=start["limits"].get("batch_bytes", 2**16),
+        )
+        own = library.node.Node(str(start["id"]))
+        self.store = Store(own, self.peers.values(), conf, nodeClass=library.node.Node, transport=self.transport)
+        self.store.values = {}
+        for peer in self.peers.values():
+            self.transport._onNodeConnected(peer)
+
+        # For each unsynced record, the outputs that wait for it.
+        self.held: deque[Json] = deque()
+        self.replies: list[Json] = []
+
+    def durable_state(self) -> tuple[int, str | None, list[Any]]:
+        return self.journal.getCurrentTerm(), self.journal.getVotedForNodeId(), self.journal[:]
+
+    def step(self, event: Json) -> Json:
+        answer: Json = {"seq": event["seq"], "messages": [], "replies": []}
+        has_led = self.store._isLeader()
+        # The clock stands still. A deadline of 0 is due, and the library restarts a timer by setting another one.
+        deadline = "_SyncObj__newAppendEntriesTime" if has_led else "_SyncObj__raftElectionDeadline"
+        setattr(self.store, deadline, 0 if event["type"] == "timeout" else NEVER)
+        match event["type"]:
+            case "message":
+                message = event["message"]
+                if "entries" in message:
+                    message["entries"] = [from_json(entry) for entry in message["entries"]]
+                self.transport._onMessageReceived(self.peers[event["from"]], message)
+            case "synced":
+                for _ in range(event["count"]):
+                    for kind, outputs in self.held.popleft().items():
+                        answer[kind] += outputs
+            case "requests":
+                for request in event["requests"]:
+                    self.on_request(request)
+        self.store.doTick()
+
+        if record := self.changes():
+            answer["records"] = [record]
+            self.held.append({"messages": [], "replies": []})
+        outputs = self.held[-1] if self.held else answer
+        outputs["messages"] += self.transport.sent
+        outputs["replies"] += self.replies
+        self.transport.sent, self.replies = [], []
+
+        leads = self.store._isLeader()
+        if event["type"] == "start" or leads != has_led or getattr(self.store, deadline) != NEVER:
+            answer["timer"] = "heartbeat" if leads else "election"
+        answer["leads"] = self.store._getTerm() if leads else None
+        return answer
+
+    def changes(self) -> Json | None:
+        """What the library has done to its journal since the last record."""
+        state = self.durable_state()
+        if state == self.recorded:
+            return None
+        term, vote, entries = state
+        old = self.recorded[2]
+        self.recorded = state
+        kept = 0
+        while kept < min(len(old), len(entries)) and old[kept] == entries[kept]:
+            kept += 1
+        return {"term": term, "vote": vote, "kept": kept, "entries": [to_json(entry) for entry in entries[kept:]]}
+
+    def on_request(self, request: Json) -> None:
+        applied = self.store.raftLastApplied
+        if request["type"] == "put" and self.store._isLeader():
+            done = partial(self.on_applied, request["id"], self.store._getTerm())
+            self.store.put(request["key"], request["value"], callback=done)
+        elif request["type"] == "put":
+            self.replies.append({"id": request["id"], "type": "not_leader"})
+        else:
+            # The library has no sessions, and does not say which term it has applied.
+            value, at = self.store.values.get(request["key"]), {"epoch": 0, "index": applied}
+            self.replies.append({"id": request["id"], "type": "value", "value": value, "at": at})
+
+    def on_applied(self, request: int, term: int, index: int | None, error: int) -> None:
+        if error == library.FAIL_REASON.SUCCESS:
+            self.replies.append({"id": request, "type": "written", "at": {"epoch": term, "index": index}})
+        else:
+            self.replies.append({"id": request, "type": "unknown"})
+
+
+class NoPoller:
+    def poll(self, _timeout: float) -> None:
+        """There are no sockets to wait for."""
+
+
+def main() -> None:
+    logging.disable(logging.CRITICAL)
+    library.syncobj.monotonicTime = lambda: NOW
+    library.syncobj.createPoller = lambda _: NoPoller()
+    for line in sys.stdin:
+        event = json.loads(line)
+        if event["type"] == "start":
+            replica = Replica(event)
+        answer = replica.step(event)
+        if event["type"] == "start":
+            answer["offers"] = OFFERS
+        print(json.dumps(answer), flush=True)
+
+
+if __name__ == "__main__":
+    main()
