@@ -2,6 +2,7 @@
 //! flight as it takes, there is another one, so requests that wait for long do not hold up the others. Those that ask
 //! the node to wait use only a part of the connections.
 
+use super::backoff::SILENCE;
 use super::calls::{Call, CallError};
 use super::timeout::Timeout;
 use super::versions::{self, Answer};
@@ -36,6 +37,8 @@ pub struct Endpoint {
     /// This process's credentials, and who must be at the other end.
     security: Option<(Credentials, Holder)>,
     connections: [Mutex<State>; CONNECTIONS_MAX],
+    /// Whether the server is more likely to be at another address.
+    is_guess: bool,
     has_had_sign: AtomicBool,
     /// Whether a connection that had worked has fallen silent, and nobody has acted on that yet.
     has_lost_one: AtomicBool,
@@ -58,9 +61,17 @@ impl Endpoint {
             address,
             security,
             connections: Default::default(),
+            is_guess: false,
             has_had_sign: AtomicBool::new(false),
             has_lost_one: AtomicBool::new(false),
         }
+    }
+
+    /// The same, for an address that is tried only because a more likely one has failed. Connecting to it gets no more time than
+    /// in a first attempt: after a long outage, the server may be back at the other address while this one stays silent.
+    #[must_use]
+    pub fn with_guess(self, is_guess: bool) -> Endpoint {
+        Endpoint { is_guess, ..self }
     }
 
     pub fn address(&self) -> &Address {
@@ -141,6 +152,11 @@ impl Endpoint {
 
     /// In a box, because it is large: the future of every call would have room for it, and every crate would compile it.
     fn connect(&self, within: Timeout) -> BoxFuture<'_, Result<(ReadHalf, WriteHalf), CallError>> {
+        let within = if self.is_guess {
+            within.or_silence(SILENCE)
+        } else {
+            within
+        };
         Box::pin(super::connect(&self.address, self.security.as_ref(), within))
     }
 

@@ -31,10 +31,10 @@ impl Timeout {
         }
     }
 
-    /// The same, but it is given up after so long without progress.
+    /// The same, but it is given up after so long without progress, if not sooner.
     #[must_use]
     pub fn or_silence(self, silence: Duration) -> Timeout {
-        let silence = silence.min(self.total);
+        let silence = silence.min(self.silence);
         Timeout { silence, ..self }
     }
 

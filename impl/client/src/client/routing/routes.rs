@@ -65,11 +65,11 @@ impl Routes {
         }
         let (addresses, mut chosen) = (self.addresses(node), self.chosen.write());
         chosen.retain(|other, _| !self.known.now().is_removed(*other));
+        let first = addresses.first()?;
         let to = |address: &Address| {
             let security = self.credentials.clone().map(|own| (own, Holder::Node(node)));
-            Arc::new(Endpoint::new(address.clone(), security))
+            Arc::new(Endpoint::new(address.clone(), security).with_guess(address != first))
         };
-        let first = addresses.first()?;
         let (endpoint, has_failed) = chosen.entry(node).or_insert_with(|| (to(first), false));
         let next = addresses
             .iter()
