@@ -98,7 +98,21 @@ struct Cluster<'a> {
     watch: &'a mut Watch,
 }
 
-impl Cluster<'_> {
+impl<'a> Cluster<'a> {
+    fn new(dir: &'a Path, known_faults: KnownFaults<'a>, nodes: usize, watch: &'a mut Watch) -> Cluster<'a> {
+        Cluster {
+            dir,
+            known_faults,
+            id: None,
+            nodes,
+            network: RecordedNetwork::default(),
+            all_sent: None,
+            groups: (0..PARTITIONS).map(|_| Group::default()).collect(),
+            report: Report::default(),
+            watch,
+        }
+    }
+
     /// Whether an event log says that the message was sent, at whatever time.
     fn is_recorded(&mut self, envelope: &Envelope) -> Result<bool, EventLogError> {
         if self.all_sent.is_none() {
@@ -153,17 +167,7 @@ fn validate_watched(
     }
     let recorded = nodes.iter().rposition(|node| !node.reader.is_absent());
     nodes.truncate(recorded.ok_or_else(|| nothing_recorded(dir))? + 1);
-    let mut cluster = Cluster {
-        dir,
-        known_faults,
-        id: None,
-        nodes: nodes.len(),
-        network: RecordedNetwork::default(),
-        all_sent: None,
-        groups: (0..PARTITIONS).map(|_| Group::default()).collect(),
-        report: Report::default(),
-        watch,
-    };
+    let mut cluster = Cluster::new(dir, known_faults, nodes.len(), watch);
     loop {
         let mut has_moved = false;
         for node in &mut nodes {

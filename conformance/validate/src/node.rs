@@ -208,7 +208,8 @@ impl NodeReplay {
         Ok(())
     }
 
-    /// A disk is lost in every partition, or in none.
+    /// A disk is lost in every partition, or in none. A rollback is another matter: it may take a learner without entries back to
+    /// an earlier life in one partition alone, which looks like a rebuild there.
     fn restarted(&mut self, restart: Restart, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
         if restart == Restart::FirstRecorded {
             // Nothing shows what became of its disk.
@@ -222,7 +223,8 @@ impl NodeReplay {
         if self.restart.is_none() && matches!(restart, Restart::Rebuilt(_)) {
             cluster.report.rebuilds += 1;
         }
-        if rebuild_id(*self.restart.get_or_insert(restart)) != rebuild_id(restart) {
+        let differs = rebuild_id(*self.restart.get_or_insert(restart)) != rebuild_id(restart);
+        if differs && !cluster.known_faults.restored.contains(&self.id) {
             let what = "an empty disk in one partition, but not in another".into();
             return Err(EventError::BadRestart(what));
         }
@@ -363,5 +365,26 @@ mod tests {
             }
         }
         assert_eq!(since, [None, None, None, Some(0), Some(1), Some(2), Some(0)]);
+    }
+
+    #[test]
+    fn only_a_node_that_was_rolled_back_may_have_a_new_life_in_one_partition_alone() {
+        let dir = tempfile::tempdir().unwrap();
+        for (restored, is_accepted) in [(NodeId(0), true), (NodeId(1), false)] {
+            let known_faults = crate::KnownFaults {
+                mutant: None,
+                restored: &[restored],
+            };
+            let mut watch = crate::Watch::default();
+            let mut cluster = Cluster::new(dir.path(), known_faults, 3, &mut watch);
+            let mut node = NodeReplay::open(dir.path(), NodeId(0)).unwrap();
+            let with_disk = Restart::WithDisk {
+                records_lost: false,
+                store_lost: false,
+            };
+            node.restarted(with_disk, &mut cluster).unwrap();
+            let second = node.restarted(Restart::Rebuilt(7), &mut cluster);
+            assert_eq!(second.is_ok(), is_accepted, "{restored} was rolled back");
+        }
     }
 }
