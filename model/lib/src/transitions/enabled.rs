@@ -64,6 +64,14 @@ impl System {
         }
     }
 
+    /// Whether this replica is a learner that has campaigned. Each of its timeouts sends pre-votes without a new epoch, so only
+    /// `pre_votes` can bound them. The model of earlier releases had no such bound.
+    pub(super) fn spreads_its_epoch(&self, replica: &Replica) -> bool {
+        let node = replica.node();
+        let has_campaigned = node.hard().vote == Some(node.id());
+        has_campaigned && !(node.membership().is_voter() || node.is_recalling() || self.has_former_nodes)
+    }
+
     fn enabled_at_disk_and_timer(&self, replica: &Replica, ledger: &Ledger, actions: &mut Vec<Action>) {
         let (node, timer) = (replica.node().id(), replica.timer());
         if !replica.disk().unsynced().is_empty() {
@@ -74,7 +82,11 @@ impl System {
                 ledger.pre_votes < self.scope.pre_votes && !replica.node().is_vacant()
             }
             Timer::Election => {
-                let may_ask = !self.scope.limits.pre_vote || ledger.pre_votes < self.scope.pre_votes;
+                let may_ask = match (self.scope.limits.pre_vote, self.spreads_its_epoch(replica)) {
+                    (true, _) => ledger.pre_votes < self.scope.pre_votes,
+                    (false, true) => ledger.pre_votes < self.scope.pre_votes.max(1),
+                    (false, false) => true,
+                };
                 may_ask && replica.node().epoch().0 < self.scope.epochs
             }
             Timer::Heartbeat => ledger.heartbeats < self.scope.heartbeats,

@@ -111,8 +111,9 @@ impl System {
             Action::Timeout { timer, .. } => match timer {
                 Timer::Heartbeat => ledger.heartbeats += 1,
                 Timer::Election => {
-                    ledger.pre_votes +=
-                        u8::from(self.scope.limits.pre_vote || self.only_asks(before.replica(node)))
+                    let replica = before.replica(node);
+                    let only_asks = self.only_asks(replica) || self.spreads_its_epoch(replica);
+                    ledger.pre_votes += u8::from(self.scope.limits.pre_vote || only_asks);
                 }
             },
             Action::ResetRouter => {

@@ -69,6 +69,7 @@ pub struct Scope {
     pub heartbeats: u8,
     /// Election timeouts, in all, where a replica asks for pre-votes first: it may ask again and again in one
     /// epoch. Without pre-votes, `epochs` bounds them. With `moves`, also those of replicas that may not campaign.
+    /// It also bounds those of a learner that has campaigned, which gets one even with 0.
     pub pre_votes: u8,
     /// Leadership transfers, to either follower by name. A leader that may choose chooses one of them.
     pub transfers: u8,
