@@ -4,7 +4,7 @@ use super::alarm::{Alarm, Kind, Promise};
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::path::Path;
-use super::recovery::{PATIENCE, SHORT_PATIENCE};
+use super::recovery::{SHORT_TIME_LIMIT, TIME_LIMIT};
 use super::shrink::shrink;
 use super::story::{Story, sentence};
 use crate::printed::printable;
@@ -35,15 +35,15 @@ pub struct Finding {
 impl Finding {
     /// The shortest path that was found to `alarm`, as new processes take it.
     pub(super) fn shrunk(nodes: &mut Nodes, offers: &Offers, path: Path, alarm: Alarm) -> Finding {
-        // With little patience an attempt is cheap, but may end at a path on which the node is merely slow.
-        let patiences: &[f64] = match alarm.kind {
+        // With a short time limit an attempt is cheap, but may end at a path on which the node is merely slow.
+        let time_limits: &[f64] = match alarm.kind {
             Kind::NotDeterministic => &[],
             _ if path.steps.is_empty() => &[],
-            Kind::Breaks(Promise::Progress) => &[SHORT_PATIENCE, PATIENCE / 10.0],
-            _ => &[PATIENCE],
+            Kind::Breaks(Promise::Progress) => &[SHORT_TIME_LIMIT, TIME_LIMIT / 10.0],
+            _ => &[TIME_LIMIT],
         };
-        for patience in patiences {
-            let shorter = shrink(nodes, offers, &path, alarm.kind, *patience);
+        for time_limit in time_limits {
+            let shorter = shrink(nodes, offers, &path, alarm.kind, *time_limit);
             nodes.renew();
             let mut finding = Finding::told(nodes, offers, shorter, alarm.clone());
             if finding.alarm.kind == alarm.kind {

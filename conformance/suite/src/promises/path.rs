@@ -79,8 +79,8 @@ impl Path {
         }))
     }
 
-    /// Takes each step, or the closest one that is possible. A recovery has so much `patience`.
-    pub fn replay(&self, nodes: &mut Nodes, offers: &Offers, patience: f64) -> Replayed {
+    /// Takes each step, or the closest one that is possible. A recovery has this `time_limit`.
+    pub fn replay(&self, nodes: &mut Nodes, offers: &Offers, time_limit: f64) -> Replayed {
         let mut world = self.world(offers);
         let mut taken = Path::new(&world.setup, Vec::new());
         let mut unchanged = 0;
@@ -97,7 +97,7 @@ impl Path {
         }
         if let (Ok(()), Some(level)) = (&outcome, self.recovery) {
             let mut steps = Vec::new();
-            outcome = recover(&mut world, nodes, level, patience, &mut steps);
+            outcome = recover(&mut world, nodes, level, time_limit, &mut steps);
             if let Err(alarm) = &outcome {
                 taken = taken.with_recovery(level, steps, alarm);
             }

@@ -1,7 +1,7 @@
 //! The faults end, and a new write must reach every replica.
 //!
 //! What was in flight is lost. From then on messages and syncs take no time, and a timer fires after one to
-//! two times its duration. Slow is not wrong: the patience is long, and all timers but the shortest grow with
+//! two times its duration. Slow is not wrong: the time limit is generous, and all timers but the shortest grow with
 //! it. So a design that needs many quiet heartbeats in a row gets them, even if it starts elections without
 //! need.
 //!
@@ -19,10 +19,10 @@ use std::collections::{BTreeMap, HashSet};
 
 /// How long a recovery may take, in beats. A beat is the shortest timer, or a tenth of the longest one if
 /// that is more.
-pub const PATIENCE: f64 = 6000.0;
+pub const TIME_LIMIT: f64 = 6000.0;
 
-/// The patience where progress is not judged: long enough for an election and some reads.
-pub const SHORT_PATIENCE: f64 = 80.0;
+/// The time limit where progress is not judged: long enough for an election and some reads.
+pub const SHORT_TIME_LIMIT: f64 = 80.0;
 
 /// After each so many beats, the longer timers have grown by their declared duration.
 const GROWTH_BEATS: f64 = 400.0;
@@ -30,7 +30,7 @@ const GROWTH_BEATS: f64 = 400.0;
 /// How often messages go back and forth before the clock goes on. Some designs never fall silent.
 const WAVES_MAX: usize = 16;
 
-/// The patience also ends after so many steps for each of its beats, and for each step before the recovery.
+/// The time limit also ends after so many steps for each of its beats, and for each step before the recovery.
 const STEPS_EACH: usize = 6;
 
 /// No walk writes this key, so no late write replaces the new one.
@@ -55,19 +55,19 @@ struct Recovery<'a> {
     deadlines: BTreeMap<(u8, String), (usize, f64)>,
 }
 
-/// Runs until a write at `level` is acknowledged and read everywhere, or the `patience` ends. The steps go to
+/// Runs until a write at `level` is acknowledged and read everywhere, or the `time_limit` ends. The steps go to
 /// `taken`.
 pub fn recover(
     world: &mut World,
     nodes: &mut Nodes,
     level: Level,
-    patience: f64,
+    time_limit: f64,
     taken: &mut Vec<Action>,
 ) -> Result<(), Alarm> {
     let is_judged = !world.setup.without.contains(&Promise::Progress);
-    let patience = if is_judged { patience } else { SHORT_PATIENCE };
+    let time_limit = if is_judged { time_limit } else { SHORT_TIME_LIMIT };
     let mut recovery = Recovery::new(world, nodes, NODES.into(), taken);
-    recovery.run(level, patience)?;
+    recovery.run(level, time_limit)?;
     recovery.world.judge.judged[Promise::Progress as usize] += 1;
     match recovery.lack().filter(|_| is_judged) {
         Some(lack) => {
@@ -89,7 +89,7 @@ pub fn fail_over(
 ) -> Result<(), Alarm> {
     let level = world.setup.offers.weakest_level();
     let present = NODES.into_iter().filter(|node| *node != away).collect();
-    Recovery::new(world, nodes, present, taken).run(level, SHORT_PATIENCE)
+    Recovery::new(world, nodes, present, taken).run(level, SHORT_TIME_LIMIT)
 }
 
 /// Two `leaders` cannot reach each other, and both get writes. The third replica must not follow both.
@@ -102,7 +102,7 @@ pub fn rival(
     let level = world.setup.offers.weakest_level();
     let mut recovery = Recovery::new(world, nodes, NODES.into(), taken);
     recovery.apart = Some(leaders);
-    recovery.steps_max = STEPS_EACH * SHORT_PATIENCE as usize;
+    recovery.steps_max = STEPS_EACH * SHORT_TIME_LIMIT as usize;
     recovery.fire_timers_of(leaders[0])?;
     // Mostly nobody answers the earlier one.
     let is_answer = |step: &Action| matches!(step, Action::Deliver { to, .. } if *to == leaders[0]);
@@ -140,16 +140,16 @@ impl<'a> Recovery<'a> {
         }
     }
 
-    fn run(&mut self, level: Level, patience: f64) -> Result<(), Alarm> {
-        self.steps_max = STEPS_EACH * (patience as usize + self.world.steps);
+    fn run(&mut self, level: Level, time_limit: f64) -> Result<(), Alarm> {
+        self.steps_max = STEPS_EACH * (time_limit as usize + self.world.steps);
         self.settle()?;
-        while self.now < patience && self.taken.len() < self.steps_max {
+        while self.now < time_limit && self.taken.len() < self.steps_max {
             self.put(level)?;
             // Clients come ever more seldom, so that what they cause does not keep the replicas from catching
             // up.
             let next_timer = self.next_timer().map_or(0.0, |(_, due)| due);
             let until = next_timer.max(self.now + (self.now / 4.0).max(2.0));
-            while self.fire_next_timer(until, patience)? {}
+            while self.fire_next_timer(until, time_limit)? {}
             self.now = self.now.max(until);
             if self.acknowledged().is_some() {
                 self.read()?;
@@ -244,11 +244,11 @@ impl<'a> Recovery<'a> {
     }
 
     /// Fires the timer that is due next, if it is due by `until`. Returns whether one has fired.
-    fn fire_next_timer(&mut self, until: f64, patience: f64) -> Result<bool, Alarm> {
+    fn fire_next_timer(&mut self, until: f64, time_limit: f64) -> Result<bool, Alarm> {
         let Some((timeout, due)) = self.next_timer() else {
             return Ok(false);
         };
-        if due > until.min(patience) || self.taken.len() >= self.steps_max {
+        if due > until.min(time_limit) || self.taken.len() >= self.steps_max {
             return Ok(false);
         }
         self.now = due;

@@ -7,7 +7,7 @@ use super::finding::Finding;
 use super::nodes::Nodes;
 use super::offers::{Offers, Setup};
 use super::path::{Path, Replayed};
-use super::recovery::{PATIENCE, fail_over, recover, rival};
+use super::recovery::{TIME_LIMIT, fail_over, recover, rival};
 use super::schedule::{Cuts, Habits, Moment, Schedule};
 use super::verdict::{Effort, Verdict};
 use super::world::{NODES, World, ask_for_offers};
@@ -188,7 +188,7 @@ impl Search<'_> {
             taken,
             unchanged,
             alarm,
-        } = path.replay(&mut self.nodes, offers, PATIENCE);
+        } = path.replay(&mut self.nodes, offers, TIME_LIMIT);
         self.effort.steps += world.steps;
         self.effort.collect(&mut world);
         if let Some((count, _)) = &mut self.effort.replayed {
@@ -330,7 +330,7 @@ impl Search<'_> {
     fn recover(&mut self, round: &Round, mut end: End, dice: &mut Dice) -> Result<(), Raised> {
         let level = dice.one_of(&end.world.setup.offers.levels);
         let mut steps = Vec::new();
-        let recovered = recover(&mut end.world, &mut self.nodes, level, PATIENCE, &mut steps);
+        let recovered = recover(&mut end.world, &mut self.nodes, level, TIME_LIMIT, &mut steps);
         self.effort.steps += steps.len();
         self.effort.collect(&mut end.world);
         recovered.map_err(|alarm| Box::new((round.path(&end).with_recovery(level, steps, &alarm), alarm)))

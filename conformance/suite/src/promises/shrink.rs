@@ -26,22 +26,22 @@ struct Shrinker<'a> {
     nodes: &'a mut Nodes,
     offers: &'a Offers,
     kind: Kind,
-    patience: f64,
+    time_limit: f64,
     best: Path,
     steps: usize,
     started: Instant,
     progress: Progress,
 }
 
-/// `path` leads to an alarm of this `kind`. The attempts have so much `patience`, so the result needs a
+/// `path` leads to an alarm of this `kind`. The attempts have this `time_limit`, so the result needs a
 /// replay with all of it.
-pub fn shrink(nodes: &mut Nodes, offers: &Offers, path: &Path, kind: Kind, patience: f64) -> Path {
+pub fn shrink(nodes: &mut Nodes, offers: &Offers, path: &Path, kind: Kind, time_limit: f64) -> Path {
     nodes.hurry = (kind == Kind::Hangs).then_some(HANG);
     let mut shrinker = Shrinker {
         nodes,
         offers,
         kind,
-        patience,
+        time_limit,
         best: path.clone(),
         steps: 0,
         started: Instant::now(),
@@ -81,7 +81,7 @@ impl Shrinker<'_> {
         let replayed = self
             .best
             .with_steps(steps)
-            .replay(self.nodes, self.offers, self.patience);
+            .replay(self.nodes, self.offers, self.time_limit);
         self.steps += replayed.world.steps;
         let shows = replayed.alarm.is_some_and(|alarm| alarm.kind == self.kind);
         if shows {

@@ -9,7 +9,7 @@ use super::nodes::Nodes;
 use super::offers::Offers;
 use super::path::Path;
 use super::payload::Payload;
-use super::recovery::{PATIENCE, recover};
+use super::recovery::{TIME_LIMIT, recover};
 use super::world::{NODES, Replica, World, records};
 use crate::lines::{Level, json};
 use crate::printed::printable;
@@ -87,7 +87,7 @@ impl Story {
         }
         let mut end = self.world.clone();
         let mut steps = Vec::new();
-        let alarm = recover(&mut end, nodes, level, PATIENCE, &mut steps).err();
+        let alarm = recover(&mut end, nodes, level, TIME_LIMIT, &mut steps).err();
         let last = self.steps.last_mut().expect("there is a start");
         let mark = "The faults end here. What is in flight is lost, and every later message arrives.";
         Arc::make_mut(last).marks.push(mark.to_owned());

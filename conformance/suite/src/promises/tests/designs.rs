@@ -163,7 +163,7 @@ fn slow_is_not_wrong() {
 
 #[test]
 fn a_cluster_that_does_not_recover_is_told_what_it_lacks() {
-    // Each has no timer, so the patience takes few steps.
+    // Each has no timer, so the time limit takes few steps.
     let replying = |put: &str, get: &str| {
         answering(&format!(
             "{{'offers': {{'levels': ['leader']}}, 'records': [0] * (event['type'] == 'requests'), \
