@@ -71,9 +71,6 @@ pub enum ConnectionError {
     /// It does not read what is sent to it.
     #[error("it does not read what is sent to it")]
     WriteTimeout,
-    /// A peer has left this node's questions unanswered. The connection may be dead, so the node opens another one.
-    #[error("it does not answer")]
-    Silent,
     /// The node is stopping.
     #[error("the node stops")]
     Stopping,

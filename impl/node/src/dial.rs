@@ -122,7 +122,9 @@ async fn serve(
         biased;
         written = writing => written,
         read = seldom(read(connection, reader, health, layout)) => read,
-        () = seldom(connection.silent.notified()) => Err(ConnectionError::Silent),
+        () = seldom(connection.silent.notified()) => {
+            Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer").into())
+        }
         () = seldom(peer_restarted(connection)) => Err(ConnectionError::Replaced),
         () = seldom(upgrade.outgrows(version)) => Ok(()),
     }

@@ -36,7 +36,8 @@ pub(super) async fn put(client: &Client, partition: Partition, bytes: usize) -> 
 async fn put_everywhere(clients: &[Client]) -> Result<(), Error> {
     let mut puts = JoinSet::new();
     for partition in unused_partitions() {
-        for client in clients.iter().cloned() {
+        for client in clients {
+            let client = client.clone();
             puts.spawn(async move { put(&client, partition, 1).await.map(drop) });
         }
     }

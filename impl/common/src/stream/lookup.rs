@@ -30,7 +30,8 @@ struct Name {
 /// The addresses of the host `name`, with `port`.
 pub(super) async fn addresses(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     /// Each name is from a configuration or from the list of nodes, so there are few.
-    static NAMES: Mutex<BTreeMap<(String, u16), Arc<Mutex<Name>>>> = Mutex::new(BTreeMap::new());
+    type ByHostAndPort = BTreeMap<(String, u16), Arc<Mutex<Name>>>;
+    static NAMES: Mutex<ByHostAndPort> = Mutex::new(BTreeMap::new());
     let server = (name.to_owned(), port);
     let known = Arc::clone(NAMES.lock().entry(server.clone()).or_default());
     let look_up = move || server.to_socket_addrs().map(Vec::from_iter);
