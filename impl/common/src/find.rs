@@ -3,12 +3,12 @@
 use crate::Address;
 use crate::connection::backoff::Backoff;
 use crate::connection::endpoint::Endpoint;
-use crate::connection::timeout::Timeout;
 use crate::connection::versions::Answer;
 use crate::options::ClientOptions;
 use crate::placement::{Layout, Nodes};
 use crate::security::{Credentials, Holder};
 use crate::side_by_side::first_success;
+use crate::timeout::Timeout;
 use crate::wire::{ClusterId, Error, UpgradeReply, UpgradeRequest};
 use katakv_core::NodeId;
 use parking_lot::Mutex;

@@ -31,6 +31,7 @@ pub mod span;
 pub mod stream;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod text;
+pub mod timeout;
 pub mod wire;
 
 pub use address::{Address, AddressError};

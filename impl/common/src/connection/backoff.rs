@@ -1,6 +1,6 @@
 //! An operation's deadline, and its pauses between two rounds of attempts.
 
-use super::timeout::{LONGEST, Timeout};
+use crate::timeout::{LONGEST, Timeout};
 use katakv_core::NodeId;
 use katakv_platform as platform;
 use rand::Rng;

@@ -1,8 +1,8 @@
 //! The calls of one connection: the requests that wait to be sent, and those that wait for a reply.
 
 use super::IN_FLIGHT_MAX;
-use super::timeout::Timeout;
 use crate::stream::inflow::Inflow;
+use crate::timeout::Timeout;
 use crate::wire::frame::FRAME_BYTES_MAX;
 use crate::wire::{ClientReply, ServerFrame, progress};
 use katakv_platform::wait::Waiter;

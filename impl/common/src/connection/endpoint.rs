@@ -4,12 +4,12 @@
 
 use super::backoff::SILENCE;
 use super::calls::{Call, CallError};
-use super::timeout::Timeout;
 use super::versions::{self, Answer};
 use crate::Address;
 use crate::connection::Connection;
 use crate::security::{Credentials, Holder};
 use crate::stream::{ReadHalf, WriteHalf};
+use crate::timeout::Timeout;
 use crate::wire::{
     AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeRequest, progress,
 };

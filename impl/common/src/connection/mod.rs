@@ -8,15 +8,14 @@ pub mod attempts;
 pub mod backoff;
 pub mod calls;
 pub mod endpoint;
-pub mod timeout;
 pub mod versions;
 
 use crate::Address;
 use crate::connection::calls::{Call, CallError, PendingCalls};
-use crate::connection::timeout::Timeout;
 use crate::security::{Credentials, Holder};
 use crate::span::Span;
 use crate::stream::{self, ReadHalf, Socket, WriteHalf};
+use crate::timeout::Timeout;
 use crate::wire::frame::{self, FRAME_BYTES_MAX, FrameError};
 use crate::wire::{AccessToken, ClientFrame, ClientReply, ClientRequest, ClusterId, Hello, ServerFrame};
 use std::io;

@@ -7,8 +7,8 @@ mod socket;
 pub use katakv_platform::tcp::{ReadHalf, WriteHalf};
 pub use socket::Socket;
 
-use crate::connection::timeout::Timeout;
 use crate::security::{Credentials, Holder};
+use crate::timeout::Timeout;
 use std::io;
 use std::mem;
 use std::pin::Pin;

@@ -2,8 +2,8 @@
 
 use super::{ReadHalf, WriteHalf, lookup};
 use crate::Address;
-use crate::connection::timeout::Timeout;
 use crate::side_by_side::first_success;
+use crate::timeout::Timeout;
 use katakv_platform as platform;
 use katakv_platform::tcp::{Duplex, TcpStream};
 use std::io;

@@ -2,7 +2,7 @@
 
 use super::cluster::Cluster;
 use katakv_common::connection::backoff::{Backoff, SILENCE};
-use katakv_common::connection::timeout::Timeout;
+use katakv_common::timeout::Timeout;
 use katakv_common::wire::ClusterStatus;
 use katakv_core::NodeId;
 use tokio::task::JoinSet;

@@ -11,11 +11,11 @@ use katakv_common::Address;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::{Backoff, SILENCE};
 use katakv_common::connection::endpoint::{CONNECTIONS_MAX, Endpoint};
-use katakv_common::connection::timeout::Timeout;
 use katakv_common::options::ClientOptions;
 use katakv_common::placement::{KnownLayout, Nodes, Placement};
 use katakv_common::read_preference::ReadPreference;
 use katakv_common::security::Credentials;
+use katakv_common::timeout::Timeout;
 use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, WrongCluster,
 };

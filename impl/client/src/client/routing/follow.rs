@@ -6,9 +6,9 @@
 use crate::client::Cluster;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::backoff::SILENCE;
-use katakv_common::connection::timeout::Timeout;
 use katakv_common::connection::versions::Answer;
 use katakv_common::placement::Layout;
+use katakv_common::timeout::Timeout;
 use katakv_common::wire::{Error, LAYOUT_WAIT, UpgradeReply, UpgradeRequest};
 use katakv_common::{Address, find};
 use katakv_core::{NodeId, Partition, Refusal};

@@ -9,8 +9,8 @@ use super::cluster::{Caller, Cluster};
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::calls::CallError;
 use katakv_common::connection::endpoint::Endpoint;
-use katakv_common::connection::timeout::Timeout;
 use katakv_common::connection::versions::Answer;
+use katakv_common::timeout::Timeout;
 use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, Error, Response, Status, UpgradeReply, UpgradeRequest,
     WrongCluster,

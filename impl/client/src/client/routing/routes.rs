@@ -3,9 +3,9 @@
 
 use katakv_common::Address;
 use katakv_common::connection::endpoint::Endpoint;
-use katakv_common::connection::timeout::Timeout;
 use katakv_common::placement::KnownLayout;
 use katakv_common::security::{Credentials, Holder};
+use katakv_common::timeout::Timeout;
 use katakv_core::NodeId;
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;

@@ -4,10 +4,10 @@ use katakv_common::Address;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::backoff::Backoff;
 use katakv_common::connection::endpoint::Endpoint;
-use katakv_common::connection::timeout::Timeout;
 use katakv_common::connection::versions::{Answer, NEEDED};
 use katakv_common::placement::IDS_MAX;
 use katakv_common::security::{Credentials, Holder};
+use katakv_common::timeout::Timeout;
 use katakv_common::wire::greeting::Greeting;
 use katakv_common::wire::{
     ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest, WrongCluster,

@@ -4,7 +4,7 @@ use super::connections::peer_hello;
 use super::{CLUSTER, Cluster, bind, closed, connect, guarded};
 use crate::server::ServerConfig;
 use katakv_client::client::{Client, ClientOptions, Error, LayoutChange, Session, UpgradeStep};
-use katakv_common::connection::timeout::Timeout;
+use katakv_common::timeout::Timeout;
 use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, Release, SPOKEN, UPGRADES};
 use katakv_common::wire::{Introduction, frame};
 use katakv_core::{

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 /// No operation takes longer. A caller may mean "for ever" by any larger number.
-pub(super) const LONGEST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+pub(crate) const LONGEST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// An attempt has stages: the lookup of a name, the connection, the TLS handshake and the reply. It ends when one stage makes
 /// no progress for too long, or when the caller's whole time is up.
@@ -50,7 +50,7 @@ impl Timeout {
         self.began.elapsed() >= self.silence
     }
 
-    pub(super) fn began(&self) -> Instant {
+    pub(crate) fn began(&self) -> Instant {
         self.began
     }
 
@@ -63,7 +63,7 @@ impl Timeout {
     }
 
     /// As [`Timeout::end`], for the reply.
-    pub(super) fn end_of_reply(&self, since: Instant) -> (Instant, Duration) {
+    pub(crate) fn end_of_reply(&self, since: Instant) -> (Instant, Duration) {
         self.end(since, self.silence + self.wait)
     }
 
