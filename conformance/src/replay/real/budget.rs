@@ -10,7 +10,15 @@ pub struct Budget {
     scope: Scope,
     /// The scope with what is left of each bound.
     pub left: Scope,
+    /// Whether anything has counted towards `pre_votes`. If not, a learner that has campaigned gets one timeout even with a bound of 0.
+    has_asked: bool,
     clocks_ms: [u64; 2 * REPLICAS],
+}
+
+/// Whether it is a learner that has campaigned. Its timeouts send pre-votes, and begin no epoch.
+fn spreads_its_epoch(replica: &MemNode) -> bool {
+    let has_campaigned = replica.hard().vote == Some(replica.id());
+    has_campaigned && !replica.membership().is_voter() && !replica.is_recalling()
 }
 
 impl Budget {
@@ -18,6 +26,7 @@ impl Budget {
         Budget {
             scope,
             left: scope,
+            has_asked: false,
             clocks_ms: [0; 2 * REPLICAS],
         }
     }
@@ -28,7 +37,7 @@ impl Budget {
 
     /// `replica` is about to take the step.
     pub fn spend(&mut self, action: &Action, replica: &MemNode) {
-        let asks = self.scope.limits.pre_vote || self.only_asks(replica);
+        let asks = self.scope.limits.pre_vote || self.only_asks(replica) || spreads_its_epoch(replica);
         let left = &mut self.left;
         let (bound, spent) = match action {
             Action::Write { count, .. } => (&mut left.writes, *count),
@@ -37,7 +46,10 @@ impl Budget {
             Action::Crash { .. } => (&mut left.crashes, 1),
             Action::Timeout { timer, .. } => match timer {
                 Timer::Heartbeat => (&mut left.heartbeats, 1),
-                Timer::Election => (&mut left.pre_votes, asks.into()),
+                Timer::Election => {
+                    self.has_asked |= asks;
+                    (&mut left.pre_votes, asks.into())
+                }
             },
             Action::Transfer { .. } | Action::StepDown { .. } => (&mut left.transfers, 1),
             Action::Regroup {
@@ -68,7 +80,13 @@ impl Budget {
             Timer::Heartbeat => self.left.heartbeats > 0,
             Timer::Election if self.only_asks(replica) => self.left.pre_votes > 0 && !replica.is_vacant(),
             Timer::Election => {
-                let may_ask = !self.scope.limits.pre_vote || self.left.pre_votes > 0;
+                let may_ask = match (self.scope.limits.pre_vote, spreads_its_epoch(replica)) {
+                    (true, _) => self.left.pre_votes > 0,
+                    (false, true) => {
+                        self.left.pre_votes > 0 || (self.scope.pre_votes == 0 && !self.has_asked)
+                    }
+                    (false, false) => true,
+                };
                 may_ask && self.may_campaign(replica.epoch())
             }
         }

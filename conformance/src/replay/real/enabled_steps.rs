@@ -12,9 +12,9 @@
 //! | leadership is transferred, or a move is asked for | the node leads |
 //! | keys expire | the node leads, and its store says that some are due |
 //! | a disk is lost | a damaged record is not the last one |
-//! | a disk goes back | it has so many records, and the node had not led in the epoch before them |
+//! | a disk goes back | it has so many records |
 //!
-//! `budget.rs` has the scope's part: how often each may happen. Three things are taken from the model: which faults may overlap, what clients,
+//! `budget.rs` has the scope's part: how often each may happen. Three things are taken from the model: which faults are assumed not to happen, what clients,
 //! the operator and the router do, such as which idempotent write is sent, and inputs that must change nothing. Their effects are
 //! compared.
 
@@ -68,7 +68,7 @@ impl EnabledSteps {
             }));
     }
 
-    /// Which faults may overlap is an assumption, and nothing that a node can show. So it is taken from the model.
+    /// Which faults may overlap, and how far a disk may go back, is an assumption, and nothing that a node can show. So it is taken from the model.
     pub fn assume(&mut self, system: &System, state: &State) {
         self.beyond.clear();
         for node in state.all().map(|replica| replica.node().id()) {
@@ -210,10 +210,7 @@ impl EnabledSteps {
                 let is_possible = |loss: &&Loss| match *loss {
                     Loss::Disk | &Loss::ALL_RECORDS => true,
                     Loss::Record => real.records.durable().0 > 1,
-                    Loss::Latest(records) => {
-                        let before = real.records.hard_before((*records).into());
-                        before.is_some_and(|hard| hard.vote != Some(node))
-                    }
+                    Loss::Latest(records) => real.records.can_lose((*records).into()),
                 };
                 let losses = left.losses.1.iter().filter(is_possible);
                 steps.extend(losses.map(|loss| Action::Lose { node, loss: *loss }));

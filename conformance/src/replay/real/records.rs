@@ -59,11 +59,9 @@ impl Records {
         self.is_rebuilt && records > self.synced.len()
     }
 
-    /// The epoch and vote before the last `records` synced records, if there are so many.
-    pub fn hard_before(&self, records: usize) -> Option<HardState> {
-        let kept = (self.synced.len().checked_sub(records)).filter(|kept| *kept >= self.floor)?;
-        let last = self.synced[..kept].last();
-        Some(last.map_or(HardState::default(), |(_, hard)| *hard))
+    /// Whether the disk can go back by so many synced records.
+    pub fn can_lose(&self, records: usize) -> bool {
+        self.synced.len() >= self.floor + records
     }
 
     /// The disk is lost.
