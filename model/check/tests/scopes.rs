@@ -28,7 +28,7 @@ fn small_scopes_have_the_states_that_they_had() {
         (find("reader"), 58_729),
         (find("rebuild-damage"), 10_715),
         (find("rebuild-snapshot"), 24_194),
-        (find("restored"), 19_789),
+        (find("restored"), 26_980),
         (find("retried-rebuild"), 38_106),
     ] {
         let report = check::exhaust(System::new(scope, &Sound), 2, |_| {});
