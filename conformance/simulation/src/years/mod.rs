@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn five_nodes_found_a_cluster_although_disks_are_lost_and_ports_close_connections() {
-        let run = crate::run::run(&"B5".parse().unwrap(), &LeftOut::new()).unwrap();
+        let run = crate::run::run(&"B8".parse().unwrap(), &LeftOut::new()).unwrap();
         assert_eq!(run.violations, [""; 0]);
         assert!(run.operations > 0);
         let story = crate::story::story(&run, &LeftOut::new());
@@ -78,7 +78,7 @@ mod tests {
             "n4 starts",
             "loses its disk",
             "closes each connection",
-            "--seed B5",
+            "--seed B8",
         ] {
             assert!(story.contains(told), "{story}");
         }
