@@ -132,7 +132,8 @@ fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
         })
 }
 
-/// Whether a peer knows of all entries of `epoch` that the disk of `node` has after `kept`.
+/// Whether a peer knows of all entries of `epoch` that the disk of `node` has after `kept`. A node that was added does not
+/// count: the rollback may remove the entry that names it, and then nobody asks it.
 fn has_announced(state: &State, node: NodeId, epoch: Epoch, kept: Index) -> bool {
     let log = state.replica(node).disk().log();
     let mut lost = (kept.next().0..=log.last().index.0).map(Index);
@@ -141,6 +142,7 @@ fn has_announced(state: &State, node: NodeId, epoch: Epoch, kept: Index) -> bool
         let is_known = |known: EntryId| known >= EntryId::new(epoch, last);
         state
             .all()
+            .filter(|peer| peer.node().id() < NEWCOMER)
             .any(|peer| is_known(peer.node().answer_to(node).durable))
     })
 }
