@@ -11,7 +11,7 @@ pub const SPREAD: &str =
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Keys {
-    /// That of the model.
+    /// The only key of the model.
     One,
     Several,
 }

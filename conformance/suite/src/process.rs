@@ -52,7 +52,7 @@ pub enum Broken {
 pub struct Process {
     child: Child,
     pub timeout: Duration,
-    /// Of stdin, what the pipe has not taken yet.
+    /// The bytes for stdin that the pipe has not taken yet.
     unwritten: VecDeque<u8>,
     /// Of stdout, what is not returned yet.
     unread: Vec<u8>,

@@ -24,8 +24,8 @@ pub mod placement;
 pub mod read_preference;
 pub mod security;
 pub mod session;
-#[allow(missing_docs, reason = "for the other crates of the store alone")]
 mod side_by_side;
+#[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod span;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod stream;

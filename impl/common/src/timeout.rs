@@ -31,7 +31,7 @@ impl Timeout {
         }
     }
 
-    /// The same, but it is given up after so long without progress, if not sooner.
+    /// Gives the attempt up after so long without progress, if not sooner.
     #[must_use]
     pub fn or_silence(self, silence: Duration) -> Timeout {
         let silence = silence.min(self.silence);

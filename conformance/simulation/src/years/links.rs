@@ -18,7 +18,7 @@ const WRITES_RETURN_WITHIN: Duration = Duration::from_secs(3);
 const SETTLED_AFTER: Duration = Duration::from_secs(3);
 /// A large value takes this long over each narrow link, which is more than any election timeout.
 const VALUE_TAKES: Duration = Duration::from_millis(1200);
-/// It has to fit into a segment of the simulated log.
+/// A value has to fit into a segment of the simulated log.
 const VALUE_BYTES: usize = 12 << 10;
 
 /// The partitions in which the applications have no keys.

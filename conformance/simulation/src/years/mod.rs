@@ -123,7 +123,7 @@ mod tests {
             let (node, heir) = (world.members()[0], world.add()?);
             let (by, redis) = (world.nodes[&heir].address.into(), None);
             world.give_up(node);
-            // It finds out late that its replicas have moved, and only operators reach it until then.
+            // The node finds out late that its replicas have moved, and only operators reach it until then.
             let replaced = world.with_fault(FaultKind::CutFromPeers, node, |world| {
                 let replaced = world.type_in(0, &Command::Replace { node, by, redis });
                 let has_moved = |layout: Layout| Partition::all().all(|of| !layout.holds(node, of));

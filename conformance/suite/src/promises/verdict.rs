@@ -38,7 +38,7 @@ pub struct Effort {
     pub depth: usize,
     /// How often each promise was put to the test.
     pub judged: [usize; Promise::ALL.len()],
-    /// Of a replay: how many steps were taken as they were saved, and how many were saved.
+    /// How many steps of a replay were taken as they were saved, and how many were saved.
     pub replayed: Option<(usize, usize)>,
 }
 

@@ -67,7 +67,7 @@ impl Endpoint {
         }
     }
 
-    /// The same, for an address that is tried only because a more likely one has failed. Connecting to it gets no more time than
+    /// Marks an address that is tried only because a more likely one has failed. Connecting to it gets no more time than
     /// in a first attempt: after a long outage, the server may be back at the other address while this one stays silent.
     #[must_use]
     pub fn with_guess(self, is_guess: bool) -> Endpoint {

@@ -38,7 +38,7 @@ struct Times {
 }
 
 impl Inflow {
-    /// The same reader, whose bytes this sees.
+    /// Wraps `reader`, so that this `Inflow` sees the bytes that arrive.
     pub fn watch(&self, reader: ReadHalf) -> ReadHalf {
         let inflow = self.clone();
         Box::new(Watched { reader, inflow })

@@ -42,7 +42,7 @@ pub struct Judge {
     pub writes: BTreeMap<u16, Fate>,
     /// For each key, the read at the highest index that has found no value.
     absent: BTreeMap<String, Shown>,
-    /// Those that are not answered yet.
+    /// The gets that are not answered yet.
     gets: BTreeMap<u64, Get>,
     next_get: u64,
     /// The highest position at which a read was answered.

@@ -175,7 +175,7 @@ impl Cluster {
         Timeout::of(self.options.timeout).or_silence(self.silence())
     }
 
-    /// The same for a question that a node may keep for `wait`.
+    /// The timeout for a question that a node may keep for `wait`.
     pub(super) fn long_poll_timeout(&self, wait: Duration) -> Timeout {
         let silence = self.silence();
         Timeout::of(Duration::MAX).or_silence(silence).with_wait(wait)
