@@ -1,9 +1,9 @@
 //! Features together: `mix` finds mistakes without being told where, and raises no false alarm.
 
-use katakv_core::Sound;
+use katakv_core::{NodeId, Sound};
 use katakv_model::search::check::{self, SearchOptions, Verdict};
 use katakv_model::search::shard::Shard;
-use katakv_model::{System, Trace, mutants, scopes};
+use katakv_model::{Action, Loss, System, Trace, mutants, scopes};
 use katakv_model_search::mix::{Features, Mixed, Plan, blind};
 use serde_json::Value;
 use std::path::Path;
@@ -210,5 +210,28 @@ fn a_violation_beyond_the_assumptions_names_the_assumption() {
             said.contains("is beyond the assumption") && said.contains(assumption),
             "{said}"
         );
+    }
+}
+
+/// The first assumption of `specs/fault-model.md`. In each path, one peer alone knows of the leader's last synced entry.
+#[test]
+fn a_leaders_disk_may_go_back_only_if_a_peer_will_tell_it() {
+    let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/traces/saved");
+    let rollback = Action::Lose {
+        node: NodeId(0),
+        loss: Loss::Latest(1),
+    };
+    for (peer, may_go_back) in [
+        ("a-new-voter", true),
+        ("a-learner", false),
+        ("an-unnamed-member", false),
+    ] {
+        let text = std::fs::read_to_string(saved.join(format!("known-to-{peer}.trace"))).expect("it exists");
+        let mut trace = Trace::from_text(&text).expect("it is a trace");
+        trace.steps.retain(|step| *step != rollback);
+        let system = trace.system().expect("its scope exists");
+        let states = trace.replay(&system).expect("each step is possible");
+        let last = states.last().expect("a trace has a state");
+        assert_eq!(system.assumes(last, &rollback), may_go_back, "{peer}");
     }
 }

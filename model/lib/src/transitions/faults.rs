@@ -8,7 +8,10 @@ use crate::world::network::Msg;
 use crate::world::nodes::NEWCOMER;
 use crate::world::replica::Replica;
 use crate::world::state::State;
-use katakv_core::{EntryId, Epoch, HardState, Index, Log, Mishap, NodeId, Store, Timer, survives};
+use katakv_core::{
+    Config, EntryId, Epoch, HardState, Index, Log, MemLog, Members, Mishap, NodeId, Payload, Store, Timer,
+    survives,
+};
 
 const ONE_DISK: &str =
     "no disk is lost or goes back until the replica that lost the last one is a voter again";
@@ -110,8 +113,8 @@ fn may_get_forgotten_promise(state: &State, node: NodeId, peer: NodeId) -> bool 
 }
 
 /// Whether a disk may go back by so many records.
-/// - Not if it loses an entry of an epoch in which the replica has campaigned, and no peer knows that entry to be on that disk
-///   (`specs/fault-model.md`).
+/// - Not if it loses an entry of an epoch in which the replica has campaigned, and no other voter knows that entry to be on that
+///   disk (`specs/fault-model.md`).
 /// - A rebuild's first record stays: without it the disk is an empty one.
 /// - A node is added only to a cluster that has begun.
 /// - A node whose store does not fit its log refuses to start. That is a damaged record.
@@ -124,7 +127,7 @@ fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
         || replica.disk().before(records).is_some_and(|earlier| {
             let (hard, log) = earlier.state();
             let stores = [EntryId::ZERO, replica.flushed().applied()];
-            (hard.vote != Some(node) || has_announced(state, node, hard.epoch, log.last().index))
+            (hard.vote != Some(node) || has_announced(state, node, hard.epoch, log))
                 && !(state.ledger.is_rebuilding(node) && hard.membership.is_voter())
                 && stores
                     .into_iter()
@@ -132,19 +135,33 @@ fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
         })
 }
 
-/// Whether a peer knows of all entries of `epoch` that the disk of `node` has after `kept`. A node that was added does not
-/// count: the rollback may remove the entry that names it, and then nobody asks it.
-fn has_announced(state: &State, node: NodeId, epoch: Epoch, kept: Index) -> bool {
-    let log = state.replica(node).disk().log();
-    let mut lost = (kept.next().0..=log.last().index.0).map(Index);
+/// Whether a peer knows of all entries of `epoch` that the disk of `node` has and `kept` lacks, and will say so. After the
+/// rollback the replica asks the members by `kept`, and only voters answer.
+fn has_announced(state: &State, node: NodeId, epoch: Epoch, kept: &MemLog) -> bool {
+    let replica = state.replica(node);
+    let log = replica.disk().log();
+    let mut lost = (kept.last().index.next().0..=log.last().index.0).map(Index);
     let last = lost.rfind(|index| log.epoch_at(*index) == Some(epoch));
     last.is_none_or(|last| {
-        let is_known = |known: EntryId| known >= EntryId::new(epoch, last);
-        state
-            .all()
-            .filter(|peer| peer.node().id() < NEWCOMER)
-            .any(|peer| is_known(peer.node().answer_to(node).durable))
+        let members = members_by(kept, replica.node().config());
+        let peers = state.all().map(|peer| peer.node());
+        let mut answering = peers.filter(|peer| members.contains(peer.id()) && peer.membership().is_voter());
+        answering.any(|peer| peer.answer_to(node).durable >= EntryId::new(epoch, last))
     })
+}
+
+/// The members by the last group of `log`, or else the first members.
+fn members_by(log: &MemLog, config: &Config) -> Members {
+    let compacted = log.compacted().index;
+    let newest_first = (compacted.next().0..=log.last().index.0).rev();
+    let mut entries = newest_first.filter_map(|index| log.entry(Index(index)));
+    let of_entry = entries.find_map(|entry| match &entry.payload {
+        Payload::Group(group) => Some(group.members),
+        _ => None,
+    });
+    let of_base = log.epoch_history(compacted).group().map(|group| group.members);
+    let first = Members::new([config.id, config.peers[0], config.peers[1]]);
+    of_entry.or(of_base).unwrap_or(first)
 }
 
 /// What a replica still suffers from.
