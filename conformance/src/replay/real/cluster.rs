@@ -236,7 +236,7 @@ impl RealCluster {
                 Done::Appended { record, .. } => {
                     let mut record: Record = codec::decode(&record)?;
                     if let Some(hard) = record.hard {
-                        node.records.set_last_hard(hard);
+                        node.records.set_last_epoch(hard.epoch);
                     }
                     if let Some(Base::Installed(snapshot)) = &mut record.base {
                         snapshot.state = node.inline(partition, &snapshot.state);

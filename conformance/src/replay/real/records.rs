@@ -1,16 +1,16 @@
 //! Which records of a real log a crash can take: those of one partition that are appended and not synced.
 
-use katakv_core::{Epoch, HardState};
+use katakv_core::Epoch;
 use katakv_storage::wal::Appended;
 use std::collections::VecDeque;
 
 /// The records of a partition since the trace began, or since the disk was lost.
 #[derive(Default)]
 pub struct Records {
-    /// Oldest first. Each with the epoch and vote that it stores, if it stores them.
-    unsynced: VecDeque<(Appended, Option<HardState>)>,
-    /// Oldest first. Each with the epoch and vote that the disk had then.
-    synced: Vec<(Appended, HardState)>,
+    /// Oldest first. Each with the epoch that it stores, if it stores one.
+    unsynced: VecDeque<(Appended, Option<Epoch>)>,
+    /// Oldest first. Each with the epoch that the disk had then.
+    synced: Vec<(Appended, Epoch)>,
     /// The last synced record of an earlier trace.
     earlier: Option<Appended>,
     /// Whether the replica was rebuilt. Its first record was synced before it started.
@@ -24,19 +24,19 @@ impl Records {
         self.unsynced.push_back((position, None));
     }
 
-    /// The last appended record stores this epoch and vote.
-    pub fn set_last_hard(&mut self, hard: HardState) {
+    /// The last appended record stores this epoch.
+    pub fn set_last_epoch(&mut self, epoch: Epoch) {
         if let Some((_, last)) = self.unsynced.back_mut() {
-            *last = Some(hard);
+            *last = Some(epoch);
         }
     }
 
     /// The oldest `count` records are synced, or all if there are fewer.
     pub fn mark_durable(&mut self, count: usize) {
         let count = count.min(self.unsynced.len());
-        for (position, hard) in self.unsynced.drain(..count) {
-            let before = self.synced.last().map_or(HardState::default(), |(_, hard)| *hard);
-            self.synced.push((position, hard.unwrap_or(before)));
+        for (position, epoch) in self.unsynced.drain(..count) {
+            let before = self.synced.last().map_or(Epoch::ZERO, |(_, epoch)| *epoch);
+            self.synced.push((position, epoch.unwrap_or(before)));
         }
     }
 
@@ -93,7 +93,7 @@ impl Records {
 
     /// The number of synced records, and the epoch that they store.
     pub fn durable(&self) -> (usize, Epoch) {
-        let epoch = self.synced.last().map_or(Epoch::ZERO, |(_, hard)| hard.epoch);
+        let epoch = self.synced.last().map_or(Epoch::ZERO, |(_, epoch)| *epoch);
         (self.synced.len() + usize::from(self.is_rebuilt), epoch)
     }
 }
