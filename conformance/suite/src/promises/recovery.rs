@@ -11,7 +11,7 @@ use super::action::{Action, Write};
 use super::alarm::{Alarm, Kind, Promise};
 use super::nodes::Nodes;
 use super::offers::{Links, Reads};
-use super::world::{NODES, World};
+use super::world::{Letter, NODES, World};
 use crate::lines::Level;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_search::mix::dice::Dice;
@@ -79,14 +79,21 @@ pub fn recover(
     }
 }
 
-/// A short recovery, with one replica `away`. Progress is not judged: the reads show what the other
-/// two have kept.
+/// A short recovery, with one replica `away`. Before it leaves, that replica gets what is on its way to it, and so
+/// acknowledges all that it can. Progress is not judged: the reads show what the other two have kept.
 pub fn fail_over(
     world: &mut World,
     nodes: &mut Nodes,
     away: u8,
     taken: &mut Vec<Action>,
 ) -> Result<(), Alarm> {
+    let is_due = |letter: &&Letter| letter.to == away && !letter.is_delivered && !letter.is_aside;
+    for delivery in Vec::from_iter(world.network.iter().filter(is_due).map(Letter::delivery)) {
+        if let Some(delivery) = world.closest(&delivery) {
+            taken.push(delivery.clone());
+            world.take(nodes, &delivery)?;
+        }
+    }
     let level = world.setup.offers.weakest_level();
     let present = NODES.into_iter().filter(|node| *node != away).collect();
     Recovery::new(world, nodes, present, taken).run(level, SHORT_TIME_LIMIT)

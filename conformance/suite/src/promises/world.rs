@@ -51,6 +51,8 @@ pub struct Letter {
     pub to: u8,
     pub message: Arc<Payload>,
     pub is_delivered: bool,
+    /// Whether a walk has given up on it. It may still arrive late.
+    pub is_aside: bool,
     heard: Heard,
 }
 
@@ -281,6 +283,7 @@ impl World {
                 to: *to,
                 message: Arc::clone(message),
                 is_delivered: false,
+                is_aside: false,
                 heard: replica.heard,
             });
             self.sent += 1;

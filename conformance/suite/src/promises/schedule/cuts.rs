@@ -1,5 +1,6 @@
 //! The links on which a walk delivers nothing for now.
 
+use super::late::set_aside;
 use crate::promises::world::{NODES, World};
 use katakv_core::REPLICAS;
 use katakv_model_search::mix::dice::Dice;
@@ -20,13 +21,11 @@ impl Cuts {
             .all(|peer| peer == node || !self.connects(node, peer))
     }
 
-    /// What has waited on a cut link is mostly lost. Otherwise it arrives late.
+    /// What has waited on a cut link is mostly set aside. Otherwise it arrives now.
     pub fn mend(&mut self, world: &mut World, dice: &mut Dice) {
         let cuts = std::mem::take(self);
         if dice.below(4) > 0 {
-            world
-                .network
-                .retain(|letter| cuts.connects(letter.from, letter.to));
+            set_aside(world, |letter| !cuts.connects(letter.from, letter.to));
         }
     }
 

@@ -10,9 +10,11 @@
 //! | `weights` | the possible steps, and how likely each is |
 //! | `turns` | who gets to lead next, and what befalls the others |
 //! | `cuts` | the links that deliver nothing for now |
+//! | `late` | the messages that arrive much later, or never |
 //! | `situation` | what can be observed of a state |
 
 mod cuts;
+mod late;
 mod situation;
 mod turns;
 mod weights;
@@ -24,11 +26,12 @@ use super::action::Action;
 use super::world::{NODES, World};
 use katakv_model_search::mix::bias::Bias;
 use katakv_model_search::mix::dice::Dice;
+use late::set_aside;
 use std::collections::VecDeque;
 use turns::Turn;
 use weights::Choice;
 
-/// So many messages stay in the network. Then one is lost for each new one.
+/// So many messages are on their way. Then one is set aside for each new one.
 const IN_FLIGHT_MAX: usize = 24;
 
 /// A timer without any effect may be a clock's tick. It fires so many times in a row at most.
@@ -46,7 +49,7 @@ pub struct Schedule {
     doomed: Option<(u8, u64)>,
     /// The chance of a fault at a moment that invites one.
     spite: f64,
-    /// The chance that a message is lost.
+    /// The chance that a message is set aside.
     loss: f64,
     /// The weight of a message that overtakes another one, or comes again.
     disorder: f64,
@@ -56,6 +59,8 @@ pub struct Schedule {
     pulse: f64,
     /// The chance of a read after a step.
     curiosity: f64,
+    /// The leader that the walk keeps [busy](Schedule::load).
+    loaded: Option<u8>,
     ticks: usize,
 }
 
@@ -74,6 +79,7 @@ impl Schedule {
             haste: dice.one_of(&[0.003, 0.003, 0.03, 0.2]),
             pulse: dice.one_of(&[0.003, 0.03, 0.3, 1.0]),
             curiosity: dice.one_of(&[0.02, 0.05, 0.2]),
+            loaded: None,
             ticks: 0,
             dice,
         };
@@ -86,12 +92,13 @@ impl Schedule {
             }
             (Some(node), 6 | 7) => schedule.strike(world, node),
             (_, 8) => schedule.change_cuts(world),
+            (_, 9 | 10) if let Some(leader) = habits.leader() => schedule.load(world, leader),
             _ => {}
         }
         schedule
     }
 
-    /// The next step. Messages that are lost on the way there leave the network.
+    /// The next step. Messages may be set aside on the way there.
     pub fn next(&mut self, world: &mut World, habits: &Habits) -> Action {
         self.bias.steps += 1;
         if self.doomed.is_some_and(|(_, step)| step <= self.bias.steps) {
@@ -102,14 +109,17 @@ impl Schedule {
                 return action;
             }
         }
-        if self.turn.is_none() && self.dice.below(50) == 0 {
+        if self.turn.is_none() && self.loaded.is_none() && self.dice.below(50) == 0 {
             self.change_cuts(world);
         }
         self.thin_out(world);
         loop {
             let (choices, weights): (Vec<_>, Vec<_>) = self.choices(world, habits).into_iter().unzip();
             match choices[self.dice.weighted(&weights)] {
-                Choice::Deliver(place) if self.dice.share() < self.loss => drop(world.network.remove(place)),
+                Choice::Deliver(place) if self.dice.share() < self.loss => {
+                    let number = world.network[place].number;
+                    set_aside(world, |letter| letter.number == number);
+                }
                 choice => return self.detailed(world, choice),
             }
         }
@@ -125,6 +135,7 @@ impl Schedule {
             return self.planned.push_back(action.clone());
         }
         self.ticks = 0;
+        self.plan_late_messages(world, node, moment);
         let doom = match moment {
             Some(Moment::Exposes) => self.spite,
             Some(Moment::Wins) => self.spite / 8.0,
@@ -153,6 +164,19 @@ impl Schedule {
             self.planned.push_back(Action::Read { node, key: None });
         }
         self.go_on_with_turn(world, habits, action, moment);
+    }
+
+    /// The `leader` is busy, and has one follower left. Nothing fails, but replies are slow, so several appends are in flight.
+    fn load(&mut self, world: &mut World, leader: u8) {
+        let follower = (leader + self.dice.one_of(&[1, 2])) % 3;
+        self.cuts.mend(world, &mut self.dice);
+        self.cuts.isolate(follower, &mut self.dice);
+        self.loaded = Some(leader);
+        self.bias.held = 0.0;
+        self.spite = 0.0;
+        self.loss = 0.0;
+        self.haste = 0.0003;
+        self.pulse = self.dice.one_of(&[0.3, 1.0]);
     }
 
     /// Clients see what `node` has. Then it crashes, or is cut off, or both.
@@ -190,12 +214,17 @@ impl Schedule {
 
     /// Messages that have arrived go first.
     fn thin_out(&mut self, world: &mut World) {
-        while world.network.len() > IN_FLIGHT_MAX {
-            let places = [0; 3].map(|_| self.dice.below(world.network.len()));
-            let place = places
-                .into_iter()
-                .min_by_key(|place| (!world.network[*place].is_delivered, *place));
-            world.network.remove(place.expect("three were drawn"));
+        loop {
+            let on_their_way = Vec::from_iter(world.network.iter().filter(|letter| !letter.is_aside));
+            if on_their_way.len() <= IN_FLIGHT_MAX {
+                return;
+            }
+            let drawn = [0; 3].map(|_| self.dice.one_of(&on_their_way));
+            let first = drawn
+                .iter()
+                .min_by_key(|letter| (!letter.is_delivered, letter.number));
+            let number = first.expect("three were drawn").number;
+            set_aside(world, |letter| letter.number == number);
         }
     }
 }

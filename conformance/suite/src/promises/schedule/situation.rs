@@ -102,7 +102,7 @@ impl Habits {
         let mut repeats = 0;
         for (to, message) in &answer.messages {
             let said = mix([u64::from(*to), message.digest]);
-            repeats |= u64::from(habit.said.contains(&said));
+            repeats += usize::from(habit.said.contains(&said));
             habit.said.rotate_left(1);
             habit.said[0] = said;
         }
@@ -111,7 +111,9 @@ impl Habits {
             input,
             messages,
             replies,
-            repeats,
+            u64::from(repeats > 0),
+            // If that is so after a sync, the replica has changed its disk and has nothing new to tell.
+            u64::from(repeats == answer.messages.len()),
             u64::from(answer.records.is_empty()),
         ]);
         let has_led = habit.seems_to_lead;

@@ -6,8 +6,14 @@ use super::weights::Choice;
 use crate::promises::action::Action;
 use crate::promises::world::{NODES, World};
 
+/// The lengths of turns.
+const TURN_STEPS: [usize; 5] = [16, 24, 32, 48, 80];
+
 /// A turn ends when its replica has asked so often to be elected.
 const CAMPAIGNS_MAX: usize = 4;
+
+/// A leader [comes back](Schedule::come_back) at one of so many chances.
+const COMEBACKS: usize = 6;
 
 /// A stretch of a walk in which only one replica may start an election, and the leader before it is mostly
 /// cut off. Figure 8 of the Raft paper is four of them.
@@ -24,9 +30,18 @@ impl Schedule {
         let before = habits.last_to_lead().unwrap_or_else(|| self.dice.one_of(&NODES));
         let node = (before + self.dice.one_of(&[0, 1, 1, 1, 2, 2, 2])) % 3;
         let other = (node + self.dice.one_of(&[1, 2])) % 3;
+        let voter = NODES.into_iter().find(|voter| ![before, node].contains(voter));
+        let voter = voter.expect("there are three replicas");
+        // Both that have voted in the turn before must remember that: the leader, and the third replica.
+        let crashing = match self.dice.below(8) {
+            0 | 1 => Some(voter),
+            2 if node != before => Some(before),
+            _ => None,
+        };
         self.cuts.mend(world, &mut self.dice);
         match self.dice.below(8) {
             0 => {}
+            _ if crashing == Some(before) => self.cuts.isolate(voter, &mut self.dice),
             1..6 if node != before => self.cuts.isolate(before, &mut self.dice),
             _ => self.cuts.isolate(other, &mut self.dice),
         }
@@ -42,10 +57,8 @@ impl Schedule {
             self.planned.push_back(put);
         }
         self.crash_the_doomed();
-        // The voter of the turn before must remember its vote.
-        let voter = NODES.into_iter().find(|voter| ![before, node].contains(voter));
-        if let Some(voter) = voter.filter(|_| self.dice.below(4) == 0) {
-            self.plan_crash(world, voter);
+        if let Some(crashing) = crashing {
+            self.plan_crash(world, crashing);
         }
         // A leader that was replaced may never hear of it.
         if habits.seems_to_lead(node) && self.dice.below(6) > 0 {
@@ -61,7 +74,22 @@ impl Schedule {
         self.turn = Some(Turn {
             node,
             until: moments.get(self.dice.below(moments.len() + 2)).copied(),
-            steps: self.dice.one_of(&[16, 24, 32, 48, 80]),
+            steps: self.dice.one_of(&TURN_STEPS),
+            campaigns: 0,
+        });
+    }
+
+    /// The leader `node` loses records that `peer` may just have confirmed, and gets to lead again without that peer. Its log
+    /// is shorter then, so the peer's late messages no longer fit it.
+    fn come_back(&mut self, world: &mut World, node: u8, peer: u8) {
+        self.cuts.mend(world, &mut self.dice);
+        self.cuts.isolate(peer, &mut self.dice);
+        self.doomed = None;
+        self.planned.push_back(Action::Crash { node, keep: 0 });
+        self.turn = Some(Turn {
+            node,
+            until: None,
+            steps: self.dice.one_of(&TURN_STEPS),
             campaigns: 0,
         });
     }
@@ -73,6 +101,13 @@ impl Schedule {
         action: &Action,
         moment: Option<Moment>,
     ) {
+        if let (Some(Moment::Hears), Action::Deliver { from, to, .. }) = (moment, action)
+            && world.replica(*to).unsynced() > 0
+            && self.loaded.is_none()
+            && self.dice.below(COMEBACKS) == 0
+        {
+            return self.come_back(world, *to, *from);
+        }
         let Some(turn) = &mut self.turn else { return };
         let node = turn.node;
         let campaigns = matches!(action, Action::Timeout { .. }) && !habits.seems_to_lead(action.node());

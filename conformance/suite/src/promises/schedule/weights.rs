@@ -34,15 +34,14 @@ pub enum Choice {
 impl Schedule {
     pub(super) fn choices(&self, world: &World, habits: &Habits) -> Vec<(Choice, f64)> {
         let mut choices = self.deliveries(world);
+        let is_guided = self.turn.is_some() || self.loaded.is_some();
         let is_doomed = |node: u8| self.doomed.is_some_and(|(doomed, _)| doomed == node);
         for node in NODES
             .into_iter()
             .filter(|node| world.replica(*node).unsynced() > 0 && !is_doomed(*node))
         {
             let id = u64::from(node);
-            let speed = self
-                .bias
-                .halved(SYNC, id, if self.turn.is_some() { 4 } else { 7 });
+            let speed = self.bias.halved(SYNC, id, if is_guided { 4 } else { 7 });
             choices.push((
                 Choice::Sync(node),
                 4.0 * speed * self.bias.unless_held(&[[SYNC, id]]),
@@ -86,6 +85,9 @@ impl Schedule {
     /// A weight that is halved fewer than so many `times` for the whole walk, and perhaps once more for this
     /// node.
     fn rare(&self, kind: u64, node: u8, times: usize) -> f64 {
+        if self.loaded.is_some() && [PUT, SHORT_TIMER].contains(&kind) {
+            return 0.5;
+        }
         self.bias.halved(kind, ANY_NODE, times) * self.bias.halved(kind, node.into(), 2)
     }
 
@@ -105,7 +107,8 @@ impl Schedule {
     fn deliveries(&self, world: &World) -> Vec<(Choice, f64)> {
         let mut choices = Vec::new();
         let mut has_earlier = [[false; REPLICAS]; REPLICAS];
-        for (place, letter) in world.network.iter().enumerate() {
+        let letters = world.network.iter().enumerate();
+        for (place, letter) in letters.filter(|(_, letter)| !letter.is_aside) {
             let has_earlier = &mut has_earlier[usize::from(letter.from)][usize::from(letter.to)];
             let weight = if letter.is_delivered {
                 self.disorder / 10.0
@@ -121,7 +124,8 @@ impl Schedule {
                 let held = self
                     .bias
                     .unless_held(&[[letter.from.into(), to], [letter.message.kind, to]]);
-                choices.push((Choice::Deliver(place), weight * held));
+                let speed = if self.loaded == Some(letter.to) { 0.4 } else { 1.0 };
+                choices.push((Choice::Deliver(place), weight * held * speed));
             }
         }
         choices

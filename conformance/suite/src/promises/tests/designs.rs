@@ -74,8 +74,8 @@ fn a_seed_takes_the_same_steps_in_every_build() {
     assert_eq!(
         [says_who_leads, does_not],
         [
-            "[8040,65,162,2,348,175,237,6708,1471,12]",
-            "[3079,13,59,1,348,0,106,2563,742,4]"
+            "[8082,55,166,2,547,153,195,4635,1231,11]",
+            "[3148,10,54,1,429,0,77,1479,524,3]"
         ]
     );
 }
@@ -230,7 +230,7 @@ fn mistakes_that_break_a_promise_are_found() {
     let quick = [
         ("follower-acknowledges-before-sync", 1),
         ("vote-is-forgotten-in-a-crash", 1),
-        ("copies-of-older-epochs-commit", 1),
+        ("copies-of-older-epochs-commit", 3),
         ("store-keeps-only-its-last-put", 1),
     ];
     let variants = variants();
@@ -249,4 +249,21 @@ fn mistakes_that_break_a_promise_are_found() {
             "{name}: {text}"
         );
     }
+}
+
+/// The reply is to a leader that has lost the entry in a crash, and has been elected again.
+#[test]
+fn a_reply_to_an_earlier_leadership_arrives_late() {
+    let program = example(&[
+        [
+            r#"if message["epoch"] < self.epoch:"#,
+            r#"if message["epoch"] < self.epoch and message["type"] != "appended":"#,
+        ],
+        [
+            r#"message["matched"])"#,
+            r#"min(message["matched"], len(self.log)))"#,
+        ],
+    ]);
+    let (text, json) = told(&plan(1, 10_000).search(&program).unwrap());
+    assert!(json["finding"]["reproducible"] == true, "{text}");
 }
