@@ -24,6 +24,7 @@ use katakv_model_search::check::Verdict;
 use katakv_model_show::junit::{self, Case};
 use katakv_model_show::report::{PartResult, Report};
 use serde_json::{Value, json};
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, panic, thread};
@@ -34,9 +35,9 @@ const KILLS: usize = 3;
 const REPLAYED_ONE_OF: usize = 128;
 
 /// How many clusters are simulated: more than an hour on their clocks.
-const SEEDS: u64 = 250;
-/// The first ten seeds have each kind of run: faults that end, faults that stay, and years of operation.
-const SEEDS_SHORT: u64 = 10;
+const SEEDS: RangeInclusive<u64> = 1..=250;
+/// These have each kind of run: faults that end, faults that stay, a bootstrap, and years of operation.
+const SEEDS_SHORT: RangeInclusive<u64> = 7..=10;
 
 /// The part that no main job runs.
 const MATRIX: &str = "matrix";
@@ -258,7 +259,8 @@ impl Runner {
     fn simulate(&mut self) {
         let checks = "Whole clusters of the real code, on simulated networks, disks and clocks, with random \
                       faults. What clients are told must keep every guarantee.";
-        let rest = format!("{} of {SEEDS} clusters", SEEDS - SEEDS_SHORT);
+        let all = SEEDS.count();
+        let rest = format!("{} of {all} clusters", all - SEEDS_SHORT.count());
         let seeds = if self.flags.all { SEEDS } else { SEEDS_SHORT };
         let compared = self.flags.all.then(|| found(&COMPARED));
         self.run_sample(Task::whole("simulate", checks), rest, |report| {

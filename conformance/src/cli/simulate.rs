@@ -17,6 +17,7 @@ use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::fs;
+use std::ops::RangeInclusive;
 use std::time::Instant;
 use tabular::{Table, row};
 
@@ -57,10 +58,10 @@ pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
     })
 }
 
-/// The first `seeds` seeds, with all faults.
-pub fn simulate_some(seeds: u64, compared: Option<&[Scope]>) -> anyhow::Result<Part> {
+/// Runs the `seeds`, with all faults.
+pub fn simulate_some(seeds: RangeInclusive<u64>, compared: Option<&[Scope]>) -> anyhow::Result<Part> {
     let left_out = LeftOut::new();
-    let findings = search(1, seeds, None, &left_out)?;
+    let findings = search(*seeds.start(), seeds.count() as u64, None, &left_out)?;
     let has_load = findings.operations > OPERATIONS_MIN * findings.runs;
     let mut part = report(findings, &left_out, compared)?;
     if !has_load {

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 #[test]
+#[ignore = "the main job proves the same; CI runs this when the proof changes"]
 fn the_protocol_is_proved() {
     if is_there_for_tests() {
         let proof = proof::prove(2, |_| {}).unwrap();

@@ -147,7 +147,10 @@ PARTS = (
         "cvc5",
         "a second solver proves each obligation of the proof, and so does the newest z3",
         "computing",
-        ('.ci/second-solver "$programs/katakv-model"',),
+        (
+            "KATAKV_Z3=required cargo test --workspace --locked --test proof -- --ignored",
+            '.ci/second-solver "$programs/katakv-model"',
+        ),
         needs=("install", "build"),
         paths=r"model/proof/src/\w+\.",
     ),
