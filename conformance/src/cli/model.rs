@@ -1,9 +1,9 @@
 //! The checks that need the model alone. `katakv-model` has more of them, and more options.
 
 use super::part::{Part, number};
-use katakv_model_lib::mutants::{self, Mutant};
 use katakv_model_lib::process::terminal::{ParallelProgress, Progress, say};
 use katakv_model_lib::{Scope, scopes};
+use katakv_model_mutants::{self as mutants, Mutant};
 use katakv_model_proof as proof;
 use katakv_model_search::check::{self, ScopeReport, SearchOptions, Verdict};
 use katakv_model_search::liveness::BuiltIn;

@@ -8,8 +8,7 @@ use crate::keys::Keys;
 use crate::lines::{Event, Level, Output, Reply, Request};
 use crate::stage::Stage;
 use katakv_core::{Effect, EntryId, Index, Input, Log, Message, NodeId, Role, Timer};
-use katakv_model_lib::mutants::protocol::MemNode;
-use katakv_model_lib::{Action, State, System, Transition};
+use katakv_model_lib::{Action, MemNode, State, System, Transition};
 use serde::Serialize;
 use std::collections::{BTreeSet, VecDeque};
 

@@ -3,7 +3,7 @@
 use crate::keys::Keys;
 use crate::lines::{Entry, Envelope, Event, Message, Output, Reply, Timer};
 use katakv_core::{Effect, EntryId, Index, Log, Role, SessionRead, session_read};
-use katakv_model_lib::mutants::protocol::MemNode;
+use katakv_model_lib::MemNode;
 use serde::Serialize;
 
 #[derive(Default, Serialize)]

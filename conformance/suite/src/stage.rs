@@ -2,8 +2,7 @@
 //! a stage ignores the outputs of later ones, and ends a case before a step that needs a later one.
 
 use katakv_core::{EntryId, Input, Log, Message, Role, Timer};
-use katakv_model_lib::mutants::protocol::MemNode;
-use katakv_model_lib::{Scope, scopes};
+use katakv_model_lib::{MemNode, Scope, scopes};
 use katakv_model_trace::Trace;
 
 /// A part of the protocol. Each builds on those before it.

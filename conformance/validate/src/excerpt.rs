@@ -9,7 +9,7 @@ use anyhow::{Context, bail, ensure};
 use katakv_core::{
     Effect, Input, MemStore, Message, PARTITIONS, Partition, Reply, Request, Role, SnapshotData, StoreData,
 };
-use katakv_model_lib::mutants::protocol::MemNode;
+use katakv_model_lib::MemNode;
 use katakv_model_show::diagram::{RecordedStep, TraceSteps};
 use std::collections::BTreeSet;
 use std::fmt;

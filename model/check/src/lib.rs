@@ -45,12 +45,12 @@ pub mod diagram {
 /// Deliberately wrong protocols, each of which a property must catch.
 pub mod mutants {
     #[doc(inline)]
-    pub use katakv_model_lib::mutants::{ALL, Killer, Mutant, find};
+    pub use katakv_model_mutants::{ALL, Killer, Mutant, find};
 
     /// What a mutant can break, and the edits that several of them make.
     pub mod protocol {
         #[doc(inline)]
-        pub use katakv_model_lib::mutants::protocol::{MemNode, Protocol};
+        pub use katakv_model_lib::{MemNode, Protocol};
     }
 }
 

@@ -16,7 +16,6 @@
 //! | [`model`] | the system as a Stateright `Model` |
 //! | [`actors`] | replicas, clients and the router as Stateright actors |
 //! | [`scopes`] | the bounded worlds that are searched |
-//! | [`mutants`] | deliberately wrong protocols, each of which a property must catch |
 //! | [`words`] | states, steps and messages in words |
 //!
 //! Replicas keep their names along a path. States that differ only in those names share a digest and
@@ -24,7 +23,6 @@
 
 pub mod actors;
 pub mod model;
-pub mod mutants;
 pub mod process;
 pub mod properties;
 pub mod scopes;
@@ -44,6 +42,7 @@ pub use world::ledger::{Ack, Expects, IdempotentWrites, Ledger};
 pub use world::losses::{Loss, StoreAfterCrash};
 pub use world::network::{Envelope, Msg, Network, NetworkKind};
 pub use world::nodes::{MEMBERS, NEWCOMER};
+pub use world::protocol::{MemNode, Protocol};
 pub use world::renaming::Renaming;
 pub use world::replica::{DynRules, Event, Replica, first_start_id};
 pub use world::router::Router;

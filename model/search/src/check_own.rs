@@ -3,9 +3,9 @@
 use crate::check::{self, ScopeReport, SearchOptions, Stage, Verdict};
 use crate::own::{self, Condition, Outcome, Own, Spent};
 use katakv_core::Sound;
-use katakv_model_lib::mutants::Mutant;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::{Scope, System, scopes};
+use katakv_model_mutants::Mutant;
 use katakv_model_trace::{Claimed, Question, Trace};
 
 /// What a [`ScopeReport`] has no room for.

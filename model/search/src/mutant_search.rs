@@ -2,10 +2,10 @@
 
 use crate::liveness::BuiltIn;
 use crate::{check, recoverability, shortest};
-use katakv_model_lib::mutants::{Killer, Mutant};
 use katakv_model_lib::process::interrupt;
 use katakv_model_lib::properties::{self, Property};
 use katakv_model_lib::{State, System, scopes};
+use katakv_model_mutants::{Killer, Mutant};
 use katakv_model_proof::threads::side_by_side;
 use katakv_model_trace::Trace;
 use std::cell::Cell;

@@ -5,12 +5,11 @@ use katakv_core::{
     Base, Effect, EpochHistory, Index, Log, Message, NodeId, Promise, Record, Role, SnapshotData, StoreData,
     Timer,
 };
-use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::words::leadership;
 use katakv_model_lib::words::records::{membership_text, record_text};
 use katakv_model_lib::words::state_table::{ROWS, StateTable, client_record};
-use katakv_model_lib::{Msg, State};
+use katakv_model_lib::{MemNode, Msg, State};
 use std::fmt::Debug;
 
 /// These topics come first, whichever side has them.

@@ -2,7 +2,7 @@
 
 use crate::difference::{Difference, Phrases};
 use katakv_core::{Effect, Timer};
-use katakv_model_lib::mutants::protocol::MemNode;
+use katakv_model_lib::MemNode;
 use std::fmt::Debug;
 
 /// Between the phrases of a line.

@@ -2,8 +2,8 @@
 
 use crate::{Claim, Claimed, Trace};
 use katakv_core::Sound;
-use katakv_model_lib::mutants::{Mutant, RELEASED};
 use katakv_model_lib::{System, scopes};
+use katakv_model_mutants::{Mutant, RELEASED};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -27,7 +27,8 @@ pub use claim::{Claim, Claimed, FairRun, Question};
 pub use text::comment;
 
 use katakv_core::Sound;
-use katakv_model_lib::{Action, Loss, State, System, mutants, properties, scopes};
+use katakv_model_lib::{Action, Loss, State, System, properties, scopes};
+use katakv_model_mutants as mutants;
 use serde::{Deserialize, Serialize};
 
 /// A path through a scope, by its actions.

@@ -15,7 +15,8 @@ use crate::claim_text::{Reader, Said};
 use crate::unreadable::{STEPS_MAX, Unreadable};
 use crate::{Claimed, ReplayError, Trace};
 use katakv_model_lib::process::{suggest, text_file};
-use katakv_model_lib::{Action, State, System, mutants, scopes};
+use katakv_model_lib::{Action, State, System, scopes};
+use katakv_model_mutants as mutants;
 use std::convert::identity;
 use std::iter;
 

@@ -191,7 +191,7 @@ PARTS = (
         "alone",
         ('"$programs/katakv-conformance" report target/report --long',),
         needs=("install", "release"),
-        paths=rf"{STORE}|model/(proof|lib|search)/src/|conformance/(validate/|simulation/)?src/",
+        paths=rf"{STORE}|model/(proof|lib|mutants|search)/src/|conformance/(validate/|simulation/)?src/",
         includes="main",
     ),
 )

@@ -3,8 +3,7 @@
 
 use super::node::place;
 use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Regroup, Timer};
-use katakv_model_lib::mutants::protocol::MemNode;
-use katakv_model_lib::{Action, Scope, Start};
+use katakv_model_lib::{Action, MemNode, Scope, Start};
 
 pub struct Budget {
     scope: Scope,

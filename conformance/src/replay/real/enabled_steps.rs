@@ -26,8 +26,7 @@ use katakv_core::{
     Effect, EntryId, Log, Message, NodeId, Partition, Regroup, Reply, Snapshot, SnapshotData, Sound, Store,
     Timer,
 };
-use katakv_model_lib::mutants::protocol::MemNode;
-use katakv_model_lib::{Action, Loss, Msg, Scope, State, StoreAfterCrash, System};
+use katakv_model_lib::{Action, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, System};
 
 pub struct EnabledSteps {
     budget: Budget,

@@ -10,8 +10,7 @@ use katakv_core::{
     Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, Regroup,
     SnapshotData, Store, StoreData, Timer,
 };
-use katakv_model_lib::mutants::protocol::MemNode;
-use katakv_model_lib::{DynRules, NEWCOMER, StoreAfterCrash, first_start_id};
+use katakv_model_lib::{DynRules, MemNode, NEWCOMER, StoreAfterCrash, first_start_id};
 use katakv_node::lockstep::{Done, Flushed, LockstepError, Setup};
 use katakv_storage::store::Stores;
 use std::collections::BTreeMap;

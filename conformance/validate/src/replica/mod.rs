@@ -19,8 +19,8 @@ use katakv_core::{
     Snapshot, SnapshotData, Sound, Timer, step,
 };
 use katakv_model_lib::DynRules;
-use katakv_model_lib::mutants::Former;
 use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_mutants::Former;
 use katakv_model_proof::refinement::{self, Cause, View};
 use katakv_node::event_log::Checksum;
 use std::collections::{BTreeSet, VecDeque};

@@ -16,9 +16,9 @@ use crate::liveness::{BuiltIn, Liveness, Runs};
 use crate::own::{Condition, EVALUATION_TIMEOUT, Language, Moment, Shown, Trouble};
 use crate::recoverability;
 use katakv_core::{NodeId, Sound};
-use katakv_model_lib::mutants::{self, Killer, Mutant};
 use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::{Action, State, System};
+use katakv_model_mutants::{self as mutants, Killer, Mutant};
 use katakv_model_trace::{Claim, Claimed, Question, ReplayError, Trace, comment};
 use std::sync::Arc;
 

@@ -4,9 +4,8 @@ use super::Mistake;
 use super::mistakes::{Harm, Taken, Trial, Wrong, attempt, enabled};
 use crate::liveness::Point;
 use katakv_core::{AckLevel, Effect, EntryId, Epoch, Index, Log, NodeId, SessionRead, Store};
-use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::words::records::node_name;
-use katakv_model_lib::{Action, Envelope, State, System};
+use katakv_model_lib::{Action, Envelope, MemNode, State, System};
 use katakv_model_trace::difference::{Difference, Phrases};
 
 /// In so many topics a difference is told. The later ones mostly follow from the first.

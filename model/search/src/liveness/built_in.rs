@@ -2,8 +2,8 @@
 
 use crate::own::{Condition, Moment, Trouble};
 use katakv_core::SessionRead;
-use katakv_model_lib::mutants::{Mutant, protocol::MemNode};
-use katakv_model_lib::{Scope, properties, scopes};
+use katakv_model_lib::{MemNode, Scope, properties, scopes};
+use katakv_model_mutants::Mutant;
 
 /// A built-in liveness property.
 pub struct BuiltIn {

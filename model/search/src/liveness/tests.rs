@@ -8,7 +8,7 @@ use crate::explain::Explainer;
 use crate::mix::dice::Dice;
 use crate::own::Shown;
 use katakv_core::{Log, NodeId, Role};
-use katakv_model_lib::mutants::protocol::MemNode;
+use katakv_model_lib::MemNode;
 use katakv_model_lib::scopes;
 use katakv_model_lib::world::digest::digest;
 use std::collections::HashMap;

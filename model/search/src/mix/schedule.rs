@@ -7,9 +7,8 @@
 use super::bias::{Bias, HELD};
 use super::dice::Dice;
 use katakv_core::{Message, NodeId, Timer};
-use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::{Action, Msg, Replica, State, System, Transition};
+use katakv_model_lib::{Action, MemNode, Msg, Replica, State, System, Transition};
 use std::mem::discriminant;
 
 /// What kind of walk it is.

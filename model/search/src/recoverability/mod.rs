@@ -36,7 +36,7 @@ use std::ops::ControlFlow;
 pub const TIMERS_MAX: usize = 6;
 
 /// Its name among the properties that catch mutants.
-pub const NAME: &str = katakv_model_lib::mutants::STUCK;
+pub const NAME: &str = katakv_model_mutants::STUCK;
 
 /// From which states of a scope the replicas can recover.
 pub struct Recoverability {

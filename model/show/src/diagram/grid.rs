@@ -2,8 +2,7 @@
 
 use super::text::escape;
 use katakv_core::{Entry, EntryId, Index, Log, NodeId, Op, Payload, Progress, Role};
-use katakv_model_lib::mutants::protocol::MemNode;
-use katakv_model_lib::{Replica, State};
+use katakv_model_lib::{MemNode, Replica, State};
 
 pub(crate) const STYLE: &str = include_str!("grid.css");
 

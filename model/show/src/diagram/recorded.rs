@@ -5,11 +5,10 @@ use super::sent_messages::SentMessages;
 use super::text::shortened;
 use super::trace_steps::{BandRole, DrawnStep, Origin, Told, TraceSteps, sends};
 use katakv_core::{Effect, Input, NodeId, REPLICAS};
-use katakv_model_lib::mutants::protocol::MemNode;
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::words::records::record_text;
 use katakv_model_lib::words::state_table::{NODE_ROWS, StateTable};
-use katakv_model_lib::{Action, CLIENT, Msg};
+use katakv_model_lib::{Action, CLIENT, MemNode, Msg};
 
 /// A real value may have a megabyte.
 const LETTERS_MAX: usize = 160;

@@ -1,0 +1,22 @@
+//! The write is in the log, and the client gets its answer. Then the power fails.
+
+use crate::protocol::{MemNode, Protocol, acknowledge};
+use crate::{Killer, Mutant};
+use katakv_core::{AckLevel, Effect, Input};
+
+struct AcknowledgeBeforeSync;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "acknowledge-before-sync",
+    description: "a leader acknowledges at level leader what it has appended and not synced",
+    source: "Pillai et al., All File Systems Are Not Created Equal, OSDI 2014",
+    scope: "failover",
+    rules: &AcknowledgeBeforeSync,
+    killed_by: Killer::Properties(&["leader acknowledgements durable"]),
+};
+
+impl Protocol for AcknowledgeBeforeSync {
+    fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        acknowledge(node, effects, AckLevel::Leader, |_, _| true);
+    }
+}

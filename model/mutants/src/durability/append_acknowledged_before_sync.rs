@@ -1,0 +1,22 @@
+//! The entries are in the follower's log, so it acknowledges them. The leader counts a copy that a power
+//! failure takes back.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Message, Rules, Sound};
+
+struct AppendAcknowledgedBeforeSync;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "append-acknowledged-before-sync",
+    description: "a follower acknowledges entries that are not synced",
+    source: "Raft §5, figure 2: persistent state is updated before responding",
+    scope: "failover",
+    rules: &AppendAcknowledgedBeforeSync,
+    killed_by: Killer::Properties(&["quorum acknowledgements durable"]),
+};
+
+impl Rules for AppendAcknowledgedBeforeSync {
+    fn waits_for_sync(&self, message: &Message) -> bool {
+        Sound.waits_for_sync(message) && !matches!(message, Message::Appended { .. })
+    }
+}

@@ -1,0 +1,24 @@
+//! It is perfectly safe, and nothing ever happens.
+
+use crate::protocol::{MemNode, NOTHING, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::Input;
+
+struct HeldForever;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "held-forever",
+    description: "a replica does not learn that its records are synced",
+    source: "a lost wake-up",
+    scope: "tiny",
+    rules: &HeldForever,
+    killed_by: Killer::Witness("a leader serves"),
+};
+
+impl Protocol for HeldForever {
+    fn edit_input(&self, _: &MemNode, input: &mut Input) {
+        if let Input::Synced(_) = input {
+            *input = NOTHING;
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! A leader that is cut off goes on acknowledging writes that a failover will truncate.
+
+use crate::protocol::{MemNode, Protocol, acknowledge};
+use crate::{Killer, Mutant};
+use katakv_core::{AckLevel, Effect, Input};
+
+struct LeaderAcksUnbounded;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "leader-acks-unbounded",
+    description: "a leader acknowledges at level leader whatever is on its own disk, however far the followers are behind",
+    source: "Redis without `min-replicas-to-write`: a master that is cut off takes writes until it is told",
+    scope: "bounded",
+    rules: &LeaderAcksUnbounded,
+    killed_by: Killer::Properties(&["leader acknowledgements bounded"]),
+};
+
+impl Protocol for LeaderAcksUnbounded {
+    fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        acknowledge(node, effects, AckLevel::Leader, |_, index| {
+            index <= node.durable()
+        });
+    }
+}

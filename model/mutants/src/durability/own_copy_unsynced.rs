@@ -1,0 +1,28 @@
+//! The leader may write to its disk and replicate in parallel only because its own copy counts when it is
+//! synced.
+
+use crate::protocol::{MemNode, Protocol, acknowledge};
+use crate::{Killer, Mutant};
+use katakv_core::{AckLevel, Effect, Input};
+
+struct OwnCopyUnsynced;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "own-copy-unsynced",
+    description: "the leader counts its own copy of a write at level quorum before it is synced",
+    source: "Ongaro, thesis, §10.2.1",
+    scope: "failover",
+    rules: &OwnCopyUnsynced,
+    killed_by: Killer::Properties(&["quorum acknowledgements durable"]),
+};
+
+impl Protocol for OwnCopyUnsynced {
+    fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        acknowledge(node, effects, AckLevel::Quorum, |leadership, index| {
+            leadership
+                .progress
+                .iter()
+                .any(|follower| follower.matched >= index)
+        });
+    }
+}

@@ -1,0 +1,31 @@
+//! The store's own disk may be older than the truncation.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+use katakv_core::{Base, Log, MemLog, Record, Recovery};
+
+struct QuarantineForgottenAtRestart;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "quarantine-forgotten-at-restart",
+    description: "a restarted replica has only the quarantine of its store's own disk",
+    source: "the store lags behind the log, here as everywhere",
+    scope: "quarantine",
+    rules: &QuarantineForgottenAtRestart,
+    killed_by: Killer::Properties(&["lost writes are in quarantine"]),
+};
+
+impl Protocol for QuarantineForgottenAtRestart {
+    fn edit_recovery(&self, found: &mut Recovery<MemLog>) {
+        let (_, log) = found.state();
+        let epoch_history = log.epoch_history(log.compacted().index);
+        // This record says that the store's own disk has the quarantine.
+        let base = Some(Base::Compacted(epoch_history));
+        found
+            .push(Record {
+                base,
+                ..Record::default()
+            })
+            .expect("it drops nothing");
+    }
+}

@@ -1,0 +1,24 @@
+//! A delete has no value that could be kept.
+
+use crate::protocol::{MemNode, Protocol, with_quarantine};
+use crate::{Killer, Mutant};
+use katakv_core::{Entry, MemStore, Op};
+
+struct QuarantineWithoutDeletes;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "quarantine-without-deletes",
+    description: "a truncated delete is not kept in quarantine",
+    source: "MongoDB's rollback files, which hold documents",
+    scope: "quarantine",
+    rules: &QuarantineWithoutDeletes,
+    killed_by: Killer::Properties(&["lost writes are in quarantine"]),
+};
+
+impl Protocol for QuarantineWithoutDeletes {
+    fn edit_store(&self, _: &MemNode, after: &MemNode) -> Option<MemStore> {
+        let is_put = |entry: &&Entry| entry.payload.ops().iter().any(|op| matches!(op, Op::Put { .. }));
+        let kept = after.store().in_quarantine().iter().filter(is_put).cloned();
+        Some(with_quarantine(after.store(), kept.collect()))
+    }
+}

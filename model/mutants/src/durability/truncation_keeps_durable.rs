@@ -1,0 +1,22 @@
+//! The log was durable up to there, but the entries are others now. They are applied before they are synced,
+//! and after a crash the store is ahead of its log.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Rules};
+
+struct TruncationKeepsDurable;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "truncation-keeps-durable",
+    description: "a truncation does not lower the durable index",
+    source: "a watermark that only ever rises",
+    scope: "catchup",
+    rules: &TruncationKeepsDurable,
+    killed_by: Killer::Properties(&["no valid message is refused"]),
+};
+
+impl Rules for TruncationKeepsDurable {
+    fn durable_after_truncation(&self, durable: Index, _: Index) -> Index {
+        durable
+    }
+}

@@ -1,0 +1,24 @@
+//! A key was written again. The rounded time is already past its new deadline, so the key expires early.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::Input;
+
+struct ClockRoundedUp;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "clock-rounded-up",
+    description: "a leader rounds the time of its clock up when it expires keys",
+    source: "a conversion between units that rounds up",
+    scope: "expiry",
+    rules: &ClockRoundedUp,
+    killed_by: Killer::Properties(&["no key expires early"]),
+};
+
+impl Protocol for ClockRoundedUp {
+    fn edit_input(&self, _: &MemNode, input: &mut Input) {
+        if let Input::Clock { now_ms } = input {
+            *now_ms += 1;
+        }
+    }
+}

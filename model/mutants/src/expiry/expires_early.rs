@@ -1,0 +1,32 @@
+//! An off-by-one at the end of the interval.
+
+use crate::protocol::{MemNode, Protocol, with_data};
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Log, MemStore, Payload};
+
+struct ExpiresEarly;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "expires-early",
+    description: "an expiry also removes keys that are due one millisecond later",
+    source: "a comparison of the deadline with the wrong end of the interval",
+    scope: "expiry",
+    rules: &ExpiresEarly,
+    killed_by: Killer::Properties(&["applied as specified"]),
+};
+
+impl Protocol for ExpiresEarly {
+    fn edit_store(&self, before: &MemNode, after: &MemNode) -> Option<MemStore> {
+        let applied = before.applied().index.next().0..=after.applied().index.0;
+        let mut entries = applied.filter_map(|index| after.log().entry(Index(index)));
+        let expires = entries.any(|entry| matches!(entry.payload, Payload::Expire { .. }));
+        expires.then(|| {
+            with_data(after.store(), |data| {
+                for key in data.deadlines.due(data.clock_ms + 1, usize::MAX) {
+                    data.data.remove(&key);
+                    data.deadlines.set(&key, None);
+                }
+            })
+        })
+    }
+}

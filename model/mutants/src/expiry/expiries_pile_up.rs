@@ -1,0 +1,21 @@
+//! Each tick of the clock appends an entry.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct ExpiriesPileUp;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "expiries-pile-up",
+    description: "a leader appends an expiry while another one is in progress",
+    source: "a timer that does not wait for its last task",
+    scope: "expiry",
+    rules: &ExpiriesPileUp,
+    killed_by: Killer::Properties(&["one expiry at a time"]),
+};
+
+impl Rules for ExpiriesPileUp {
+    fn appends_expiry(&self, _: bool) -> bool {
+        true
+    }
+}

@@ -1,0 +1,21 @@
+//! A new leader does not know yet what time its log has reached.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Rules};
+
+struct TimeBeforeBarrier;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "time-before-barrier",
+    description: "a leader expires keys before its barrier is committed",
+    source: "Ongaro's thesis, §6.4, step 1, applied to time",
+    scope: "clocks",
+    rules: &TimeBeforeBarrier,
+    killed_by: Killer::Properties(&["log time is monotonic"]),
+};
+
+impl Rules for TimeBeforeBarrier {
+    fn serves(&self, _: Index, _: Index) -> bool {
+        true
+    }
+}

@@ -1,0 +1,21 @@
+//! The log's time only moves when something is written.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct TtlFromLogTime;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "ttl-from-log-time",
+    description: "a leader counts a TTL from the latest time in its log, even if its clock shows a later one",
+    source: "a replicated clock that moves only when something is written",
+    scope: "expiry",
+    rules: &TtlFromLogTime,
+    killed_by: Killer::Properties(&["no key expires early"]),
+};
+
+impl Rules for TtlFromLogTime {
+    fn ttl_starts_at(&self, _: u64, latest_ms: u64) -> u64 {
+        latest_ms
+    }
+}

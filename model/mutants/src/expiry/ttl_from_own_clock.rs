@@ -1,0 +1,21 @@
+//! The clock of the next leader is slow, and the log has passed the deadline already.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct TtlFromOwnClock;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "ttl-from-own-clock",
+    description: "a leader counts a TTL from its own clock, even if its log has a later time",
+    source: "a deadline that is computed as now plus TTL",
+    scope: "expiry",
+    rules: &TtlFromOwnClock,
+    killed_by: Killer::Properties(&["log time is monotonic", "no key expires early"]),
+};
+
+impl Rules for TtlFromOwnClock {
+    fn ttl_starts_at(&self, now_ms: u64, _: u64) -> u64 {
+        now_ms
+    }
+}

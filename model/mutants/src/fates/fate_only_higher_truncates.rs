@@ -1,0 +1,25 @@
+//! A leader can skip epochs whose entries got no quorum. Their fates stay unknown for ever.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+use katakv_core::{EntryId, Fate, Log, MemLog};
+
+struct FateOnlyHigherTruncates;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "fate-only-higher-truncates",
+    description: "only an entry of a higher epoch in its place truncates a write",
+    source: "Raft §5.3, figure 7",
+    scope: "fate",
+    rules: &FateOnlyHigherTruncates,
+    killed_by: Killer::Properties(&["reported fates are correct"]),
+};
+
+impl Protocol for FateOnlyHigherTruncates {
+    fn fate(&self, log: &MemLog, applied: EntryId, at: EntryId) -> Fate {
+        match katakv_core::fate(log, applied, at) {
+            Fate::Truncated if log.epoch_at(at.index).is_some_and(|epoch| epoch < at.epoch) => Fate::Unknown,
+            fate => fate,
+        }
+    }
+}

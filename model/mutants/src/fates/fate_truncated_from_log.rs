@@ -1,0 +1,25 @@
+//! Another entry is in its place, and may itself be truncated.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+use katakv_core::{EntryId, Fate, Log, MemLog};
+
+struct FateTruncatedFromLog;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "fate-truncated-from-log",
+    description: "a replica reports a write as truncated as soon as its log has another entry there, committed or not",
+    source: "Raft §5.4.2, figure 8",
+    scope: "fate",
+    rules: &FateTruncatedFromLog,
+    killed_by: Killer::Properties(&["reported fates are correct"]),
+};
+
+impl Protocol for FateTruncatedFromLog {
+    fn fate(&self, log: &MemLog, applied: EntryId, at: EntryId) -> Fate {
+        match katakv_core::fate(log, log.last(), at) {
+            Fate::Truncated => Fate::Truncated,
+            _ => katakv_core::fate(log, applied, at),
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! After a failover, another entry has this index. Its copies are reported as copies of a write that is lost.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{AckLevel, EntryId, Log, Reply};
+
+struct LevelStatusByIndex;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "level-status-by-index",
+    description: "the level of a write is that of the entry at its index, whatever the epoch",
+    source: "Redis's WAIT, which compares offsets alone, and these survive a failover",
+    scope: "fate",
+    rules: &LevelStatusByIndex,
+    killed_by: Killer::Properties(&["level status is correct"]),
+};
+
+impl Protocol for LevelStatusByIndex {
+    fn level_status(&self, node: &MemNode, at: EntryId, level: AckLevel) -> Reply {
+        let epoch = node.log().epoch_at(at.index).unwrap_or(at.epoch);
+        katakv_core::level_status(node, EntryId::new(epoch, at.index), level)
+    }
+}

@@ -1,0 +1,22 @@
+//! A silent downgrade.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{AckLevel, EntryId, Reply};
+
+struct LevelStatusDowngraded;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "level-status-downgraded",
+    description: "a write has reached level all once it has reached level quorum",
+    source: "Kafka's acks=all with min.insync.replicas=1: all replicas that are in sync, however few",
+    scope: "fate",
+    rules: &LevelStatusDowngraded,
+    killed_by: Killer::Properties(&["level status is correct"]),
+};
+
+impl Protocol for LevelStatusDowngraded {
+    fn level_status(&self, node: &MemNode, at: EntryId, level: AckLevel) -> Reply {
+        katakv_core::level_status(node, at, level.min(AckLevel::Quorum))
+    }
+}

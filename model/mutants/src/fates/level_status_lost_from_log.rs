@@ -1,0 +1,30 @@
+//! A new leader has another entry in its place, which is not committed. A later leader can bring the write
+//! back.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{AckLevel, EntryId, Fate, Log, LostRange, Reply};
+
+struct LevelStatusLostFromLog;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "level-status-lost-from-log",
+    description: "a leader reports a write as lost as soon as its log has another entry there, committed or not",
+    source: "Raft §5.4.2, figure 8",
+    scope: "fate",
+    rules: &LevelStatusLostFromLog,
+    killed_by: Killer::Properties(&["level status is correct"]),
+};
+
+impl Protocol for LevelStatusLostFromLog {
+    fn level_status(&self, node: &MemNode, at: EntryId, level: AckLevel) -> Reply {
+        match katakv_core::fate(node.log(), node.log().last(), at) {
+            Fate::Truncated => Reply::Lost(LostRange {
+                epoch: at.epoch,
+                first: at.index,
+                last: at.index,
+            }),
+            _ => katakv_core::level_status(node, at, level),
+        }
+    }
+}

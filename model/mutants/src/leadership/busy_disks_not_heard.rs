@@ -1,0 +1,30 @@
+//! Followers acknowledge an entry after their sync. While their disks are busy, a healthy leader steps down.
+
+use crate::protocol::{MemNode, NOTHING, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Input, Message, Role};
+
+struct BusyDisksNotHeard;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "busy-disks-not-heard",
+    description: "a leader ignores confirmations that no read waits for",
+    source: "an earlier version of this protocol, under large writes",
+    scope: "quorum-disks",
+    rules: &BusyDisksNotHeard,
+    killed_by: Killer::Witness("a leader hears a follower whose disk is busy"),
+};
+
+impl Protocol for BusyDisksNotHeard {
+    fn edit_input(&self, node: &MemNode, input: &mut Input) {
+        if let Input::Receive {
+            message: Message::Confirmed { .. },
+            ..
+        } = input
+            && let Role::Leader(leadership) = node.role()
+            && leadership.reads.waiting.is_empty()
+        {
+            *input = NOTHING;
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! While nobody writes, followers acknowledge nothing new, and a healthy leader steps down.
+
+use crate::protocol::{MemNode, NOTHING, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Input, Message, Role};
+
+struct IdleHeartbeatsNotCounted;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "idle-heartbeats-not-counted",
+    description: "a reply only counts as an answer if it acknowledges a new entry or confirms a read",
+    source: "Ongaro's thesis, §6.2: a round of heartbeats is what counts",
+    scope: "quorum",
+    rules: &IdleHeartbeatsNotCounted,
+    killed_by: Killer::Witness("an idle leader with connected followers keeps leading"),
+};
+
+impl Protocol for IdleHeartbeatsNotCounted {
+    fn edit_input(&self, node: &MemNode, input: &mut Input) {
+        if let Input::Receive { from, message } = input
+            && let Role::Leader(leadership) = node.role()
+            && let Some(place) = node.config().place_of(*from)
+            && match message {
+                Message::Appended { matched, .. } => leadership.progress[place].matched >= *matched,
+                Message::Confirmed { .. } => leadership.reads.waiting.is_empty(),
+                _ => false,
+            }
+        {
+            *input = NOTHING;
+        }
+    }
+}

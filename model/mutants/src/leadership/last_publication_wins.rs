@@ -1,0 +1,23 @@
+//! An old result arrives late, and the router goes back to the old leader.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+use katakv_core::{Directory, Elected};
+
+struct LastPublicationWins;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "last-publication-wins",
+    description: "a router believes the last result that it hears, whatever its epoch",
+    source: "Burrows 2006, The Chubby lock service, §2.4: a delayed request must be distinguishable from its successor's",
+    scope: "router",
+    rules: &LastPublicationWins,
+    killed_by: Killer::Properties(&["publication is monotonic"]),
+};
+
+impl Protocol for LastPublicationWins {
+    fn hear(&self, directory: &mut Directory, result: Elected) {
+        *directory = Directory::default();
+        directory.hear(result);
+    }
+}

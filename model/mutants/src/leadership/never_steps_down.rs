@@ -1,0 +1,21 @@
+//! A leader that is cut off leads for ever, and its clients wait for ever.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct NeverStepsDown;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "never-steps-down",
+    description: "a leader that no follower answers goes on leading",
+    source: "Ongaro's thesis, §6.2",
+    scope: "quorum",
+    rules: &NeverStepsDown,
+    killed_by: Killer::Witness("a leader that hears nobody steps down"),
+};
+
+impl Rules for NeverStepsDown {
+    fn limit_reached(&self, _: u64, _: u64) -> bool {
+        false
+    }
+}

@@ -1,0 +1,22 @@
+//! A replica that was cut off comes back, and the others grant its pre-vote. It campaigns, and deposes a
+//! healthy leader.
+
+use crate::{Killer, Mutant};
+use katakv_core::{NodeId, Rules};
+
+struct PreVoteAgainstALeader;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "pre-vote-against-a-leader",
+    description: "a replica that hears a leader grants a pre-vote",
+    source: "Ongaro's thesis, §9.6; the disruption that pre-vote is there to prevent",
+    scope: "pre-vote",
+    rules: &PreVoteAgainstALeader,
+    killed_by: Killer::Properties(&["a connected leader stays"]),
+};
+
+impl Rules for PreVoteAgainstALeader {
+    fn may_pre_vote(&self, _: Option<NodeId>, _: NodeId) -> bool {
+        true
+    }
+}

@@ -1,0 +1,30 @@
+//! A replica is ahead of its group in epochs, and ignores its leader. The others do not follow it to its
+//! epoch, so it stays locked out.
+
+use crate::protocol::{MemNode, NOTHING, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Input, Message};
+
+struct PreVoteKeepsEpoch;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "pre-vote-keeps-epoch",
+    description: "a replica ignores a pre-vote of a later epoch, so as to disturb nobody",
+    source: "etcd exempts pre-votes from the rule of epochs, so it has to answer lower ones with its own epoch (remarks on CheckQuorum and PreVote in its `Step`)",
+    scope: "pre-vote",
+    rules: &PreVoteKeepsEpoch,
+    killed_by: Killer::Stuck,
+};
+
+impl Protocol for PreVoteKeepsEpoch {
+    fn edit_input(&self, node: &MemNode, input: &mut Input) {
+        if let Input::Receive {
+            message: Message::PreVote { epoch, .. },
+            ..
+        } = input
+            && *epoch > node.epoch()
+        {
+            *input = NOTHING;
+        }
+    }
+}

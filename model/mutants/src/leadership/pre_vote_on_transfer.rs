@@ -1,0 +1,29 @@
+//! The others still hear their leader, and deny the pre-vote.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Input, Message, Timer};
+
+struct PreVoteOnTransfer;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "pre-vote-on-transfer",
+    description: "a replica asks for pre-votes when its leader tells it to campaign",
+    source: "Ongaro's thesis, §4.2.3: a transfer may disrupt a leader that is heard",
+    scope: "transfer",
+    rules: &PreVoteOnTransfer,
+    killed_by: Killer::Witness("a later epoch's leader serves"),
+};
+
+impl Protocol for PreVoteOnTransfer {
+    fn edit_input(&self, node: &MemNode, input: &mut Input) {
+        if let Input::Receive {
+            message: Message::TimeoutNow { epoch },
+            ..
+        } = input
+            && *epoch == node.epoch()
+        {
+            *input = Input::Timeout(Timer::Election);
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! A published result may be lost, and then the router never finds the leader.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+use katakv_core::{Directory, NodeId};
+
+struct RouterNeverCorrected;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "router-never-corrected",
+    description: "a router ignores the leader that a replica names in its answer",
+    source: "Raft §8: a server that does not lead names the leader it knows",
+    scope: "router",
+    rules: &RouterNeverCorrected,
+    killed_by: Killer::Witness("the router learns the leader from a reply"),
+};
+
+impl Protocol for RouterNeverCorrected {
+    fn correct(&self, _: &mut Directory, _: Option<NodeId>) {}
+}

@@ -1,0 +1,46 @@
+//! Two ways to step down that leave clients with nothing, or with a wrong answer.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Effect, Input, Refusal, Reply};
+
+struct WaitsForItsDisk;
+
+pub(crate) const WAITS_FOR_ITS_DISK: Mutant = Mutant {
+    name: "sick-leader-waits-for-its-disk",
+    description: "a leader whose log hangs only begins a transfer, which waits for that log",
+    source: "Huang et al. 2017, Gray Failure",
+    scope: "sick-leader",
+    rules: &WaitsForItsDisk,
+    killed_by: Killer::Properties(&["a sick leader steps down"]),
+};
+
+impl Protocol for WaitsForItsDisk {
+    fn edit_input(&self, _: &MemNode, input: &mut Input) {
+        if *input == Input::StepDown {
+            *input = Input::Transfer { to: None };
+        }
+    }
+}
+
+struct RefusesItsWrites;
+
+pub(crate) const REFUSES_ITS_WRITES: Mutant = Mutant {
+    name: "sick-leader-refuses-its-writes",
+    description: "a leader that steps down says that the writes on its disk's queue were not executed, though its \
+        followers may have them",
+    source: "Ongaro's thesis, §6.3",
+    scope: "sick-leader",
+    rules: &RefusesItsWrites,
+    killed_by: Killer::Properties(&["a sick leader steps down"]),
+};
+
+impl Protocol for RefusesItsWrites {
+    fn edit_effects(&self, input: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
+        for effect in effects.iter_mut().filter(|_| *input == Input::StepDown) {
+            if let Effect::Reply { reply, .. } = effect {
+                *reply = Reply::from(Refusal::NotLeader { leader: None });
+            }
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! The target may lack entries, and then it cannot win.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Effect, Input, Message};
+
+struct TransferBeforeCaughtUp;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "transfer-before-caught-up",
+    description: "a leader tells its target to campaign before the target has the whole log",
+    source: "Ongaro's thesis, §3.10, step 2",
+    scope: "transfer",
+    rules: &TransferBeforeCaughtUp,
+    killed_by: Killer::Properties(&["a transfer target is caught up"]),
+};
+
+impl Protocol for TransferBeforeCaughtUp {
+    fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        if let Input::Transfer { to: Some(to) } = input
+            && node.transfer_target() == Some(*to)
+        {
+            let epoch = node.epoch();
+            effects.push(Effect::Send {
+                to: *to,
+                message: Message::TimeoutNow { epoch },
+            });
+        }
+    }
+}

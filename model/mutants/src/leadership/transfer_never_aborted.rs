@@ -1,0 +1,21 @@
+//! The target is down. The leader waits for it for ever, and accepts no writes.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct TransferNeverAborted;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "transfer-never-aborted",
+    description: "a leadership transfer has no time limit",
+    source: "Ongaro's thesis, §3.10: the prior leader resumes after an election timeout",
+    scope: "transfer",
+    rules: &TransferNeverAborted,
+    killed_by: Killer::Witness("a leader appends after an aborted transfer"),
+};
+
+impl Rules for TransferNeverAborted {
+    fn limit_reached(&self, _: u64, _: u64) -> bool {
+        false
+    }
+}

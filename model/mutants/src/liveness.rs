@@ -1,0 +1,95 @@
+//! Mutants that are safe, and can recover from every state. But in a fair run, something never happens.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Effect, EntryId, Input, Log, MemLog, Message, Rules, SessionRead, Timer};
+
+pub(super) const WAITS_FOR_EVERY_PEER: Mutant = Mutant {
+    name: "waits-for-every-peer",
+    description: "a restarted replica votes only after every peer has answered it, even a dead one",
+    source: "Raft §2: a majority is enough to be available",
+    scope: "production with client=none,disks=Immediate,pre_votes=0",
+    rules: &WaitsForEveryPeer,
+    killed_by: Killer::Properties(&["after a leader dies, another serves"]),
+};
+
+struct WaitsForEveryPeer;
+
+impl Rules for WaitsForEveryPeer {
+    fn waits_out(&self, _has_quorum: bool, _is_new_and_alone: bool) -> bool {
+        false
+    }
+}
+
+pub(super) const HEARTBEAT_HIDES_A_GAP: Mutant = Mutant {
+    name: "heartbeat-hides-a-gap",
+    description: "a heartbeat names the last acknowledged entry and not the last one sent, so a lost append is never noticed",
+    source: "Raft §5.3: the leader retries until every follower has every entry",
+    scope: "production with client=none,crashes=0,disks=Immediate,pre_votes=0,writes=1",
+    rules: &HeartbeatHidesAGap,
+    killed_by: Killer::Properties(&["a committed write reaches every replica"]),
+};
+
+struct HeartbeatHidesAGap;
+
+impl Protocol for HeartbeatHidesAGap {
+    fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        for effect in effects
+            .iter_mut()
+            .filter(|_| *input == Input::Timeout(Timer::Heartbeat))
+        {
+            if let Effect::Send {
+                to,
+                message: Message::Append { prev, .. },
+            } = effect
+                && let Some(progress) = node.progress_of(*to)
+                && let Some(epoch) = node.log().epoch_at(progress.matched)
+            {
+                *prev = EntryId::new(epoch, progress.matched);
+            }
+        }
+    }
+}
+
+pub(super) const TOKEN_MUST_BE_PASSED: Mutant = Mutant {
+    name: "token-must-be-passed",
+    description: "a replica answers a session only when it has applied more than the token names, which an idle one never has",
+    source: "Terry et al. 1994: a server may answer once it includes the session's writes",
+    scope: "production with client=none,crashes=0,disks=Immediate,writes=1",
+    rules: &TokenMustBePassed,
+    killed_by: Killer::Properties(&["a session's read is answered"]),
+};
+
+struct TokenMustBePassed;
+
+impl Protocol for TokenMustBePassed {
+    fn session_read(&self, log: &MemLog, applied: EntryId, seen: EntryId) -> SessionRead {
+        match applied == seen {
+            true => SessionRead::NotCaughtUp,
+            false => katakv_core::session_read(log, applied, seen),
+        }
+    }
+}
+
+pub(super) const NEWCOMER_ASKED_ONCE: Mutant = Mutant {
+    name: "newcomer-asked-once",
+    description: "a newcomer gets heartbeats only after it has answered, so one lost append stalls the move",
+    source: "Ongaro's thesis, §4.2.1: the leader replicates to a new server as to any other",
+    scope: "move-production with client=none,pre_votes=0,stage=none",
+    rules: &NewcomerAskedOnce,
+    killed_by: Killer::Properties(&["a move ends"]),
+};
+
+struct NewcomerAskedOnce;
+
+impl Protocol for NewcomerAskedOnce {
+    fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        if let (Input::Timeout(Timer::Heartbeat), Some(moving)) = (input, node.members().moving)
+            && node
+                .progress_of(moving.to)
+                .is_some_and(|progress| progress.probing)
+        {
+            effects.retain(|effect| !matches!(effect, Effect::Send { to, .. } if *to == moving.to));
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! How the replica that has left is dealt with.
+
+use crate::{Killer, Mutant};
+use katakv_core::{EntryId, Index, Rules};
+
+struct DismissedEarly;
+
+pub(crate) const DISMISSED_EARLY: Mutant = Mutant {
+    name: "dismissed-early",
+    description: "a replica is dismissed before the group without it is committed",
+    source: "Ongaro's thesis, §4.1: the removed server can be shut down once the change is committed",
+    scope: "move-failover",
+    rules: &DismissedEarly,
+    killed_by: Killer::Properties(&["a dismissed replica neither wins nor disturbs"]),
+};
+
+impl Rules for DismissedEarly {
+    fn dismisses(&self, _: Index, _: Index) -> bool {
+        true
+    }
+}
+
+struct DismissedIsHeard;
+
+pub(crate) const DISMISSED_IS_HEARD: Mutant = Mutant {
+    name: "dismissed-is-heard",
+    description: "a dismissed replica that campaigns ends the epoch of the leader",
+    source: "Ongaro's thesis, §4.2.3: disruptive servers",
+    scope: "move-failover",
+    rules: &DismissedIsHeard,
+    killed_by: Killer::Properties(&["a dismissed replica neither wins nor disturbs"]),
+};
+
+impl Rules for DismissedIsHeard {
+    fn ignores_outsiders(&self) -> bool {
+        false
+    }
+}
+
+struct LateDismissalObeyed;
+
+pub(crate) const LATE_DISMISSAL_OBEYED: Mutant = Mutant {
+    name: "late-dismissal-obeyed",
+    description: "a replica that is a member again removes its data when an old dismissal arrives",
+    source: "a message may be late for any time",
+    scope: "move-back",
+    rules: &LateDismissalObeyed,
+    killed_by: Killer::Properties(&["a dismissed replica neither wins nor disturbs"]),
+};
+
+impl Rules for LateDismissalObeyed {
+    fn obeys_dismissal(&self, _: EntryId, _: EntryId) -> bool {
+        true
+    }
+}

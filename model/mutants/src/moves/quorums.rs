@@ -1,0 +1,81 @@
+//! Whose votes and copies count, while two groups decide together.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Members, Rules};
+
+/// Only the new group, where both should decide.
+fn new_alone(members: Members) -> Members {
+    if members.is_joint() {
+        members.finished()
+    } else {
+        members
+    }
+}
+
+struct OldGroupElects;
+
+pub(crate) const OLD_GROUP_ELECTS: Mutant = Mutant {
+    name: "old-group-elects",
+    description: "the old group elects a leader without the new one",
+    source: "Raft §6: agreement needs separate majorities of both",
+    scope: "move-failover",
+    rules: &OldGroupElects,
+    killed_by: Killer::Properties(&["two groups never decide apart"]),
+};
+
+impl Rules for OldGroupElects {
+    fn electors(&self, latest: Members, _: Members) -> Members {
+        latest.with_move(None)
+    }
+}
+
+struct NewGroupElects;
+
+pub(crate) const NEW_GROUP_ELECTS: Mutant = Mutant {
+    name: "new-group-elects",
+    description: "the new group elects a leader without the old one",
+    source: "Raft §6: agreement needs separate majorities of both",
+    scope: "move-undone",
+    rules: &NewGroupElects,
+    killed_by: Killer::Properties(&["two groups never decide apart"]),
+};
+
+impl Rules for NewGroupElects {
+    fn electors(&self, latest: Members, _: Members) -> Members {
+        new_alone(latest)
+    }
+}
+
+struct NewGroupCommits;
+
+pub(crate) const NEW_GROUP_COMMITS: Mutant = Mutant {
+    name: "new-group-commits",
+    description: "the new group commits entries without the old one",
+    source: "Raft §6: agreement needs separate majorities of both",
+    scope: "move-joint",
+    rules: &NewGroupCommits,
+    killed_by: Killer::Properties(&["two groups never decide apart"]),
+};
+
+impl Rules for NewGroupCommits {
+    fn committers(&self, latest: Members) -> Members {
+        new_alone(latest)
+    }
+}
+
+struct InForceWhenCommitted;
+
+pub(crate) const IN_FORCE_WHEN_COMMITTED: Mutant = Mutant {
+    name: "group-in-force-when-committed",
+    description: "a candidate goes by the last group that it knows to be committed",
+    source: "Raft §6: a server always uses the latest configuration in its log",
+    scope: "move-failover",
+    rules: &InForceWhenCommitted,
+    killed_by: Killer::Properties(&["two groups never decide apart"]),
+};
+
+impl Rules for InForceWhenCommitted {
+    fn electors(&self, _: Members, committed: Members) -> Members {
+        committed
+    }
+}

@@ -1,0 +1,26 @@
+//! A replica that is cut off has entries that it does not know to be committed, and claims to be up to date.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Bytes, Reply};
+
+struct LagIgnoresUncommitted;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "lag-ignores-uncommitted",
+    description: "the lag of a stale read leaves out entries that are not known to be committed",
+    source: "MySQL's Seconds_Behind_Master, which is zero on a replica that is cut off",
+    scope: "failover",
+    rules: &LagIgnoresUncommitted,
+    killed_by: Killer::Properties(&["stale reads report their lag"]),
+};
+
+impl Protocol for LagIgnoresUncommitted {
+    fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
+        let mut reply = katakv_core::stale_read(node, key);
+        if let Reply::StaleValue { at, lag, .. } = &mut reply {
+            *lag = node.commit().0 - at.index.0;
+        }
+        reply
+    }
+}

@@ -1,0 +1,35 @@
+//! Reads from replicas are fast, and old.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{EntryId, Input, MemLog, RequestBody, SessionRead};
+
+struct NoTokenCheck;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "no-token-check",
+    description: "a replica answers a session before it has applied what the session has seen",
+    source: "asynchronous read replicas everywhere",
+    scope: "client",
+    rules: &NoTokenCheck,
+    killed_by: Killer::Properties(&["read your writes", "client reads its writes"]),
+};
+
+impl Protocol for NoTokenCheck {
+    fn edit_input(&self, _: &MemNode, input: &mut Input) {
+        if let Input::Requests(requests) = input {
+            for request in requests {
+                if let RequestBody::Read { seen, .. } = &mut request.body {
+                    *seen = EntryId::ZERO;
+                }
+            }
+        }
+    }
+
+    fn session_read(&self, log: &MemLog, applied: EntryId, seen: EntryId) -> SessionRead {
+        match katakv_core::session_read(log, applied, seen) {
+            SessionRead::NotCaughtUp => SessionRead::Answer,
+            answer => answer,
+        }
+    }
+}

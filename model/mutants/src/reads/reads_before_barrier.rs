@@ -1,0 +1,21 @@
+//! A new leader does not know yet what earlier leaders have committed.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Rules};
+
+struct ReadsBeforeBarrier;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "reads-before-barrier",
+    description: "a leader accepts linearizable reads before its barrier is committed",
+    source: "Ongaro, thesis §6.4, step 1",
+    scope: "reads",
+    rules: &ReadsBeforeBarrier,
+    killed_by: Killer::Properties(&["linearizable"]),
+};
+
+impl Rules for ReadsBeforeBarrier {
+    fn serves(&self, _: Index, _: Index) -> bool {
+        true
+    }
+}

@@ -1,0 +1,21 @@
+//! A follower may have confirmed that round before the read arrived.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct ReadsJoinARound;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "reads-join-a-round",
+    description: "a read is confirmed by a round that has begun before it",
+    source: "Ongaro, thesis §6.4, step 3",
+    scope: "read-rounds",
+    rules: &ReadsJoinARound,
+    killed_by: Killer::Properties(&["linearizable"]),
+};
+
+impl Rules for ReadsJoinARound {
+    fn read_round(&self, last: u64) -> u64 {
+        last.max(1)
+    }
+}

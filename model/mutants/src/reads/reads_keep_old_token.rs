@@ -1,0 +1,35 @@
+//! The session does not learn how new the state was. The next replica may answer from an older one.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Effect, Input, Reply, RequestBody};
+
+struct ReadsKeepOldToken;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "reads-keep-old-token",
+    description: "the answer to a read names the session's old position, not that of the state that was read",
+    source: "Terry et al. 1994: monotonic reads need the read set, not the write set",
+    scope: "reader",
+    rules: &ReadsKeepOldToken,
+    killed_by: Killer::Properties(&["monotonic reads"]),
+};
+
+impl Protocol for ReadsKeepOldToken {
+    fn edit_effects(&self, input: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
+        let Input::Requests(requests) = input else { return };
+        for request in requests {
+            for effect in &mut *effects {
+                if let RequestBody::Read { seen, .. } = &request.body
+                    && let Effect::Reply {
+                        request: answered,
+                        reply: Reply::Value { at, .. },
+                    } = effect
+                    && *answered == request.id
+                {
+                    *at = *seen;
+                }
+            }
+        }
+    }
+}

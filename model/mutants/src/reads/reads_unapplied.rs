@@ -1,0 +1,21 @@
+//! The store lacks entries that were committed when the read arrived.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Rules};
+
+struct ReadsUnapplied;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "reads-unapplied",
+    description: "a confirmed read is answered before its read index is applied",
+    source: "Ongaro, thesis §6.4, step 4",
+    scope: "reads",
+    rules: &ReadsUnapplied,
+    killed_by: Killer::Properties(&["linearizable"]),
+};
+
+impl Rules for ReadsUnapplied {
+    fn reads_applied(&self, _: Index, _: Index) -> bool {
+        true
+    }
+}

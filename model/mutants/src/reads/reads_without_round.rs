@@ -1,0 +1,21 @@
+//! The leader may have been replaced.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct ReadsWithoutRound;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "reads-without-round",
+    description: "a leader answers linearizable reads without confirmation",
+    source: "stale reads of Consul and etcd, Jepsen 2014",
+    scope: "reads",
+    rules: &ReadsWithoutRound,
+    killed_by: Killer::Properties(&["linearizable"]),
+};
+
+impl Rules for ReadsWithoutRound {
+    fn read_round(&self, _: u64) -> u64 {
+        0
+    }
+}

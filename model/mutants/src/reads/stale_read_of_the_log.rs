@@ -1,0 +1,26 @@
+//! A client that compares positions takes the answer for newer than it is.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Bytes, Log, Reply};
+
+struct StaleReadOfTheLog;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "stale-read-of-the-log",
+    description: "the answer to a stale read names the last entry of the log, applied or not",
+    source: "Terry 2013: a consistent prefix has committed entries only, in order",
+    scope: "failover",
+    rules: &StaleReadOfTheLog,
+    killed_by: Killer::Properties(&["stale reads report their lag"]),
+};
+
+impl Protocol for StaleReadOfTheLog {
+    fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
+        let mut reply = katakv_core::stale_read(node, key);
+        if let Reply::StaleValue { at, .. } = &mut reply {
+            *at = node.log().last();
+        }
+        reply
+    }
+}

@@ -1,0 +1,22 @@
+//! The newest position looks like all that a session needs.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+use katakv_core::EntryId;
+
+struct WriteHidesALoss;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "write-hides-a-loss",
+    description: "a client forgets its earlier position when a later leader acknowledges its next write",
+    source: "a token that is the maximum of all that was seen",
+    scope: "client-writes",
+    rules: &WriteHidesALoss,
+    killed_by: Killer::Properties(&["client reads its writes"]),
+};
+
+impl Protocol for WriteHidesALoss {
+    fn leaves_in_doubt(&self, _: EntryId, _: EntryId) -> bool {
+        false
+    }
+}

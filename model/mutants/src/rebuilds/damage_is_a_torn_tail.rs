@@ -1,0 +1,21 @@
+//! After any crash, the log ends where it cannot be read. But these records were synced.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+
+struct DamageIsATornTail;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "damage-is-a-torn-tail",
+    description: "a replica truncates its records at a damaged one, although others follow, and goes on with the rest",
+    source: "Alagappan et al. 2018, Protocol-Aware Recovery for Consensus-Based Storage, §3.3: LogCabin and ZooKeeper truncate",
+    scope: "rebuild-damage",
+    rules: &DamageIsATornTail,
+    killed_by: Killer::Properties(&["a learner never campaigns", "leader completeness"]),
+};
+
+impl Protocol for DamageIsATornTail {
+    fn cuts_damage(&self) -> bool {
+        true
+    }
+}

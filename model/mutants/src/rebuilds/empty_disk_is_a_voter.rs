@@ -1,0 +1,36 @@
+//! The operator mounts a new disk, and starts the server as always.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+use katakv_core::{HardState, MemLog, Membership, Record, Recovery};
+
+struct EmptyDiskIsAVoter;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "empty-disk-is-a-voter",
+    description: "a replica that has lost its disk restarts as a voter",
+    source: "Chandra et al. 2007, Paxos Made Live, §5.1: a replica whose disk is empty must not be taken for a new one",
+    scope: "rebuild-crash",
+    rules: &EmptyDiskIsAVoter,
+    killed_by: Killer::Properties(&[
+        "a learner never campaigns",
+        "a learner never votes",
+        "leader completeness",
+    ]),
+};
+
+impl Protocol for EmptyDiskIsAVoter {
+    fn edit_recovery(&self, found: &mut Recovery<MemLog>) {
+        let (hard, _) = found.state();
+        let hard = Some(HardState {
+            membership: Membership::Original,
+            ..hard
+        });
+        found
+            .push(Record {
+                hard,
+                ..Record::default()
+            })
+            .expect("the epoch is the same");
+    }
+}

@@ -1,0 +1,34 @@
+//! Before the loss, it may have elected another leader.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Effect, Input, Message};
+
+struct LearnerConfirms;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "learner-confirms",
+    description: "a replica that has lost its disk confirms the leader that it hears",
+    source: "Ongaro's thesis, §6.4 and §4.2.1: only members confirm",
+    scope: "rebuild-reads",
+    rules: &LearnerConfirms,
+    killed_by: Killer::Properties(&["a learner is never counted", "linearizable"]),
+};
+
+impl Protocol for LearnerConfirms {
+    fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        if let Input::Receive {
+            from,
+            message: Message::Confirm { epoch, round },
+        } = input
+            && !node.membership().is_voter()
+            && *epoch == node.epoch()
+        {
+            let (epoch, round) = (*epoch, *round);
+            effects.push(Effect::Send {
+                to: *from,
+                message: Message::Confirmed { epoch, round },
+            });
+        }
+    }
+}

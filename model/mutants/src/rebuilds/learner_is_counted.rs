@@ -1,0 +1,30 @@
+//! The learner reports that it has the entries, and the leader commits them with its copy.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Input, Message};
+
+struct LearnerIsCounted;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "learner-is-counted",
+    description: "a leader counts the copies of a replica that has lost its disk",
+    source: "Ongaro's thesis, §4.2.1: the leader does not count non-voting members for commitment",
+    scope: "rebuild-crash",
+    rules: &LearnerIsCounted,
+    killed_by: Killer::Properties(&["leader completeness"]),
+};
+
+impl Protocol for LearnerIsCounted {
+    fn edit_input(&self, _: &MemNode, input: &mut Input) {
+        if let Input::Receive { message, .. } = input
+            && let Message::LearnerAppended {
+                epoch,
+                reached: matched,
+                ..
+            } = *message
+        {
+            *message = Message::Appended { epoch, matched };
+        }
+    }
+}

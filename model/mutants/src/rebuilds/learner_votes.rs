@@ -1,0 +1,34 @@
+//! It has no vote in this epoch on its new disk. It may have had one on the old disk.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Effect, Input, Log, Message};
+
+struct LearnerVotes;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "learner-votes",
+    description: "a replica that has lost its disk votes at once",
+    source: "Michael et al. 2017, §2: a recovering replica forgets the promises of its old self",
+    scope: "rebuild-crash",
+    rules: &LearnerVotes,
+    killed_by: Killer::Properties(&["a learner never votes", "election safety"]),
+};
+
+impl Protocol for LearnerVotes {
+    fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        if let Input::Receive {
+            from,
+            message: Message::RequestVote { epoch, last },
+        } = input
+            && !node.membership().is_voter()
+            && *epoch == node.epoch()
+            && *last >= node.log().last()
+        {
+            effects.push(Effect::Send {
+                to: *from,
+                message: Message::Vote { epoch: *epoch },
+            });
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! The other two replicas have promised nothing about the entry yet.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Rules};
+
+struct PromotedWhenAppended;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "promoted-when-appended",
+    description: "a learner is a voter once the entry that promotes it is in its log",
+    source: "Ongaro's thesis, §4.1: there a server uses a configuration that is merely appended, because the others bear with it",
+    scope: "rebuild-crash",
+    rules: &PromotedWhenAppended,
+    killed_by: Killer::Properties(&["a learner is never counted"]),
+};
+
+impl Rules for PromotedWhenAppended {
+    fn promotes(&self, _: Index, _: Index) -> bool {
+        true
+    }
+}

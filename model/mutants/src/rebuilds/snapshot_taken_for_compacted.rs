@@ -1,0 +1,29 @@
+//! A learner that has skipped its promotion needs another one. The leader thinks that only dropped entries
+//! can be skipped. But a snapshot has everything that it has applied.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Input, Log, Message};
+
+struct SnapshotTakenForCompacted;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "snapshot-taken-for-compacted",
+    description: "a leader does not give another promotion to a learner that has skipped the first one in a snapshot",
+    source: "found on real nodes: in an idle cluster, a rebuilt node stayed a learner",
+    scope: "rebuild-snapshot",
+    rules: &SnapshotTakenForCompacted,
+    killed_by: Killer::Properties(&["a learner is promoted"]),
+};
+
+impl Protocol for SnapshotTakenForCompacted {
+    fn edit_input(&self, node: &MemNode, input: &mut Input) {
+        if let Input::Receive {
+            message: Message::LearnerAppended { reached, .. },
+            ..
+        } = input
+        {
+            *reached = (*reached).min(node.log().compacted().index);
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! The rules by which 0.2.0 lost acknowledged writes, each alone, and the whole protocol of each earlier release.
+
+use super::restarts::OVERTAKEN_MESSAGE_COUNTS;
+use crate::{Killer, Mutant};
+use katakv_core::{EntryId, Index, Membership, Rules, Sound};
+
+struct LearnerIsAWitness;
+
+pub(crate) const LEARNER_IS_A_WITNESS: Mutant = Mutant {
+    name: "learner-is-a-witness",
+    description: "a new replica takes the empty log of a rebuilt founder for proof that its partition is new",
+    source: "KataKV 0.2.0",
+    scope: "moved-init",
+    rules: &LearnerIsAWitness,
+    killed_by: Killer::Properties(&["a partition is founded once"]),
+};
+
+pub(crate) const FOUNDERS_BEGIN_AGAIN: Mutant = Mutant {
+    name: "founders-begin-again",
+    description: "founders that have lost their disks one at a time believe each other, and found a partition that has left them",
+    scope: "moved-away",
+    killed_by: Killer::Properties(&["a partition is founded once"]),
+    ..LEARNER_IS_A_WITNESS
+};
+
+impl Rules for LearnerIsAWitness {
+    fn is_witness(&self, _: Membership) -> bool {
+        true
+    }
+}
+
+struct LaterEpochExcuses;
+
+pub(crate) const LATER_EPOCH_EXCUSES: Mutant = Mutant {
+    name: "later-epoch-excuses",
+    description: "a restarted replica that finds a later epoch on its disk need not have what it had acknowledged",
+    source: "KataKV 0.2.0",
+    scope: "restored-crash",
+    rules: &LaterEpochExcuses,
+    killed_by: Killer::Properties(&["quorum acknowledgements durable"]),
+};
+
+impl Rules for LaterEpochExcuses {
+    fn acknowledgements_outlast_epoch(&self) -> bool {
+        false
+    }
+}
+
+struct LifeIdFromLogs;
+
+pub(crate) const LIFE_ID_FROM_LOGS: Mutant = Mutant {
+    name: "life-id-from-logs",
+    description: "the id of a life is the entry that a peer has named, so a late dismissal repeats it",
+    source: "KataKV 0.2.0",
+    scope: "move-back",
+    rules: &LifeIdFromLogs,
+    killed_by: Killer::Properties(&["no id of a life is used twice"]),
+};
+
+impl Rules for LifeIdFromLogs {
+    fn life_id(&self, _: Option<u64>, by_logs: u64) -> u64 {
+        by_logs
+    }
+}
+
+struct OldVoteCounts;
+
+pub(crate) const OLD_VOTE_COUNTS: Mutant = Mutant {
+    name: "old-vote-counts",
+    description: "a candidate counts a vote that it had asked for before it lost its disk",
+    source: "KataKV 0.2.0",
+    scope: "move-rebuild with append_entries_max=9,epochs=2,network=Unordered,push_commit=true,unsteady=[2]",
+    rules: &OldVoteCounts,
+    killed_by: Killer::Properties(&["forgotten promises never count"]),
+};
+
+impl Rules for OldVoteCounts {
+    fn counts_vote(&self, _: EntryId, _: EntryId) -> bool {
+        true
+    }
+}
+
+/// The protocol of an earlier release. Its traces and event logs follow it.
+#[doc(hidden)]
+pub struct Former {
+    /// The middle number of the release.
+    minor: u8,
+}
+
+impl Former {
+    /// The protocol of 0.1.0.
+    pub const OF_0_1_0: Former = Former { minor: 1 };
+    /// The protocol of 0.2.0.
+    pub const OF_0_2_0: Former = Former { minor: 2 };
+    /// The protocol of 0.3.0.
+    pub const OF_0_3_0: Former = Former { minor: 3 };
+
+    /// `former` if this release is older than 0.3.0, which has corrected that rule.
+    fn before_0_3_0<'a>(&self, former: &'a dyn Rules) -> &'a dyn Rules {
+        if self.minor < 3 { former } else { &Sound }
+    }
+}
+
+pub(crate) const RULES_OF_0_2_0: Mutant = Mutant {
+    name: "rules-of-0-2-0",
+    description: "replicas decide as in KataKV 0.2.0 whether they may count",
+    rules: &Former::OF_0_2_0,
+    killed_by: Killer::Properties(&["no id of a life is used twice", "quorum acknowledgements durable"]),
+    ..LATER_EPOCH_EXCUSES
+};
+
+pub(crate) const RULES_OF_0_3_0: Mutant = Mutant {
+    name: "rules-of-0-3-0",
+    description: "replicas decide as in KataKV 0.3.0 whether they may count",
+    rules: &Former::OF_0_3_0,
+    ..OVERTAKEN_MESSAGE_COUNTS
+};
+
+/// The mutants that have the rules of a release, the newest first. A trace that only these rules allow opens under them.
+#[doc(hidden)]
+pub const RELEASED: [Mutant; 2] = [RULES_OF_0_3_0, RULES_OF_0_2_0];
+
+impl Rules for Former {
+    fn doubts_empty_disk(&self) -> bool {
+        self.minor > 1
+    }
+
+    fn is_witness(&self, membership: Membership) -> bool {
+        self.before_0_3_0(&LearnerIsAWitness).is_witness(membership)
+    }
+
+    fn waits_out(&self, has_quorum: bool, is_new_and_alone: bool) -> bool {
+        match self.minor {
+            1 => true,
+            2 => !is_new_and_alone,
+            _ => Sound.waits_out(has_quorum, is_new_and_alone),
+        }
+    }
+
+    fn acknowledgements_outlast_epoch(&self) -> bool {
+        self.before_0_3_0(&LaterEpochExcuses)
+            .acknowledgements_outlast_epoch()
+    }
+
+    fn life_id(&self, unused: Option<u64>, by_logs: u64) -> u64 {
+        self.before_0_3_0(&LifeIdFromLogs).life_id(unused, by_logs)
+    }
+
+    fn names_votes(&self) -> bool {
+        self.minor >= 3
+    }
+
+    fn feeds_newcomer(&self, barrier: Index, commit: Index) -> bool {
+        self.minor < 3 || Sound.feeds_newcomer(barrier, commit)
+    }
+
+    fn remembers_void_promises(&self) -> bool {
+        true
+    }
+
+    fn admits_overtaken_message(&self) -> bool {
+        true
+    }
+
+    fn admits_stale_answer(&self) -> bool {
+        true
+    }
+
+    fn trusts_founder(&self) -> bool {
+        false
+    }
+}

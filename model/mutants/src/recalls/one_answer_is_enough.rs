@@ -1,0 +1,22 @@
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct OneAnswerIsEnough;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "one-answer-is-enough",
+    description: "a restarted replica promises again when one of its peers has answered",
+    source: "a quorum of two would be enough to commit, but the promise may be known to the other one alone",
+    scope: "restored-later",
+    rules: &OneAnswerIsEnough,
+    killed_by: Killer::Properties(&[
+        "forgotten promises never count",
+        "quorum acknowledgements durable",
+    ]),
+};
+
+impl Rules for OneAnswerIsEnough {
+    fn has_recalled(&self, unanswered: usize) -> bool {
+        unanswered <= 1
+    }
+}

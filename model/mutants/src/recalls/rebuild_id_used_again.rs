@@ -1,0 +1,19 @@
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct RebuildIdUsedAgain;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "rebuild-id-used-again",
+    description: "a replica that lacks a promise is rebuilt under the same id each time",
+    source: "one replica is rebuilt at a time, so one id seems enough",
+    scope: "restored-twice",
+    rules: &RebuildIdUsedAgain,
+    killed_by: Killer::Properties(&["no id of a life is used twice", "quorum acknowledgements durable"]),
+};
+
+impl Rules for RebuildIdUsedAgain {
+    fn life_id(&self, _: Option<u64>, _: u64) -> u64 {
+        1
+    }
+}

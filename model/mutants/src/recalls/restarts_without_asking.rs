@@ -1,0 +1,22 @@
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct RestartsWithoutAsking;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "restarts-without-asking",
+    description: "a replica that has restarted promises at once, whatever its disk may have lost",
+    source: "Raft §5, figure 2: a server trusts its persistent state",
+    scope: "restored-later",
+    rules: &RestartsWithoutAsking,
+    killed_by: Killer::Properties(&[
+        "forgotten promises never count",
+        "quorum acknowledgements durable",
+    ]),
+};
+
+impl Rules for RestartsWithoutAsking {
+    fn has_recalled(&self, _unanswered: usize) -> bool {
+        true
+    }
+}

@@ -1,0 +1,32 @@
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Input, Message};
+
+struct SentTakenForSynced;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "sent-taken-for-synced",
+    description: "followers take the entries that a leader sends for entries on its disk",
+    source: "Raft §10.2.1: a leader sends entries while its own disk still writes them",
+    scope: "recall",
+    rules: &SentTakenForSynced,
+    killed_by: Killer::Properties(&["a whole disk needs no rebuild"]),
+};
+
+impl Protocol for SentTakenForSynced {
+    fn edit_input(&self, _: &MemNode, input: &mut Input) {
+        if let Input::Receive {
+            message:
+                Message::Append {
+                    prev,
+                    entries,
+                    durable,
+                    ..
+                },
+            ..
+        } = input
+        {
+            *durable = Index(prev.index.0 + entries.len() as u64);
+        }
+    }
+}

@@ -1,0 +1,27 @@
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Input, Message, Promise};
+
+struct VotesNotRemembered;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "votes-not-remembered",
+    description: "peers remember what a replica has acknowledged, and not how it has voted",
+    source: "a leader knows what its followers have acknowledged; a vote is in no log",
+    scope: "restored-later",
+    rules: &VotesNotRemembered,
+    killed_by: Killer::Properties(&["forgotten promises never count"]),
+};
+
+impl Protocol for VotesNotRemembered {
+    fn edit_input(&self, _: &MemNode, input: &mut Input) {
+        if let Input::Receive {
+            message: Message::Promised { promise, .. },
+            ..
+        } = input
+            && promise.durable.epoch < promise.epoch
+        {
+            *promise = Promise::default();
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! The follower's last entry may be that of an older leader.
+
+use crate::protocol::{MemNode, Protocol, messages};
+use crate::{Killer, Mutant};
+use katakv_core::{Effect, Input, Log, Message};
+
+struct AcknowledgesItsLastIndex;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "acknowledges-its-last-index",
+    description: "a follower acknowledges its own last index, not the last one of the append",
+    source: "Raft, figure 2: matchIndex is what is known to be replicated",
+    scope: "heartbeats",
+    rules: &AcknowledgesItsLastIndex,
+    killed_by: Killer::Properties(&["reported fates are correct", "leader completeness"]),
+};
+
+impl Protocol for AcknowledgesItsLastIndex {
+    fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        for message in messages(effects) {
+            if let Message::Appended { matched, .. } = message {
+                *matched = node.log().last().index;
+            }
+        }
+    }
+}

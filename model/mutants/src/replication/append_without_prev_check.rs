@@ -1,0 +1,21 @@
+//! The lengths of the logs agree, their entries do not.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Epoch, Rules};
+
+struct AppendWithoutPrevCheck;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "append-without-prev-check",
+    description: "a follower accepts an append if it has any entry before it",
+    source: "Raft §5.3",
+    scope: "epochs",
+    rules: &AppendWithoutPrevCheck,
+    killed_by: Killer::Properties(&["log matching"]),
+};
+
+impl Rules for AppendWithoutPrevCheck {
+    fn matches_prev(&self, own: Option<Epoch>, _: Epoch) -> bool {
+        own.is_some()
+    }
+}

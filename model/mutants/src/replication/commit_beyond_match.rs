@@ -1,0 +1,21 @@
+//! The leader has committed that far, but the follower's entries there are not the leader's.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Rules};
+
+struct CommitBeyondMatch;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "commit-beyond-match",
+    description: "a follower takes over the leader's commit index, beyond what the append has matched",
+    source: "Raft, figure 2, step 5 of AppendEntries; Gjengset, Students' Guide to Raft, 2016",
+    scope: "heartbeats",
+    rules: &CommitBeyondMatch,
+    killed_by: Killer::Properties(&["no valid message is refused", "leader completeness"]),
+};
+
+impl Rules for CommitBeyondMatch {
+    fn follower_commit(&self, commit: Index, _: Index) -> Index {
+        commit
+    }
+}

@@ -1,0 +1,21 @@
+//! One replica is not a quorum.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct CommitOnOneCopy;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "commit-on-one-copy",
+    description: "one durable copy commits an entry",
+    source: "Raft §5.3",
+    scope: "failover",
+    rules: &CommitOnOneCopy,
+    killed_by: Killer::Properties(&["quorum acknowledgements durable", "state machine safety"]),
+};
+
+impl Rules for CommitOnOneCopy {
+    fn commit_quorum(&self) -> usize {
+        1
+    }
+}

@@ -1,0 +1,21 @@
+//! The entry is on a quorum, and a later leader may still not have it.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Epoch, Rules};
+
+struct CountOlderEpochs;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "count-older-epochs",
+    description: "copies of an older epoch's entry commit it",
+    source: "Raft §5.4.2, figure 8",
+    scope: "epochs",
+    rules: &CountOlderEpochs,
+    killed_by: Killer::Properties(&["reported fates are correct", "leader completeness"]),
+};
+
+impl Rules for CountOlderEpochs {
+    fn may_commit(&self, _: Epoch, _: Epoch) -> bool {
+        true
+    }
+}

@@ -1,0 +1,21 @@
+//! The append was overtaken, and the follower truncates the entries of its successors.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Epoch, Rules};
+
+struct StaleAppendTruncates;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "stale-append-truncates",
+    description: "a follower truncates its log at the start of an append even if it has those entries",
+    source: "Raft, figure 2, step 3 of AppendEntries; Gjengset, Students' Guide to Raft, 2016",
+    scope: "overtaken",
+    rules: &StaleAppendTruncates,
+    killed_by: Killer::Properties(&["quorum acknowledgements durable"]),
+};
+
+impl Rules for StaleAppendTruncates {
+    fn has_entry(&self, _: Option<Epoch>, _: Epoch) -> bool {
+        false
+    }
+}

@@ -1,0 +1,21 @@
+//! The log drops committed entries before the store has them.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Rules};
+
+struct CompactsUnapplied;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "compacts-unapplied",
+    description: "a log drops entries that are not applied",
+    source: "Raft §7: a snapshot covers what the state machine has applied",
+    scope: "compaction",
+    rules: &CompactsUnapplied,
+    killed_by: Killer::Properties(&["no valid message is refused"]),
+};
+
+impl Rules for CompactsUnapplied {
+    fn compacted_to(&self, asked: Index, _: Index) -> Index {
+        asked
+    }
+}

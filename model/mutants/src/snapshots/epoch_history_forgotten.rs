@@ -1,0 +1,35 @@
+//! Elections and appends need no more than that. But a session that has seen an entry of an earlier epoch
+//! learns that it is lost.
+
+use crate::protocol::{MemNode, Protocol, records};
+use crate::{Killer, Mutant};
+use katakv_core::{Base, Effect, EntryId, EpochHistory, Index, Input};
+
+struct EpochHistoryForgotten;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "epoch-history-forgotten",
+    description: "the record of a compaction has only the epoch of the last dropped entry, as Raft's has",
+    source: "Raft §7 keeps the last included index and term; a session token may be of any",
+    scope: "compaction-crash",
+    rules: &EpochHistoryForgotten,
+    killed_by: Killer::Properties(&[
+        "state machine safety",
+        "compaction keeps the epoch history",
+        "leader completeness",
+    ]),
+};
+
+impl Protocol for EpochHistoryForgotten {
+    fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
+        for record in records(effects) {
+            if let Some(Base::Compacted(epoch_history)) = &mut record.base {
+                let last = epoch_history.last();
+                *epoch_history = EpochHistory::default();
+                for index in 1..=last.index.0 {
+                    epoch_history.append(EntryId::new(last.epoch, Index(index)));
+                }
+            }
+        }
+    }
+}

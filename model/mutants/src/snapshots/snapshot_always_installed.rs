@@ -1,0 +1,21 @@
+//! A snapshot arrives late, and the store would go back.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Epoch, Rules};
+
+struct SnapshotAlwaysInstalled;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "snapshot-always-installed",
+    description: "a follower installs a snapshot although its log has what is in it",
+    source: "Raft figure 13, step 6; etcd's raft ignores such snapshots in `restore`",
+    scope: "snapshot",
+    rules: &SnapshotAlwaysInstalled,
+    killed_by: Killer::Properties(&["no valid message is refused"]),
+};
+
+impl Rules for SnapshotAlwaysInstalled {
+    fn has_snapshot(&self, _: Option<Epoch>, _: Epoch) -> bool {
+        false
+    }
+}

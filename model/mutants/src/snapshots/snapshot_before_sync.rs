@@ -1,0 +1,21 @@
+//! The power fails, and takes the record. The store is ahead of the log that is left.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+
+struct SnapshotBeforeSync;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "snapshot-before-sync",
+    description: "a store installs a snapshot whose record is only in the cache of the disk",
+    source: "Raft figure 2: persistent state is updated first; etcd saves a snapshot before it applies it",
+    scope: "compaction-crash",
+    rules: &SnapshotBeforeSync,
+    killed_by: Killer::Properties(&["no valid message is refused"]),
+};
+
+impl Protocol for SnapshotBeforeSync {
+    fn disk_lies(&self, node: &MemNode) -> bool {
+        node.staged().is_some()
+    }
+}

@@ -1,0 +1,21 @@
+//! The follower has entries of an older leader there, and commits them.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Epoch, Rules};
+
+struct SnapshotEpochUnchecked;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "snapshot-epoch-unchecked",
+    description: "a follower ignores a snapshot if it has any entry where the snapshot ends",
+    source: "Raft figure 13, step 6: same index and term",
+    scope: "snapshot",
+    rules: &SnapshotEpochUnchecked,
+    killed_by: Killer::Properties(&["leader completeness", "state machine safety", "no silent loss"]),
+};
+
+impl Rules for SnapshotEpochUnchecked {
+    fn has_snapshot(&self, own: Option<Epoch>, _: Epoch) -> bool {
+        own.is_some()
+    }
+}

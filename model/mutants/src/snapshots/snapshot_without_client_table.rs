@@ -1,0 +1,24 @@
+//! The snapshot has the data, and nothing else.
+
+use crate::protocol::{MemNode, Protocol, snapshots};
+use crate::{Killer, Mutant};
+use katakv_core::{ClientTable, Effect, Input};
+
+struct SnapshotWithoutClientTable;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "snapshot-without-client-table",
+    description: "a snapshot lacks the client table",
+    source: "Ongaro's thesis, §6.3: sessions are part of the state machine, hence of its snapshots",
+    scope: "retried-snapshot",
+    rules: &SnapshotWithoutClientTable,
+    killed_by: Killer::Properties(&["applied as specified"]),
+};
+
+impl Protocol for SnapshotWithoutClientTable {
+    fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
+        for data in snapshots(effects) {
+            data.clients = ClientTable::default();
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! The keys of the snapshot never expire.
+
+use crate::protocol::{MemNode, Protocol, snapshots};
+use crate::{Killer, Mutant};
+use katakv_core::{Deadlines, Effect, Input};
+
+struct SnapshotWithoutDeadlines;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "snapshot-without-deadlines",
+    description: "a snapshot lacks the deadlines of its keys",
+    source: "a field that was added later, and that the snapshot's format does not know",
+    scope: "expiry-snapshot",
+    rules: &SnapshotWithoutDeadlines,
+    killed_by: Killer::Properties(&["applied as specified"]),
+};
+
+impl Protocol for SnapshotWithoutDeadlines {
+    fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
+        for data in snapshots(effects) {
+            data.deadlines = Deadlines::default();
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! The vote is on disk, and nobody reads it.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+use katakv_core::{HardState, MemLog, Record, Recovery};
+
+struct ForgetVoteOnRestart;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "forget-vote-on-restart",
+    description: "a restarted replica may vote again in the same epoch",
+    source: "Raft §5.2",
+    scope: "votes",
+    rules: &ForgetVoteOnRestart,
+    killed_by: Killer::Properties(&["election safety"]),
+};
+
+impl Protocol for ForgetVoteOnRestart {
+    fn edit_recovery(&self, found: &mut Recovery<MemLog>) {
+        let (hard, _) = found.state();
+        let hard = Some(HardState { vote: None, ..hard });
+        found
+            .push(Record {
+                hard,
+                ..Record::default()
+            })
+            .expect("the epoch is the same");
+    }
+}

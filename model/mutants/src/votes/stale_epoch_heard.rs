@@ -1,0 +1,26 @@
+//! The append comes from a leader that was replaced. The follower now follows two leaders, and the old one
+//! counts its answer as a copy.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Epoch, Message, Rules};
+
+struct StaleEpochHeard;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "stale-epoch-heard",
+    description: "a replica accepts appends of earlier epochs",
+    source: "Raft §5.1; figure 2, step 1 of AppendEntries",
+    scope: "takeover",
+    rules: &StaleEpochHeard,
+    killed_by: Killer::Properties(&[
+        "no valid message is refused",
+        "leader completeness",
+        "quorum acknowledgements durable",
+    ]),
+};
+
+impl Rules for StaleEpochHeard {
+    fn ignores_stale_epoch(&self, message: &Message, own: Epoch) -> bool {
+        message.epoch() < own && !matches!(message, Message::Append { .. })
+    }
+}

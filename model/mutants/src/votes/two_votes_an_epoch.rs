@@ -1,0 +1,21 @@
+//! The second candidate gets the vote, too.
+
+use crate::{Killer, Mutant};
+use katakv_core::{NodeId, Rules};
+
+struct TwoVotesAnEpoch;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "two-votes-an-epoch",
+    description: "a replica votes for every candidate of an epoch",
+    source: "Raft §5.2",
+    scope: "votes",
+    rules: &TwoVotesAnEpoch,
+    killed_by: Killer::Properties(&["election safety"]),
+};
+
+impl Rules for TwoVotesAnEpoch {
+    fn may_vote(&self, _: Option<NodeId>, _: NodeId) -> bool {
+        true
+    }
+}

@@ -1,0 +1,21 @@
+//! The vote counts before it is on disk. After a crash the replica votes again.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Message, Rules, Sound};
+
+struct VoteSentBeforeSync;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "vote-sent-before-sync",
+    description: "a vote is sent before its record is synced",
+    source: "Raft §5, figure 2: persistent state is updated before responding",
+    scope: "votes",
+    rules: &VoteSentBeforeSync,
+    killed_by: Killer::Properties(&["election safety"]),
+};
+
+impl Rules for VoteSentBeforeSync {
+    fn waits_for_sync(&self, message: &Message) -> bool {
+        Sound.waits_for_sync(message) && !matches!(message, Message::Vote { .. })
+    }
+}

@@ -1,0 +1,21 @@
+//! A quorum elects a leader that lacks what a quorum has.
+
+use crate::{Killer, Mutant};
+use katakv_core::{EntryId, Rules};
+
+struct VoteWithoutFreshness;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "vote-without-freshness",
+    description: "a replica votes for any candidate, however old its log is",
+    source: "Raft §5.4.1",
+    scope: "failover",
+    rules: &VoteWithoutFreshness,
+    killed_by: Killer::Properties(&["leader completeness"]),
+};
+
+impl Rules for VoteWithoutFreshness {
+    fn fresh_enough(&self, _: EntryId, _: EntryId) -> bool {
+        true
+    }
+}

@@ -1,0 +1,21 @@
+//! Nobody knows yet whether the conditions hold.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Payload, Rules};
+
+struct AnsweredBeforeApplied;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "answered-before-applied",
+    description: "a conditional write is acknowledged at its level, before it is applied",
+    source: "Redis: the master alone decides WATCH, and a failover takes back what EXEC has answered",
+    scope: "transactions",
+    rules: &AnsweredBeforeApplied,
+    killed_by: Killer::Properties(&["transaction outcomes are final"]),
+};
+
+impl Rules for AnsweredBeforeApplied {
+    fn awaits_outcome(&self, _: &Payload) -> bool {
+        false
+    }
+}

@@ -1,0 +1,24 @@
+//! A write in conflict has changed nothing, so why keep its result? Its retry may succeed.
+
+use crate::protocol::{MemNode, Protocol, without_results};
+use crate::{Killer, Mutant};
+use katakv_core::MemStore;
+
+struct ConflictsNotRemembered;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "conflicts-not-remembered",
+    description: "the client table keeps only the results of writes that have changed something",
+    source: "RIFL, Lee et al. 2015: every result has a completion record",
+    scope: "retried-conflict",
+    rules: &ConflictsNotRemembered,
+    killed_by: Killer::Properties(&["applied as specified", "exactly once"]),
+};
+
+impl Protocol for ConflictsNotRemembered {
+    fn edit_store(&self, _: &MemNode, after: &MemNode) -> Option<MemStore> {
+        Some(without_results(after.store(), |_, _, result| {
+            !result.outcome.is_done()
+        }))
+    }
+}

@@ -1,0 +1,21 @@
+//! The new value does not depend on the old one.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Bytes, Rules};
+
+struct IncrementForgetsValue;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "increment-forgets-value",
+    description: "an increment starts from 0, whatever its key holds, and an extension from an empty value",
+    source: "the lost update: P4 in Berenson et al., A Critique of ANSI SQL Isolation Levels, 1995",
+    scope: "increments",
+    rules: &IncrementForgetsValue,
+    killed_by: Killer::Properties(&["applied as specified", "transaction outcomes are final"]),
+};
+
+impl Rules for IncrementForgetsValue {
+    fn added_to(&self, _: Option<Bytes>) -> Option<Bytes> {
+        None
+    }
+}

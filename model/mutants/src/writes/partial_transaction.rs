@@ -1,0 +1,21 @@
+//! The change before the failed condition is made.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct PartialTransaction;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "partial-transaction",
+    description: "a transaction whose conditions do not hold makes its first change",
+    source: "a condition that guards only the change beside it, as in pipelined commands of Redis",
+    scope: "transactions",
+    rules: &PartialTransaction,
+    killed_by: Killer::Properties(&["applied as specified"]),
+};
+
+impl Rules for PartialTransaction {
+    fn applied_ops(&self, conditions_hold: bool, ops: usize) -> usize {
+        if conditions_hold { ops } else { ops.min(1) }
+    }
+}

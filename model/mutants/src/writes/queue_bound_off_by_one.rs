@@ -1,0 +1,21 @@
+//! Each queue is longer than its limit by one.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct QueueBoundOffByOne;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "queue-bound-off-by-one",
+    description: "a limit is reached one step too late",
+    source: "an off-by-one; the limits bound memory and the time of a recovery",
+    scope: "refusals",
+    rules: &QueueBoundOffByOne,
+    killed_by: Killer::Properties(&["refusals change nothing"]),
+};
+
+impl Rules for QueueBoundOffByOne {
+    fn limit_reached(&self, count: u64, max: u64) -> bool {
+        count > max
+    }
+}

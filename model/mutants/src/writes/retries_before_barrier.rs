@@ -1,0 +1,21 @@
+//! A new leader has entries that it has not applied, so their results are not in the client table yet.
+
+use crate::{Killer, Mutant};
+use katakv_core::{Index, Rules};
+
+struct RetriesBeforeBarrier;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "retries-before-barrier",
+    description: "a leader accepts idempotent writes before its barrier is committed, and takes retries for new writes",
+    source: "Ongaro's thesis, §6.3 and §6.4: who has not committed an entry of its own epoch does not know what is committed",
+    scope: "retries",
+    rules: &RetriesBeforeBarrier,
+    killed_by: Killer::Properties(&["exactly once"]),
+};
+
+impl Rules for RetriesBeforeBarrier {
+    fn serves(&self, _: Index, _: Index) -> bool {
+        true
+    }
+}

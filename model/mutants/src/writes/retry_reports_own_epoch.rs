@@ -1,0 +1,30 @@
+//! The entry of an earlier leader gets an id that no entry has.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{Effect, Input, Reply};
+
+struct RetryReportsOwnEpoch;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "retry-reports-own-epoch",
+    description: "the answer to a retry names the epoch of the leader that answers, not that of the entry",
+    source: "an entry id that is made up from the index, as if the current leader had written every entry",
+    scope: "retries",
+    rules: &RetryReportsOwnEpoch,
+    killed_by: Killer::Properties(&["no false duplicate"]),
+};
+
+impl Protocol for RetryReportsOwnEpoch {
+    fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        for effect in effects {
+            if let Effect::Reply {
+                reply: Reply::Written { at, .. },
+                ..
+            } = effect
+            {
+                at.epoch = node.epoch();
+            }
+        }
+    }
+}

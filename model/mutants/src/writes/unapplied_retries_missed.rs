@@ -1,0 +1,21 @@
+//! The first entry is still on its way.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct UnappliedRetriesMissed;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "unapplied-retries-missed",
+    description: "a leader looks for a retry only among the applied results",
+    source: "a table of results that is only written when entries are applied; RIFL tracks writes in progress for this reason",
+    scope: "retries",
+    rules: &UnappliedRetriesMissed,
+    killed_by: Killer::Properties(&["exactly once"]),
+};
+
+impl Rules for UnappliedRetriesMissed {
+    fn is_new_write(&self, client_is_known: bool, _: bool) -> bool {
+        client_is_known
+    }
+}

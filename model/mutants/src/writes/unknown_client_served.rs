@@ -1,0 +1,21 @@
+//! The client was forgotten after its write was applied. Its retry is applied again.
+
+use crate::{Killer, Mutant};
+use katakv_core::Rules;
+
+struct UnknownClientServed;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "unknown-client-served",
+    description: "a leader accepts writes of clients that it does not know",
+    source: "Ongaro's thesis, §6.3: to give a client a new session would apply its old writes again",
+    scope: "client-evicted",
+    rules: &UnknownClientServed,
+    killed_by: Killer::Properties(&["exactly once"]),
+};
+
+impl Rules for UnknownClientServed {
+    fn is_new_write(&self, _: bool, is_in_log: bool) -> bool {
+        !is_in_log
+    }
+}

@@ -1,0 +1,21 @@
+//! After a failover, another entry has this index.
+
+use crate::{Killer, Mutant};
+use katakv_core::{EntryId, Rules};
+
+struct VersionIsIndex;
+
+pub(crate) const MUTANT: Mutant = Mutant {
+    name: "version-is-index",
+    description: "a condition compares the index of a version, and not its epoch",
+    source: "etcd's revisions, which are sound there: clients never see one that is not committed",
+    scope: "versions",
+    rules: &VersionIsIndex,
+    killed_by: Killer::Properties(&["applied as specified"]),
+};
+
+impl Rules for VersionIsIndex {
+    fn condition_holds(&self, found: Option<EntryId>, expected: Option<EntryId>) -> bool {
+        found.map(|found| found.index) == expected.map(|expected| expected.index)
+    }
+}
