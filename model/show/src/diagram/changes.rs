@@ -41,6 +41,9 @@ impl Kind {
     }
 }
 
+/// Ends a label that stops in the middle of a record. The details have the rest.
+pub(super) const GOES_ON: &str = " …";
+
 impl Change {
     /// The change in full.
     pub(super) fn text(&self) -> String {
@@ -50,7 +53,8 @@ impl Change {
             Kind::Synced => "synced: ",
             Kind::Lost => "lost: ",
         };
-        format!("{verb}{}{}", self.label, self.details)
+        let label = self.label.strip_suffix(GOES_ON).unwrap_or(&self.label);
+        format!("{verb}{label}{}", self.details)
     }
 }
 

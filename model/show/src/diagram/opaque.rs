@@ -1,7 +1,7 @@
 //! Steps of a program of which only inputs and outputs are known, prepared for drawing like those of the
 //! model. All texts are the caller's.
 
-use super::changes::{Change, Kind};
+use super::changes::{Change, GOES_ON, Kind};
 use super::sent_messages::SentMessage;
 use super::trace_steps::{BandRole, DrawnStep, Origin, Told, TraceSteps, sends};
 use katakv_core::{NodeId, REPLICAS};
@@ -148,7 +148,8 @@ fn changes(before: &OpaqueStep, step: &OpaqueStep) -> Vec<Change> {
     ] {
         for record in records {
             let (label, details) = record.split_at(label_length(record));
-            changes.push(change(kind, label, details));
+            let end = if details.is_empty() { "" } else { GOES_ON };
+            changes.push(change(kind, &format!("{label}{end}"), details));
         }
     }
     changes
