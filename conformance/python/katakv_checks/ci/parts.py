@@ -107,8 +107,11 @@ PARTS = (
         "documents",
         "every command of specs/operations.md and specs/redis.md",
         "waiting",
-        ("conformance/operators/runbooks", "bash .ci/follow specs/redis.md"),
-        needs=("install", "release"),
+        (
+            'KATAKV_PROGRAMS="$PWD/target/debug" conformance/operators/runbooks',
+            'KATAKV_PROGRAMS="$PWD/target/debug" bash .ci/follow specs/redis.md',
+        ),
+        needs=("install", "build"),
         paths=r"specs/(operations|redis)\.md|conformance/operators/runbooks|impl/(src|examples|server/src|redis/src)/",
     ),
     Part(
