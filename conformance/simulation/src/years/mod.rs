@@ -95,6 +95,14 @@ mod tests {
         assert!(run.refined > 0 && run.reached.contains(&katakv_platform::Mechanism::Dismissed));
     }
 
+    /// The first worker of n4 has no partition, and a router waits there for news of elections.
+    #[test]
+    fn a_worker_without_a_partition_makes_its_checkpoints_while_a_router_waits() {
+        let left_out = ["0", "2", "3", "4", "5", "6", "c1", "c2"].map(|part| part.parse().unwrap());
+        let run = crate::run::run(&"Y400".parse().unwrap(), &LeftOut::from(left_out)).unwrap();
+        assert_eq!(run.violations, [""; 0]);
+    }
+
     /// Lets `chapter` happen to a new cluster, once for each seed.
     fn live_through(chapter: fn(&mut World<'_>) -> world::Lived, seeds: std::ops::Range<u64>) {
         for seed in seeds {

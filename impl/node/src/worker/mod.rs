@@ -177,16 +177,16 @@ impl Worker {
 
     /// Waits for an event or a deadline, and adds all events that have queued up to `events`.
     async fn wait_for_events(&mut self, events: &mut Vec<Event>) {
+        // A worker without a partition has no timer, but the log cannot be purged without its checkpoints.
+        let timer = self.timers.next();
+        let timer = timer.unwrap_or_else(|| Instant::now() + bounds::EXAMINED_EVERY);
         let deadlines = [
-            self.timers.next(),
             self.requests.next_deadline(),
             self.next_clock_check(),
             self.leaders.next_deadline(),
             self.moves.held.next_deadline(),
         ];
-        let deadline = deadlines.into_iter().flatten().min();
-        // A worker without a partition has no timer, but the log cannot be purged without its checkpoints.
-        let deadline = deadline.unwrap_or_else(|| Instant::now() + bounds::EXAMINED_EVERY);
+        let deadline = deadlines.into_iter().flatten().fold(timer, Instant::min);
         if deadline != self.alarm.deadline() {
             self.alarm.as_mut().reset(deadline);
         }
