@@ -113,12 +113,14 @@ impl LeaderSearch {
         Some(leader)
     }
 
-    /// If the partition has other replicas by now, a new round begins among these.
+    /// If the partition has other replicas by now, the round goes on among these. No replica is asked twice in it: a silent one
+    /// would hold up the operation again.
     pub(crate) fn regroup(&mut self, replicas: Vec<NodeId>) {
         if replicas.len() != self.replicas.len() || !replicas.iter().all(|node| self.replicas.contains(node))
         {
-            self.replicas = replicas;
-            self.next_round();
+            let before = std::mem::replace(&mut self.replicas, replicas);
+            let was_asked = |node: &NodeId| before.iter().zip(self.asked).any(|each| each == (node, true));
+            self.asked = std::array::from_fn(|place| self.replicas.get(place).is_some_and(was_asked));
         }
     }
 
@@ -141,6 +143,15 @@ mod tests {
 
     fn search(hint: Option<NodeId>) -> LeaderSearch {
         LeaderSearch::new(REPLICAS_OF_IT, hint)
+    }
+
+    #[test]
+    fn a_replica_that_stays_after_a_move_is_not_asked_again_in_that_round() {
+        let mut search = search(Some(NodeId(1)));
+        assert_eq!([search.next(), search.next()], [1, 0].map(|id| Some(NodeId(id))));
+        search.regroup([1, 2, 3].map(NodeId).into());
+        let asked = Vec::from_iter(std::iter::from_fn(|| search.next()));
+        assert_eq!(asked, [2, 3].map(NodeId));
     }
 
     #[test]
