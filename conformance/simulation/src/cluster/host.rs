@@ -252,9 +252,11 @@ impl Host {
     /// failed.
     pub fn flip_bit(&mut self, in_last_write: bool, place: f64) {
         let log = Path::new(DATA).join("wal");
-        let is_flipped = self.machine.flip_bit(&log, in_last_write, place);
-        self.is_damaged |= is_flipped && !in_last_write;
-        self.may_be_damaged |= is_flipped;
+        if let Some(file) = self.machine.flip_bit(&log, in_last_write, place) {
+            // Segment 0 has no records, and the node does not read it. It only makes 0.1.0 refuse the directory.
+            self.is_damaged |= !in_last_write && !file.ends_with("wal-00000000.seg");
+            self.may_be_damaged = true;
+        }
     }
 
     /// Makes disk and clock as the active faults of this machine say. `stops`: the disk finishes no write any more.

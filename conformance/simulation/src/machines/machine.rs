@@ -221,8 +221,8 @@ impl Machine {
     }
 
     /// Changes a bit in a file below `dir`, in the last write or in what was synced before it. `place` is from 0 to 1.
-    /// Returns whether there was anything.
-    pub fn flip_bit(&self, dir: &Path, in_last_write: bool, place: f64) -> bool {
+    /// Returns that file, if there was anything.
+    pub fn flip_bit(&self, dir: &Path, in_last_write: bool, place: f64) -> Option<PathBuf> {
         let files = self.disk().expect("the disk can be read").files;
         let state = &mut *self.0.state.lock();
         state.page_cache.is_torn |= in_last_write;
@@ -238,12 +238,10 @@ impl Machine {
             );
         }
         let chosen = (written.len() as f64 * place) as usize;
-        let Some((path, at, byte)) = written.get(chosen) else {
-            return false;
-        };
+        let (path, at, byte) = written.get(chosen)?;
         let _files = state.files.enter();
         write(path, *at, &[**byte ^ (1 << (chosen % 8))]);
-        true
+        Some(path.to_path_buf())
     }
 
     /// Copies its disk.
