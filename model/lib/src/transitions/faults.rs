@@ -6,12 +6,10 @@ use crate::system::action::Action;
 use crate::world::losses::Loss;
 use crate::world::network::Msg;
 use crate::world::nodes::NEWCOMER;
+use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::state::State;
-use katakv_core::{
-    Config, EntryId, Epoch, HardState, Index, Log, MemLog, Members, Mishap, NodeId, Payload, Store, Timer,
-    survives,
-};
+use katakv_core::{EntryId, Epoch, HardState, Index, Log, MemStore, Mishap, NodeId, Timer, survives};
 
 const ONE_DISK: &str =
     "no disk is lost or goes back until the replica that lost the last one is a voter again";
@@ -122,46 +120,34 @@ fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
     if node >= NEWCOMER && state.all().all(|replica| replica.node().commit() == Index::ZERO) {
         return false;
     }
-    let replica = state.replica(node);
     Loss::Latest(records) == Loss::ALL_RECORDS
-        || replica.disk().before(records).is_some_and(|earlier| {
-            let (hard, log) = earlier.state();
-            let stores = [EntryId::ZERO, replica.flushed().applied()];
-            (hard.vote != Some(node) || has_announced(state, node, hard.epoch, log))
-                && !(state.ledger.is_rebuilding(node) && hard.membership.is_voter())
-                && stores
-                    .into_iter()
-                    .any(|applied| earlier.agrees_with(applied).is_ok())
+        || restarted_without(state.replica(node), records).is_some_and(|restarted| {
+            (restarted.hard().vote != Some(node) || has_announced(state, &restarted))
+                && !(state.ledger.is_rebuilding(node) && restarted.membership().is_voter())
         })
 }
 
-/// Whether a peer knows of all entries of `epoch` that the disk of `node` has and `kept` lacks, and will say so. After the
-/// rollback the replica asks the members by `kept`, and only voters answer.
-fn has_announced(state: &State, node: NodeId, epoch: Epoch, kept: &MemLog) -> bool {
-    let replica = state.replica(node);
-    let log = replica.disk().log();
-    let mut lost = (kept.last().index.next().0..=log.last().index.0).map(Index);
+/// What `replica` starts as without its last synced `records`. The store goes back as far as the log lets it.
+fn restarted_without(replica: &Replica, records: u8) -> Option<MemNode> {
+    let earlier = replica.disk().before(records)?;
+    let config = *replica.node().config();
+    let start = |store| earlier.clone().finish(config, store, &mut Vec::new()).ok();
+    start(MemStore::default()).or_else(|| start(replica.flushed().clone()))
+}
+
+/// Whether a peer knows of all entries of its epoch that `restarted` has lost, and will say so. The replica asks the members
+/// by the log that it has kept, and only voters answer.
+fn has_announced(state: &State, restarted: &MemNode) -> bool {
+    let (node, epoch) = (restarted.id(), restarted.epoch());
+    let log = state.replica(node).disk().log();
+    let mut lost = (restarted.log().last().index.next().0..=log.last().index.0).map(Index);
     let last = lost.rfind(|index| log.epoch_at(*index) == Some(epoch));
     last.is_none_or(|last| {
-        let members = members_by(kept, replica.node().config());
+        let members = restarted.members();
         let peers = state.all().map(|peer| peer.node());
         let mut answering = peers.filter(|peer| members.contains(peer.id()) && peer.membership().is_voter());
         answering.any(|peer| peer.answer_to(node).durable >= EntryId::new(epoch, last))
     })
-}
-
-/// The members by the last group of `log`, or else the first members.
-fn members_by(log: &MemLog, config: &Config) -> Members {
-    let compacted = log.compacted().index;
-    let newest_first = (compacted.next().0..=log.last().index.0).rev();
-    let mut entries = newest_first.filter_map(|index| log.entry(Index(index)));
-    let of_entry = entries.find_map(|entry| match &entry.payload {
-        Payload::Group(group) => Some(group.members),
-        _ => None,
-    });
-    let of_base = log.epoch_history(compacted).group().map(|group| group.members);
-    let first = Members::new([config.id, config.peers[0], config.peers[1]]);
-    of_entry.or(of_base).unwrap_or(first)
 }
 
 /// What a replica still suffers from.
