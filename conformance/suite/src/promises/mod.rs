@@ -14,6 +14,7 @@
 //! | `judge` | what clients were told, and whether that fits together |
 //! | `recovery` | the faults end, and a new write must reach every replica |
 //! | `schedule`, `search` | which steps a walk takes; where walks begin, and their branches |
+//! | `figure_eight` | five leaderships that a walk seldom takes in a row |
 //! | `path`, `shrink` | steps as a file, and their replay; a shorter path to the same alarm |
 //! | `story`, `finding`, `explore` | steps in words; a finding, told and saved; the same in the Explorer |
 //! | `verdict` | what was searched and found, for people and programs |
@@ -22,6 +23,7 @@ mod action;
 mod alarm;
 mod answer;
 mod explore;
+mod figure_eight;
 mod finding;
 mod judge;
 mod nodes;

@@ -3,6 +3,7 @@
 
 use super::action::Action;
 use super::alarm::{Alarm, Kind, Promise};
+use super::figure_eight::figure_eight;
 use super::finding::Finding;
 use super::nodes::Nodes;
 use super::offers::{Offers, Setup};
@@ -226,6 +227,7 @@ impl Search<'_> {
             archive: Archive::default(),
             taken: Vec::new(),
         };
+        self.branch(&round, &start, figure_eight)?;
         while round.taken.len() < steps && self.goes_on() && !self.nodes.is_full() {
             let mut end = round.archive.draw(dice).unwrap_or(&start).clone();
             self.walk(&mut round, &mut end, dice)?;

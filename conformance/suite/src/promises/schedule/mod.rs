@@ -20,7 +20,7 @@ mod turns;
 mod weights;
 
 pub use cuts::Cuts;
-pub use situation::{Habits, Moment};
+pub use situation::{Habits, Moment, seems_to_lead};
 
 use super::action::Action;
 use super::world::{NODES, World};
@@ -35,7 +35,7 @@ use weights::Choice;
 const IN_FLIGHT_MAX: usize = 24;
 
 /// A timer without any effect may be a clock's tick. It fires so many times in a row at most.
-const TICKS_MAX: usize = 40;
+pub const TICKS_MAX: usize = 40;
 
 pub struct Schedule {
     dice: Dice,

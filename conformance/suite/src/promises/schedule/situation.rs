@@ -189,7 +189,7 @@ impl Habits {
 
 /// A node need not say who leads. Then the leader is probably the replica that runs none of the longer
 /// timers.
-fn seems_to_lead(world: &World, node: u8) -> bool {
+pub fn seems_to_lead(world: &World, node: u8) -> bool {
     let replica = world.replica(node);
     if !world.judge.leaders.is_empty() {
         return replica.leads().is_some();

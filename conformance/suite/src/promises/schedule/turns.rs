@@ -16,7 +16,7 @@ const CAMPAIGNS_MAX: usize = 4;
 const COMEBACKS: usize = 6;
 
 /// A stretch of a walk in which only one replica may start an election, and the leader before it is mostly
-/// cut off. Figure 8 of the Raft paper is four of them.
+/// cut off.
 pub struct Turn {
     pub node: u8,
     /// The turn ends at this moment of its replica, or else after so many steps.

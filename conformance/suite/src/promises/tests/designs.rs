@@ -74,8 +74,8 @@ fn a_seed_takes_the_same_steps_in_every_build() {
     assert_eq!(
         [says_who_leads, does_not],
         [
-            "[8082,55,166,2,547,153,195,4635,1231,11]",
-            "[3148,10,54,1,429,0,77,1479,524,3]"
+            "[8052,48,159,2,547,153,177,4353,1181,10]",
+            "[3226,10,54,1,429,0,77,1486,525,3]"
         ]
     );
 }
@@ -230,7 +230,8 @@ fn mistakes_that_break_a_promise_are_found() {
     let quick = [
         ("follower-acknowledges-before-sync", 1),
         ("vote-is-forgotten-in-a-crash", 1),
-        ("copies-of-older-epochs-commit", 3),
+        ("copies-of-older-epochs-commit", 1),
+        ("matched-outlives-a-leadership", 6),
         ("store-keeps-only-its-last-put", 1),
     ];
     let variants = variants();
