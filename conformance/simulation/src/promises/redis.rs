@@ -34,7 +34,7 @@ pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String>
         _ => false,
     });
     let refused = refused.map(|operation| broken("a healthy majority serves", format!("  {operation}")));
-    let late = begun_late(operations, |from, to| may_hide_a_close(excuses, from, to));
+    let late = begun_late(operations, |from, to| may_look_late(excuses, from, to));
     let late = late.map(|why| broken("an abandoned pipeline ends", why));
     circle
         .into_iter()
@@ -44,16 +44,17 @@ pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String>
         .collect()
 }
 
-/// Whether a fault may have kept a server from hearing of its client between two moments.
-fn may_hide_a_close(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
-    use FaultKind::{CutLink, Isolation, PacketLoss, Pause, SlowNetwork};
-    let delays =
-        |fault: &&Fault| matches!(fault.kind, CutLink | Isolation | PacketLoss | Pause | SlowNetwork);
+/// Whether a fault between two moments may make a command look late. The network may have kept the server from hearing of its
+/// client. Or a full disk has refused the command before it at once, which is then missing although nothing was under way.
+fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
+    use FaultKind::{CutLink, FullDisk, Isolation, PacketLoss, Pause, SlowNetwork};
+    let kinds = [CutLink, Isolation, PacketLoss, Pause, SlowNetwork, FullDisk];
+    let misleads = |fault: &&Fault| kinds.contains(&fault.kind);
     let faults = excuses
         .faults
         .iter()
         .chain(excuses.lasting.into_iter().flat_map(|(_, faults)| faults));
-    let faults = &Vec::from_iter(faults.filter(delays).cloned());
+    let faults = &Vec::from_iter(faults.filter(misleads).cloned());
     let (late, lasting) = (Duration::ZERO, None);
     !Excuses {
         late,
@@ -283,6 +284,8 @@ mod tests {
             (FaultKind::Isolation, ends, true),
             (FaultKind::Isolation, 2 * ends, false),
             (FaultKind::Blackout, ends, false),
+            (FaultKind::FullDisk, ends, true),
+            (FaultKind::FullDisk, 2 * ends, false),
         ] {
             let faults = &[Fault {
                 number: 0,
@@ -301,7 +304,7 @@ mod tests {
                 lasting: None,
             };
             assert_eq!(
-                may_hide_a_close(excuses, from, from),
+                may_look_late(excuses, from, from),
                 is_excused,
                 "{kind:?} {from:?}"
             );
