@@ -268,3 +268,25 @@ fn a_reply_to_an_earlier_leadership_arrives_late() {
     let (text, json) = told(&plan(1, 10_000).search(&program).unwrap());
     assert!(json["finding"]["reproducible"] == true, "{text}");
 }
+
+/// The steps suffice for the script of figure 8, and for no walk that goes as deep.
+#[test]
+fn figure_eight_is_played_with_an_election_timer_that_ticks() {
+    let program = example(&[
+        [
+            "        self.barrier = 0\n",
+            "        self.barrier = self.ticks = 0\n",
+        ],
+        [
+            "                self.on_election_timeout()",
+            "                self.ticks += 1\n                \
+             self.start_timer('election') if self.ticks % 3 else self.on_election_timeout()",
+        ],
+        [" and self.log.id_at(index).epoch == self.epoch", ""],
+    ]);
+    let (text, json) = told(&plan(1, 200).search(&program).unwrap());
+    assert!(
+        json["finding"]["reproducible"] == true && json["walks"] == 0,
+        "{text}"
+    );
+}
