@@ -252,6 +252,19 @@ mod tests {
     }
 
     #[test]
+    fn a_circle_is_reported_as_a_broken_promise() {
+        let excuses = Excuses {
+            drift: Duration::ZERO,
+            late: Duration::ZERO,
+            faults: &[],
+            lasting: None,
+        };
+        assert_eq!(check(&pipeline([0, 1, 1]), excuses), [""; 0]);
+        let broken = check(&pipeline([0, 1, 0]), excuses).concat();
+        assert!(broken.contains("commands happen in one order"), "{broken}");
+    }
+
+    #[test]
     fn only_the_command_that_was_under_way_may_follow_long_after_its_client_has_left() {
         for (second, answers, after_ms, is_excused, is_late) in [
             ("b", [0, 1], 700, false, true),
