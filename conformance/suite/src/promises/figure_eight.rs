@@ -8,7 +8,7 @@ use super::alarm::Alarm;
 use super::nodes::Nodes;
 use super::recovery::fail_over;
 use super::schedule::{TICKS_MAX, seems_to_lead};
-use super::world::{Letter, NODES, World};
+use super::world::{NODES, World};
 use katakv_model_search::mix::dice::Dice;
 
 /// The round trips of a campaign: a pre-vote, and a vote.
@@ -108,7 +108,7 @@ impl Script<'_> {
         let node = turn.leader;
         for &peer in turn.audience {
             for _ in 0..turn.trips {
-                if self.due(node, peer).is_empty() {
+                if self.world.due(&[node], peer).is_empty() {
                     self.wake(node)?;
                 }
                 self.round_trip(node, peer)?;
@@ -146,15 +146,10 @@ impl Script<'_> {
     }
 
     fn deliver(&mut self, from: u8, to: u8, count: usize) -> Result<(), Alarm> {
-        let due = self.due(from, to);
+        let due = self.world.due(&[from], to);
         due.iter()
             .take(count)
             .try_for_each(|delivery| self.step(delivery))
-    }
-
-    fn due(&self, from: u8, to: u8) -> Vec<Action> {
-        let is_due = |letter: &&Letter| (letter.from, letter.to) == (from, to) && !letter.is_delivered;
-        Vec::from_iter(self.world.network.iter().filter(is_due).map(Letter::delivery))
     }
 
     /// Takes `action` if that is possible. Disks take no time.

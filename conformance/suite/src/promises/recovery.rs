@@ -11,7 +11,7 @@ use super::action::{Action, Write};
 use super::alarm::{Alarm, Kind, Promise};
 use super::nodes::Nodes;
 use super::offers::{Links, Reads};
-use super::world::{Letter, NODES, World};
+use super::world::{NODES, World};
 use crate::lines::Level;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_search::mix::dice::Dice;
@@ -87,8 +87,7 @@ pub fn fail_over(
     away: u8,
     taken: &mut Vec<Action>,
 ) -> Result<(), Alarm> {
-    let is_due = |letter: &&Letter| letter.to == away && !letter.is_delivered && !letter.is_aside;
-    for delivery in Vec::from_iter(world.network.iter().filter(is_due).map(Letter::delivery)) {
+    for delivery in world.due(&NODES, away) {
         if let Some(delivery) = world.closest(&delivery) {
             taken.push(delivery.clone());
             world.take(nodes, &delivery)?;

@@ -135,6 +135,16 @@ impl World {
         &self.replicas[usize::from(node)]
     }
 
+    /// The deliveries of what `senders` have on its way to `to`, oldest first.
+    pub fn due(&self, senders: &[u8], to: u8) -> Vec<Action> {
+        let waiting = self
+            .network
+            .iter()
+            .filter(|letter| !letter.is_delivered && !letter.is_aside);
+        let due = waiting.filter(|letter| letter.to == to && senders.contains(&letter.from));
+        due.map(Letter::delivery).collect()
+    }
+
     /// The place in the network of the oldest letter that `action` delivers.
     pub fn place_of(&self, action: &Action) -> Option<usize> {
         self.network
