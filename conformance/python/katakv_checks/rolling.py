@@ -25,6 +25,8 @@ WRITES_IN_A_STEP = 10
 REDIS_PORT = 7300
 #: So many values of 64 KiB keep a newcomer busy for some seconds.
 BALLAST = 64
+#: The releases that speak the newest version of the wire already.
+AT_NEWEST_VERSION = ("0.4.0",)
 
 
 def is_level(partition: Any) -> bool:
@@ -103,6 +105,18 @@ class Upgrade:
             self.restart(0, self.new)
         else:
             self.begin_with_moves_and_learners()
+        if self.release not in AT_NEWEST_VERSION:
+            self.reach_new_version()
+        else:
+            # Both programs speak the same versions, so a node may go back at any time.
+            for node, katakv in (1, self.new), (2, self.new), (1, self.old), (1, self.new):
+                self.restart(node, katakv)
+            self.finish(0)
+        self.replace_and_return()
+        self.restart(ROUTER, self.old)
+
+    def reach_new_version(self) -> None:
+        """n0 runs the new program. The others follow, one goes back for a while, and the upgrade is finished."""
         self.waits_for(["n1", "n2"])
         self.restart(1, self.new)
         self.restart(2, self.new)
@@ -123,8 +137,6 @@ class Upgrade:
         check(why in refused, f"the old program refuses the data now: {refused}")
         self.start(2, self.new)
         self.step("the old program has refused n2")
-        self.replace_and_return()
-        self.restart(ROUTER, self.old)
 
     def move(self, partition: int, giver: int, taker: int) -> list[object]:
         """The command for it."""

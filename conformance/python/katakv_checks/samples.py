@@ -1,7 +1,7 @@
 """Has the programs of a release write the samples that every later release must open.
 
 Usage: run -m katakv_checks.samples PROGRAMS FOLDER, where PROGRAMS is what `build` has printed, and FOLDER does not exist yet.
-conformance/tests/releases opens the samples. `expected.json` says what the release itself has read from them.
+conformance/tests/checks/releases opens the samples. `expected.json` says what the release itself has read from them.
 """
 
 import json
@@ -11,6 +11,7 @@ import signal
 import sys
 import tempfile
 import time
+import tomllib
 from pathlib import Path
 from typing import Any
 
@@ -26,8 +27,8 @@ election_max_ms = 2000
 checkpoint_bytes = 1048576
 """
 TTL_DAYS = 3600
-#: Their traces have restarts, lost disks and moves.
-SCOPES = ("restored", "init-early", "move-back", "move-restored")
+#: Their traces have restarts, lost disks and moves. The whole graph of `move-back` would take many minutes.
+SCOPES = ("restored", "init-early", "move-back with pre_votes=1,heartbeats=0", "move-restored")
 
 
 class Writer:
@@ -167,6 +168,21 @@ def write_traces(programs: Path, scope: str, file: Path) -> None:
     file.write_text("".join(f"{trace}\n" for trace in traces[:: len(traces) // 20]))
 
 
+def write_finding(programs: Path, folder: Path) -> None:
+    """The release's example node with its first mistake, and what `test --promises` finds in it."""
+    example = (programs / "traces").resolve().parents[1] / "conformance/examples/node"
+    mistake = next(iter(tomllib.loads((example / "variants.toml").read_text()).values()))
+    source = (example / "node.py").read_text()
+    for old, new in mistake["edits"]:
+        source = source.replace(old, new)
+    folder.mkdir()
+    (folder / "node.py").write_text(source)
+    search = ("test", "--promises", "--seed", 1, "--steps", 1_000_000, "--output", folder)
+    run(programs / "katakv-conformance", *search, "--", sys.executable, folder / "node.py", code=1)
+    for picture in "finding.html", "finding.svg":
+        (folder / picture).unlink()
+
+
 def main(programs: Path, folder: Path) -> None:
     katakv = programs / "katakv"
     folder.mkdir(parents=True)
@@ -183,10 +199,12 @@ def main(programs: Path, folder: Path) -> None:
         if "  move " in run(katakv, "--help").stdout:
             expected["moved"] = write_moved(programs, place / "moved", samples / "moved")
             for scope in SCOPES:
-                write_traces(programs, scope, samples / f"{scope}.jsonl")
+                write_traces(programs, scope, samples / f"{scope.split()[0]}.jsonl")
             shutil.copytree((programs / "traces").resolve().parents[1] / "model/lib/src/scopes", samples / "scopes")
             for source in (samples / "scopes").glob("*.rs"):
                 source.unlink()
+        if "--promises" in run(programs / "katakv-conformance", "test", "--help").stdout:
+            write_finding(programs, samples / "finding")
         shutil.copytree(programs / "traces", samples / "traces")
         run("tar", "-cJf", folder / "samples.tar.xz", "--owner=0", "--group=0", "--sort=name", "-C", samples, ".")
     (folder / "expected.json").write_text(json.dumps(expected, ensure_ascii=False).replace("}, ", "},\n") + "\n")
