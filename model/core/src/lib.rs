@@ -52,6 +52,7 @@
 //! | `sync_queue.rs` | messages and votes that are held until their records are synced |
 //! | `state_machine/` | applying entries, idempotent writes, TTLs, the store |
 //! | `reads/` | session reads, linearizable reads, stale reads, the fate of a write |
+//! | `takeover/` | whether the other replicas can do without one of them |
 //! | `health.rs`, `clocks.rs` | when a node is too sick to lead, and which time counts if clocks disagree |
 //! | `node_list/`, `upgrade.rs` | which nodes a cluster has, and which version they use |
 //! | `rules.rs` | the decisions that a mutant of the checker can break |
@@ -105,6 +106,8 @@ mod rules;
 mod state_machine;
 mod step;
 mod sync_queue;
+#[doc(hidden)]
+pub mod takeover;
 mod upgrade;
 mod validate;
 mod vocabulary;
@@ -124,12 +127,16 @@ pub use crate::health::Ailment;
 #[doc(hidden)]
 pub use crate::health::{Diagnosis, Vitals, WriteTimes};
 #[doc(hidden)]
+pub use crate::life::data_dir;
+#[doc(hidden)]
 pub use crate::life::faults::{Mishap, survives};
 #[doc(hidden)]
-pub use crate::life::founding::{Arrival, Bootstrap, Founders, Founding, Origin, Pending, Proposal};
+pub use crate::life::founding::{Arrival, Bootstrap, Founders, Founding, Logs, Origin, Pending, Proposal};
 #[doc(hidden)]
 pub use crate::life::incarnation::{Envelope, Incarnation, Incarnations};
 pub use crate::life::promotion::rebuild;
+#[doc(hidden)]
+pub use crate::life::startup::{Joined, Startup};
 pub use crate::moves::stages::Regroup;
 pub use crate::node::Node;
 pub use crate::reads::fate::{Fate, fate};

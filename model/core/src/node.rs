@@ -15,7 +15,7 @@
 //! both. By the same rule, a snapshot is installed once its record is synced.
 
 use crate::life::Lives;
-use crate::life::doubt::Recall;
+use crate::life::recall::Recall;
 use crate::moves::peers::Moves;
 use crate::sync_queue::SyncQueue;
 use crate::{
@@ -151,7 +151,7 @@ impl<L, S> Node<L, S> {
     }
 
     /// Renames the members, for the checker's symmetry reduction: the protocol treats all members alike, so a
-    /// state and its renamings are equivalent. The replica must take no part in moves, because this does not
+    /// state and its renamings are equivalent. No move must have begun, because this does not
     /// rename the members that entries name.
     pub fn rename_nodes(&mut self, name: impl Fn(NodeId) -> NodeId) {
         self.config.id = name(self.config.id);

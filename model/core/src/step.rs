@@ -3,8 +3,8 @@
 
 use crate::sync_queue::HeldEffect;
 use crate::{
-    Base, Branch, Effect, Entries, Entry, EntryId, Index, Input, Log, Membership, Message, Node, NodeId,
-    Payload, Record, Rules, Store, Tail, Timer,
+    Base, Branch, Effect, Entries, Entry, EntryId, HardState, Index, Input, Log, Membership, Message, Node,
+    NodeId, Payload, Record, Regroup, Rules, Store, Tail, Timer,
 };
 
 /// One atomic transition of one replica. It is deterministic: no clock, no randomness, no IO.
@@ -124,6 +124,22 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 ..
             } => self.on_promised(from, promise, last, Some(members)),
             Message::Dismissed { at, members, .. } => self.on_dismissed(at, members),
+        }
+    }
+
+    fn regroup(&mut self, wish: Regroup) {
+        match wish {
+            Regroup::Allow { start_id } => self.node.allow_moves(start_id),
+            Regroup::Join { start_id } if self.node.hard == HardState::default() => self.join(start_id),
+            Regroup::Seed(random) => self.node.lives.next_id = Some(random),
+            Regroup::NameVotes => self.node.lives.names_votes = true,
+            Regroup::Founder => self.on_founder(),
+            Regroup::Successor => self.on_successor(),
+            Regroup::Begun => self.on_begun(),
+            Regroup::AskIfDismissed(member) => self.ask_if_dismissed(member),
+            Regroup::UncountedHeartbeat if self.node.leads() => self.send_heartbeats(),
+            Regroup::Join { .. } | Regroup::UncountedHeartbeat => {}
+            Regroup::Move { .. } | Regroup::Undo | Regroup::Note(_) => self.change_group(wish),
         }
     }
 

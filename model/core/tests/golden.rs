@@ -82,10 +82,10 @@ scripts! {
     leader_cut_off
     level_status
     levels
-    life_doubt_survives_a_restart
     life_ids
     life_of_a_founder
     life_of_a_successor
+    life_recall_survives_a_restart
     life_votes
     life_witnesses
     move_by_stages

@@ -2,8 +2,8 @@
 
 use crate::durability::checkpoint::Beginning;
 use crate::durability::quarantine::{missing_in, quarantine, truncated_after};
-use crate::life::doubt::Recall;
 use crate::life::promotion::promotion;
+use crate::life::recall::Recall;
 use crate::moves::dismissal::{empty_log, empty_store};
 use crate::sync_queue::SyncQueue;
 use crate::{

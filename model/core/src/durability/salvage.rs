@@ -20,6 +20,8 @@ pub struct Survivor {
     /// Whether the replica is a voter. A learner has lost a disk or has not caught up, so it may lack any
     /// write.
     pub is_voter: bool,
+    /// Whether a rebuild has set the disk aside. Its log is as good as any, but may lack every later write.
+    pub is_set_aside: bool,
     /// The last entry of its log.
     pub last: EntryId,
     /// The members by its log, if they have ever changed.
@@ -34,6 +36,8 @@ pub struct Survivor {
 pub struct Salvage {
     /// The node that has the log.
     pub node: NodeId,
+    /// The place of the log among the survivors. A node may have several disks, of which all but one are set aside.
+    pub place: usize,
     /// The log has every write that was acknowledged at this level, or at a higher one. `None` if any write
     /// may be missing.
     pub has_writes_at: Option<AckLevel>,
@@ -47,6 +51,7 @@ impl Survivor {
         Survivor {
             node,
             is_voter: hard.membership.is_voter(),
+            is_set_aside: false,
             last,
             members: moves.group_at(last.index).map(|group| group.members),
             heard: None,
@@ -59,24 +64,30 @@ pub fn salvage(survivors: &[Survivor]) -> Option<Salvage> {
     let heard = survivors.iter().filter_map(|survivor| survivor.heard).max();
     // A disk without an entry says nothing: its node may never have been a member, or the disk may replace a
     // lost one.
-    let survivors = survivors.iter().filter(|survivor| survivor.last != EntryId::ZERO);
-    let winner = (survivors.clone()).max_by_key(|survivor| (survivor.is_voter, survivor.last))?;
-    let voters = survivors.filter(|survivor| survivor.is_voter);
+    let survivors = survivors.iter().enumerate();
+    let survivors = survivors.filter(|(_, survivor)| survivor.last != EntryId::ZERO);
+    let rank = |survivor: &Survivor| (survivor.is_voter, survivor.last, !survivor.is_set_aside);
+    let (place, winner) = (survivors.clone()).max_by_key(|(_, survivor)| rank(survivor))?;
+    let voters = survivors
+        .map(|(_, survivor)| survivor)
+        .filter(|survivor| survivor.is_voter && !survivor.is_set_aside);
+    let is_voter = |node: NodeId| voters.clone().any(|voter| voter.node == node);
     let later = heard.filter(|(at, _)| *at > winner.last.index);
     let (is_majority, stays) = match later.map(|(_, members)| members).or(winner.members) {
         // A move may have been finished or undone since.
         Some(members) => (
-            members.quorum(|member| voters.clone().any(|voter| voter.node == member)),
+            members.quorum(is_voter),
             members.replicas.contains(&winner.node) && members.finished().contains(winner.node),
         ),
-        None => (voters.count() >= QUORUM, true),
+        None => (voters.clone().count() >= QUORUM, true),
     };
     let level = is_majority
         .then_some(AckLevel::Quorum)
-        .or(stays.then_some(AckLevel::All));
+        .or((stays && is_voter(winner.node)).then_some(AckLevel::All));
     Some(Salvage {
         node: winner.node,
-        has_writes_at: level.filter(|_| winner.is_voter),
+        place,
+        has_writes_at: level,
     })
 }
 
@@ -89,6 +100,7 @@ mod tests {
         Survivor {
             node: NodeId(node),
             is_voter: true,
+            is_set_aside: false,
             last: EntryId::new(Epoch(epoch), Index(index)),
             members: None,
             heard: None,
@@ -100,6 +112,10 @@ mod tests {
         let learner = |node, epoch, index| Survivor {
             is_voter: false,
             ..voter(node, epoch, index)
+        };
+        let set_aside = Survivor {
+            is_set_aside: true,
+            ..voter(2, 2, 5)
         };
         let members = Some(Members::new([1, 2, 3].map(NodeId)));
         let moved = |node, epoch, index| Survivor {
@@ -123,6 +139,8 @@ mod tests {
                 Some((1, quorum)),
             ),
             (&[voter(2, 1, 1)], Some((2, all))),
+            (&[voter(0, 1, 1), set_aside], Some((2, None))),
+            (&[voter(0, 2, 5), set_aside], Some((0, all))),
             (&[voter(0, 1, 1), learner(1, 2, 5)], Some((0, all))),
             (&[learner(0, 1, 1), learner(1, 1, 2)], Some((1, None))),
             (&[voter(0, 0, 0), voter(1, 1, 1)], Some((1, all))),
@@ -139,5 +157,7 @@ mod tests {
             let found = salvage(survivors).map(|found| (found.node.0, found.has_writes_at));
             assert_eq!(found, expected, "{survivors:?}");
         }
+        let disks_of_n2 = [voter(2, 0, 0), learner(2, 1, 1), set_aside];
+        assert_eq!(salvage(&disks_of_n2).map(|found| found.place), Some(2));
     }
 }

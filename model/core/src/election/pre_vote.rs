@@ -40,7 +40,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             let has_campaigned = self.node.hard.vote == Some(self.node.id());
             // A newcomer whose move was undone learns of its dismissal from the answer to a pre-vote. The
             // last leader is asked, too, because the newcomer's log may not list that node as a member.
-            let may_be_dismissed = self.node.start_id().is_some() && !self.node.is_vacant();
+            let may_be_dismissed = self.node.allows_moves() && !self.node.is_vacant();
             if has_campaigned && self.node.members().contains(self.node.id()) || may_be_dismissed {
                 self.send_pre_votes(leader);
             }

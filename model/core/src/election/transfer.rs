@@ -14,7 +14,7 @@
 //! - Safety does not depend on any of this. A replica may campaign at any moment. A lost `TimeoutNow` means
 //!   no campaign, and a late or repeated one means an unnecessary campaign.
 //! - A leader that waits too long for its target gives up and accepts writes again. It has no clock, so it
-//!   counts its heartbeats.
+//!   counts its heartbeats. Its node may end the wait sooner, by a transfer to the leader itself.
 //! - Linearizable reads continue: a round confirms the leader, or it does not.
 
 use crate::step::Step;
@@ -51,6 +51,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 heartbeats: 0,
                 timeout_now_sent: false,
             });
+        } else if to == Some(self.node.id()) {
+            self.leadership().transfer = None;
         }
     }
 

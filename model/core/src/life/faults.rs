@@ -1,4 +1,5 @@
-//! What the store assumes about faults. The model and the simulation explore what this allows, and nothing else.
+//! Which faults the model and the simulation explore together. The fault model has lost disks. Rollbacks are beyond it, and are
+//! explored as far as the safety net against them reaches.
 
 use crate::NodeId;
 

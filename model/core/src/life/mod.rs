@@ -7,7 +7,7 @@
 //!
 //! ```text
 //!                        the members say that it lacks nothing
-//!   start --> in doubt ------------------------------------------> voter
+//!   start --> recalling -----------------------------------------> voter
 //!                |                                                 |   ^
 //!                | it lacks something                    dismissed |   | an entry with its id is committed
 //!                v                                                 |   |
@@ -16,22 +16,24 @@
 //! ```
 //!
 //! - this file: the rule ([`Step::may_promise`]), and the one way into the next life ([`Step::begin_life`])
-//! - `doubt.rs`: a replica that starts asks the members what it had promised, and so notices a disk rollback
+//! - `recall.rs`: a replica that starts asks the members what it had promised, and so notices a disk rollback
 //! - `incarnation.rs`: late messages of an earlier start cannot falsify the answers
 //! - `promotion.rs`: how a learner becomes a voter
 //! - `founding/`: the first life. New nodes agree on one founding, and every other directory begins as a learner
-//! - `empty_disk.rs`: what an empty replica does where an older program has founded the cluster
+//! - `data_dir.rs`: whether a node may start from its directory
+//! - `startup.rs`: what a node tells a replica that starts
 //! - `faults.rs`: the faults that all of this survives
 
-pub(crate) mod doubt;
-mod empty_disk;
+pub mod data_dir;
 pub(crate) mod faults;
 pub(crate) mod founding;
 pub(crate) mod incarnation;
 pub(crate) mod promotion;
+pub(crate) mod recall;
+pub(crate) mod startup;
 
 use crate::step::Step;
-use crate::{EntryId, Log, Membership, Node, Rules, Store};
+use crate::{EntryId, Log, Membership, Rules, Store};
 use serde::{Deserialize, Serialize};
 
 /// What the caller has given a replica for its lives, since it started.
@@ -44,16 +46,6 @@ pub(crate) struct Lives {
     /// Whether its data directory is a founder's, so that an empty disk is no sign of a lost one.
     #[serde(default)]
     pub(crate) is_founder: bool,
-}
-
-impl<L: Log, S> Node<L, S> {
-    /// The id of the next life if the caller has given no random number. It is made of the later of two log ends. With three
-    /// fixed peers, the promotion makes every log longer, so no later life gets the same id. With moves, ids could repeat.
-    fn id_by_logs(&self, last_of_peer: EntryId) -> u64 {
-        let last = last_of_peer.max(self.log.last());
-        let of_log = (last.epoch.0 << 40).wrapping_add(last.index.0);
-        of_log.wrapping_add(self.start_id().unwrap_or(0))
-    }
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {

@@ -94,10 +94,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// epoch. A dismissed replica may be in an epoch that the members have never entered. If it is made a
     /// member again, it would otherwise ignore their leader for ever, since a learner never campaigns.
     pub(crate) fn answer_earlier_leader(&mut self, from: NodeId, message: &Message) {
-        if self.node.start_id().is_some()
-            && self.node.is_vacant()
-            && matches!(message, Message::Append { .. })
-        {
+        if self.node.allows_moves() && self.node.is_vacant() && matches!(message, Message::Append { .. }) {
             let (epoch, last) = (self.node.epoch(), EntryId::ZERO);
             self.send(from, Message::PreVote { epoch, last });
         }

@@ -1,8 +1,8 @@
 //! A replica's peers, by id.
 //!
 //! The members are those of the last [`Group`] in the replica's log. Before there is such an entry, they are
-//! the *founders*: the initial members, which the replica's [`Config`](crate::Config) names. The state about
-//! a founder is in the arrays of [`Leadership`](crate::Leadership) and [`Node`], at the founder's position in
+//! the *initial members*, which the replica's [`Config`](crate::Config) names. The state about
+//! one of them is in the arrays of [`Leadership`](crate::Leadership) and [`Node`], at its position in
 //! the configuration. The state about any other peer is in a map. This file hides that difference.
 
 use crate::{
@@ -20,9 +20,9 @@ pub(crate) struct Moves {
     pub(crate) start_id: Option<u64>,
     /// The groups in its log, oldest first. The first may be from a dropped entry.
     groups: Vec<Arc<Group>>,
-    /// As a leader: its followers that are no founders, and the last round that each has confirmed.
+    /// As a leader: its followers that are no initial members, and the last round that each has confirmed.
     pub(crate) followers: BTreeMap<NodeId, (Progress, u64)>,
-    /// What peers other than the founders have promised to this replica.
+    /// What peers other than the initial members have promised to this replica.
     promises: BTreeMap<NodeId, Promise>,
     /// The group that has dismissed this replica, until the record of the dismissal is synced and the data is
     /// removed.
@@ -68,7 +68,7 @@ impl Moves {
 }
 
 impl<L, S> Node<L, S> {
-    /// The last group in its log. `None` if the founders have never been changed, as far as it knows.
+    /// The last group in its log. `None` if the members have never been changed, as far as it knows.
     pub fn group(&self) -> Option<&Group> {
         self.moves.groups.last().map(|group| &**group)
     }
@@ -160,10 +160,15 @@ impl<L, S> Node<L, S> {
         self.moves.start_id
     }
 
+    /// Whether [`Node::allow_moves`] was called. A server calls it for every replica.
+    pub(crate) fn allows_moves(&self) -> bool {
+        self.moves.start_id.is_some()
+    }
+
     /// Whether this replica accepts messages from `node`. With moves it accepts any other node, because a
     /// replica that is behind may not know that its leader is a member.
     pub(crate) fn listens_to(&self, node: NodeId) -> bool {
-        node != self.id() && (self.start_id().is_some() || self.members().contains(node))
+        node != self.id() && (self.allows_moves() || self.members().contains(node))
     }
 }
 
@@ -180,7 +185,7 @@ impl<L: Log, S> Node<L, S> {
     }
 
     /// Reads the members from the log of a replica that starts. If the log has a group, the check for a disk
-    /// rollback asks those members, and not the founders.
+    /// rollback asks those members, and not the initial ones.
     pub(crate) fn read_members(&mut self) {
         self.moves.read(&self.log);
         let peers = self.group().is_some().then(|| self.peers());

@@ -11,9 +11,7 @@
 //!   entry of a move only to the members that stay. So no leader or candidate is outside its own group.
 
 use crate::step::Step;
-use crate::{
-    Branch, Bytes, Group, HardState, Index, Log, Members, Move, Node, NodeId, Payload, Progress, Rules, Store,
-};
+use crate::{Branch, Bytes, Group, Index, Log, Members, Move, Node, NodeId, Payload, Progress, Rules, Store};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -38,8 +36,8 @@ pub enum Regroup {
         /// A random number: see [`Node::allow_moves`].
         start_id: u64,
     },
-    /// Like `Allow`, for a replica without any record on a node that is no founder. The replica becomes
-    /// vacant, and waits for a leader. Its configuration names itself and any two other nodes.
+    /// Like `Allow`, for a replica without any record on a node that is no initial member. The replica
+    /// becomes vacant, and waits for a leader. Its configuration names itself and any two other nodes.
     Join {
         /// A random number: see [`Node::allow_moves`].
         start_id: u64,
@@ -61,27 +59,23 @@ pub enum Regroup {
     /// The counterpart of [`Regroup::Begun`]: the replica's data directory has founded the cluster, so an empty disk is no lost
     /// one. The replica is no longer [new](Node::is_new). This is needed at each start.
     Founder,
+    /// The replica's data directory has not founded the cluster. Unless the replica has been a learner before, it becomes one.
+    /// Unlike [`Regroup::Begun`], this also holds for a replica with the data of a backup.
+    Successor,
 }
 
 impl<L, S> Node<L, S> {
-    /// The index of the group in force; 0 for the founders.
+    /// The index of the group in force; 0 for the initial members.
     pub(crate) fn group_index(&self) -> Index {
         self.group().map_or(Index::ZERO, |group| group.at)
     }
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    pub(crate) fn regroup(&mut self, wish: Regroup) {
+    /// An operator wants a `Move`, an `Undo` or a `Note`.
+    pub(crate) fn change_group(&mut self, wish: Regroup) {
         let now = self.node.members();
         match wish {
-            Regroup::Allow { start_id } => self.node.allow_moves(start_id),
-            Regroup::Join { start_id } if self.node.hard == HardState::default() => self.join(start_id),
-            Regroup::Seed(random) => self.node.lives.next_id = Some(random),
-            Regroup::NameVotes => self.node.lives.names_votes = true,
-            Regroup::Begun => self.on_begun(),
-            Regroup::Founder => self.on_founder(),
-            Regroup::AskIfDismissed(member) => self.ask_if_dismissed(member),
-            Regroup::UncountedHeartbeat if self.node.leads() => self.send_heartbeats(),
             _ if !self.may_regroup() => {}
             Regroup::Move { from, to } => {
                 let is_joint = false;
@@ -109,7 +103,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     fn may_regroup(&self) -> bool {
         let (group, commit) = (self.node.group_index(), self.node.commit);
-        self.node.start_id().is_some()
+        self.node.allows_moves()
             && self.node.leadership().is_some_and(|leadership| {
                 leadership.transfer.is_none() && self.rules.may_regroup(leadership.barrier, group, commit)
             })
@@ -175,6 +169,7 @@ impl fmt::Display for Regroup {
             Regroup::NameVotes => f.write_str("name the log in each vote"),
             Regroup::Begun => f.write_str("believe that the cluster has begun"),
             Regroup::Founder => f.write_str("trust the empty disk of a founder"),
+            Regroup::Successor => f.write_str("wait for a promotion, because its directory is no founder"),
             Regroup::AskIfDismissed(member) => write!(f, "ask {member} if it is dismissed"),
             Regroup::UncountedHeartbeat => f.write_str("send heartbeats, and not count them"),
             Regroup::Undo => f.write_str("undo the move"),

@@ -27,7 +27,8 @@ pub enum Input {
     },
     /// If this replica leads, it transfers its leadership: for instance because it is about to stop.
     Transfer {
-        /// The next leader, or `None` for the follower that has most of the log.
+        /// The next leader, or `None` for the follower that has most of the log. A leader that is named
+        /// itself ends the transfer in progress.
         to: Option<NodeId>,
     },
     /// A connection to or from this peer is new. A restarted replica then asks the peer what it had promised.

@@ -111,7 +111,7 @@ pub enum Message {
         /// As in `Rejected`.
         hint: EntryId,
     },
-    /// The sender has restarted, and asks what it had promised to the receiver (see `life/doubt.rs`).
+    /// The sender has restarted, and asks what it had promised to the receiver (see `life/recall.rs`).
     Restarted {
         /// The sender's epoch.
         epoch: Epoch,

@@ -1,7 +1,8 @@
 //! How new nodes commit one founding: a two-phase commit, carried by the origins that nodes tell each other.
 //!
 //! 1. The new node with the lowest id is the *coordinator*. It proposes a random id, and the directories that it has heard of.
-//!    It waits for all nodes, or, after a timeout, for a quorum of every partition.
+//!    It waits for all nodes, or, after a timeout, for a quorum of every partition. The timeout is only for nodes that cannot be
+//!    reached: one that accepts connections, and has not said that it is new, may have the data of a cluster.
 //! 2. Each named node accepts the proposal, on its disk. A node holds one proposal at a time.
 //! 3. The coordinator commits when all named nodes have accepted. Any node that hears of a committed founding joins it.
 //!
@@ -11,6 +12,9 @@
 //! Two foundings would share a node in every partition. That node accepts the second only after the first was withdrawn, unless
 //! it has lost its disk. A coordinator that has lost its disk cannot say whether it had committed. So the nodes that held its
 //! proposal accept only one that names *all* nodes from then on: a node that knows of a commit would refuse that.
+//!
+//! Nodes that were restored from a backup found their cluster in the same way. Only directories with the coordinator's backup
+//! become voters, and an empty directory beside them takes part as a rebuilt one.
 
 use super::{Founding, Origin};
 use crate::vocabulary::members::QUORUM;
@@ -24,11 +28,19 @@ pub(super) const TIMEOUT_MS: u64 = 5000;
 /// A founding, before or after its coordinator has committed it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Proposal {
-    /// Random. Two foundings are the same one exactly if their ids are equal.
+    /// Random. Two foundings are the same one exactly if their ids are equal. If the founders are restored, the lower half is
+    /// their basis, so that a directory which comes later can compare its backup with theirs.
     pub(super) id: u64,
     coordinator: NodeId,
     /// The directory of each node that has to accept.
     members: BTreeMap<NodeId, u64>,
+}
+
+impl Proposal {
+    /// Whether the founders were restored, and had this `basis`.
+    pub(super) fn began_with(&self, basis: u32) -> bool {
+        self.id as u32 == basis
+    }
 }
 
 /// The state of a directory that belongs to no founding yet.
@@ -36,8 +48,8 @@ pub struct Proposal {
 pub struct Pending {
     /// The random id of the directory.
     pub(super) directory: u64,
-    /// The checksum of the placement in the node's configuration.
-    pub(super) placement: u32,
+    /// See [`Pending::new`].
+    pub(super) basis: u32,
     /// Whether an operator has made the directory for a cluster that had begun. It is no voter, and counts for no quorum.
     pub(super) is_rebuilt: bool,
     accepted: Option<Proposal>,
@@ -46,11 +58,12 @@ pub struct Pending {
 }
 
 impl Pending {
-    /// For a directory that has taken no part in a bootstrap.
-    pub fn new(directory: u64, placement: u32, is_rebuilt: bool) -> Pending {
+    /// For a directory that has taken no part in a bootstrap. Its `basis` is the checksum of what it begins with: of the
+    /// placement, and of its backup if it was restored. All founders have the same basis.
+    pub fn new(directory: u64, basis: u32, is_rebuilt: bool) -> Pending {
         Pending {
             directory,
-            placement,
+            basis,
             is_rebuilt,
             accepted: None,
             has_lost_coordinator: false,
@@ -77,6 +90,8 @@ pub struct Bootstrap {
     pub(super) own: NodeId,
     /// The replicas of the partitions, by the configuration.
     groups: BTreeSet<[NodeId; REPLICAS]>,
+    /// The checksum of that placement, which is the basis of an empty directory.
+    pub(super) placement: u32,
     pub(super) waits_for_all: bool,
     next_id: u64,
     /// How much of the bootstrap timeout has passed.
@@ -84,17 +99,19 @@ pub struct Bootstrap {
 }
 
 impl Bootstrap {
-    /// For the node `own`, whose configuration places the partitions on `groups`. The ids of its proposals count up from
-    /// `random`.
+    /// For the node `own`, whose configuration places the partitions on `groups`. `placement` is the checksum of that. The ids
+    /// of its proposals count up from `random`.
     pub fn new(
         own: NodeId,
         groups: impl IntoIterator<Item = [NodeId; REPLICAS]>,
+        placement: u32,
         waits_for_all: bool,
         random: u64,
     ) -> Bootstrap {
         Bootstrap {
             own,
             groups: groups.into_iter().collect(),
+            placement,
             waits_for_all,
             next_id: random,
             waited_ms: 0,
@@ -135,10 +152,10 @@ impl Founding {
             Some(_) | None => {}
         }
         if own.accepted.is_none() {
-            own.accepted = match self.members_to_propose(&own) {
-                Some(members) => Some(self.propose(members)),
-                None => self.acceptable_proposal(&own).cloned(),
-            };
+            match self.members_to_propose(&own) {
+                Some(members) => own.accepted = Some(self.propose(members, own.basis)),
+                None => self.accept_proposal(&mut own),
+            }
         }
         self.origin = Origin::Pending(own);
     }
@@ -150,7 +167,7 @@ impl Founding {
         }
     }
 
-    /// This node, and the peers of the placement that are pending with the same placement.
+    /// This node, and the peers of the placement that are pending with the same basis, or are empty.
     fn candidates<'a>(&'a self, own: &'a Pending) -> BTreeMap<NodeId, &'a Pending> {
         let candidate = |node: NodeId| {
             let pending = if node == self.bootstrap.own {
@@ -158,7 +175,9 @@ impl Founding {
             } else {
                 self.pending(node)?
             };
-            (pending.placement == own.placement).then_some((node, pending))
+            [own.basis, self.bootstrap.placement]
+                .contains(&pending.basis)
+                .then_some((node, pending))
         };
         self.bootstrap.nodes().into_iter().filter_map(candidate).collect()
     }
@@ -166,13 +185,14 @@ impl Founding {
     /// The candidates that would be voters.
     fn voters(&self, own: &Pending) -> BTreeSet<NodeId> {
         let candidates = self.candidates(own).into_iter();
-        let voters = candidates.filter(|(_, pending)| !pending.is_rebuilt);
+        let voters = candidates.filter(|(_, pending)| !pending.is_rebuilt && pending.basis == own.basis);
         voters.map(|(node, _)| node).collect()
     }
 
-    /// Whether the node takes part only in a founding that names all nodes.
-    fn needs_all(&self, own: &Pending) -> bool {
-        self.bootstrap.waits_for_all || own.has_lost_coordinator || own.is_rebuilt
+    /// Whether a node with this state takes part only in a founding that names all nodes.
+    fn needs_all(&self, pending: &Pending) -> bool {
+        let has_mute_peer = self.mute().next().is_some();
+        self.bootstrap.waits_for_all || has_mute_peer || pending.has_lost_coordinator || pending.is_rebuilt
     }
 
     /// The directories that this node proposes now. `None` if it waits, or if another node coordinates.
@@ -180,7 +200,7 @@ impl Founding {
         let candidates = self.candidates(own);
         let voters = self.voters(own);
         let coordinates = voters.first() == Some(&self.bootstrap.own);
-        // Such a peer runs an older program, has another placement, or was added to a cluster that has begun.
+        // Such a peer runs an older program, has another placement or backup, or was added to a cluster that has begun.
         let has_outsider = self.heard.keys().any(|peer| !candidates.contains_key(peer));
         let directories = candidates
             .iter()
@@ -192,10 +212,15 @@ impl Founding {
         (coordinates && !has_outsider && self.bootstrap.has_quorums(&voters) && may_go_on).then_some(members)
     }
 
-    fn propose(&mut self, members: BTreeMap<NodeId, u64>) -> Proposal {
+    fn propose(&mut self, members: BTreeMap<NodeId, u64>, basis: u32) -> Proposal {
         // A withdrawn id never comes again, or an old acceptance would count for the new proposal.
-        let id = self.bootstrap.next_id;
-        self.bootstrap.next_id = id.wrapping_add(1);
+        let unused = self.bootstrap.next_id;
+        self.bootstrap.next_id = unused.wrapping_add(1);
+        let id = if self.is_restored() {
+            (unused << u32::BITS) + u64::from(basis)
+        } else {
+            unused
+        };
         Proposal {
             id,
             coordinator: self.bootstrap.own,
@@ -203,23 +228,29 @@ impl Founding {
         }
     }
 
-    /// A proposal that a peer coordinates, and whose directories this node has heard itself. After that, no late word of an
-    /// earlier directory of those nodes can arrive here.
-    fn acceptable_proposal(&self, own: &Pending) -> Option<&Proposal> {
-        let candidates = self.candidates(own);
+    /// Accepts a proposal that a peer coordinates, and whose directories this node has heard itself. After that, no late word of
+    /// an earlier directory of those nodes can arrive here.
+    fn accept_proposal(&self, own: &mut Pending) {
         let is_heard = |(node, directory): (&NodeId, &u64)| {
-            candidates
-                .get(node)
-                .is_some_and(|pending| pending.directory == *directory)
+            let pending = (*node == self.bootstrap.own)
+                .then_some(&*own)
+                .or(self.pending(*node));
+            pending.is_some_and(|pending| pending.directory == *directory)
         };
-        self.heard.keys().find_map(|peer| {
-            let proposal = self.pending(*peer)?.accepted.as_ref()?;
+        let acceptable = self.heard.keys().find_map(|peer| {
+            let coordinator = self.pending(*peer)?;
+            let proposal = coordinator.accepted.as_ref()?;
             let is_acceptable = proposal.coordinator == *peer
                 && proposal.members.contains_key(&self.bootstrap.own)
                 && proposal.members.iter().all(is_heard)
                 && (self.bootstrap.names_all(&proposal.members) || !self.needs_all(own));
-            is_acceptable.then_some(proposal)
-        })
+            is_acceptable.then_some((proposal, coordinator.basis))
+        });
+        if let Some((proposal, basis)) = acceptable {
+            own.accepted = Some(proposal.clone());
+            // The coordinator is restored, and this directory lacks that data.
+            own.is_rebuilt |= basis != own.basis;
+        }
     }
 
     fn is_accepted_by_all(&self, proposal: &Proposal) -> bool {
@@ -258,6 +289,11 @@ impl Founding {
         nodes.filter(|node| *node != self.bootstrap.own && !self.heard.contains_key(node))
     }
 
+    /// The peers that accept connections, and have not said what they are.
+    pub fn mute(&self) -> impl Iterator<Item = NodeId> {
+        self.silent().filter(|peer| self.listening.contains(peer))
+    }
+
     /// The peers that were rebuilt or added, and know nothing else. Their operator believes that the cluster has begun.
     pub fn joining(&self) -> impl Iterator<Item = NodeId> {
         self.heard.iter().filter_map(|(peer, origin)| match origin {
@@ -266,15 +302,15 @@ impl Founding {
         })
     }
 
-    /// The new peers whose configuration has another placement than that of this pending node.
+    /// The new peers that have another placement or another backup than this pending node.
     pub fn misplaced(&self) -> impl Iterator<Item = NodeId> {
         self.heard
             .iter()
             .filter_map(|(peer, origin)| match (&self.origin, origin) {
                 (
                     Origin::Pending(own),
-                    Origin::Pending(Pending { placement, .. }) | Origin::New { placement, .. },
-                ) => (own.placement != *placement).then_some(*peer),
+                    Origin::Pending(Pending { basis, .. }) | Origin::New { basis, .. },
+                ) => (own.basis != *basis).then_some(*peer),
                 _ => None,
             })
     }

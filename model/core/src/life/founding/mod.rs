@@ -1,24 +1,27 @@
 //! Which history a data directory belongs to, and whether it was there when that history began.
 //!
-//! An empty directory does not say why it is empty. So the nodes of a new cluster agree on one *founding*: a random id, and the
-//! directories that take part. Those directories are voters. The replicas in any other directory begin as learners.
+//! An empty directory does not say why it is empty, and a restored one does not say how often it was restored. So the nodes of a
+//! new cluster agree on one *founding*: a random id, and the directories that take part. Those directories are voters. The
+//! replicas in any other directory begin as learners.
 //!
-//! A connection between two nodes begins with the sender's [`Origin`], and repeats it when it changes. A node takes no message
-//! before it knows its founding, and none from a peer of another founding. If it meets such a peer, it stops its partitions.
+//! A connection between two nodes begins with the sender's [`Origin`], and repeats it when it changes. Two nodes exchange messages
+//! only if both know their founding, and it is the same one. A peer of another founding is a *stranger*. One stranger is only
+//! refused. Two may be a quorum, so a node that meets two stops its partitions, unless its own founding has more nodes.
 //!
 //! - `bootstrap.rs`: how new nodes commit a founding
-//! - `former.rs`: clusters that a program before version 15 has founded
+//! - `former/`: clusters that a program before version 15 has founded
 
 mod bootstrap;
 mod former;
 
 pub use bootstrap::{Bootstrap, Pending, Proposal};
-pub use former::{Arrival, Founders};
+pub use former::{Arrival, Founders, Logs};
 
-use crate::{NodeId, Partition};
+use crate::vocabulary::members::QUORUM;
+use crate::{Joined, NodeId, Partition};
 use bootstrap::TIMEOUT_MS;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a data directory knows about the beginning of its cluster. A node syncs this before it tells anybody.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -28,8 +31,8 @@ pub enum Origin {
     New {
         /// The random id of the directory.
         directory: u64,
-        /// The checksum of its placement.
-        placement: u32,
+        /// See [`Pending::new`].
+        basis: u32,
     },
     /// [`Origin::Pending`] after `katakv rebuild`, as version 14 says it.
     Joining,
@@ -52,8 +55,16 @@ impl Origin {
         matches!(self, Origin::Known(..) | Origin::Committed { .. })
     }
 
+    /// Whether the entries in both directories are of one history. Before a founding, the entries are those of a backup.
+    pub fn shares_history_with(&self, other: &Origin) -> bool {
+        match (self, other) {
+            (Origin::Pending(own), Origin::Pending(theirs)) => own.basis == theirs.basis,
+            _ => self.is_decided() == other.is_decided() && !self.conflicts_with(other),
+        }
+    }
+
     /// Whether both directories belong to a founding, and not to the same one.
-    fn conflicts_with(&self, other: &Origin) -> bool {
+    pub fn conflicts_with(&self, other: &Origin) -> bool {
         match (self, other) {
             (Origin::Committed { founding: own, .. }, Origin::Committed { founding, .. }) => {
                 own.id != founding.id
@@ -73,6 +84,8 @@ pub struct Founding {
     heard: BTreeMap<NodeId, Origin>,
     /// The connection on which each peer has spoken last, numbered as in [`Envelope`](crate::Envelope).
     connections: BTreeMap<NodeId, u64>,
+    /// The peers at whose address something has accepted the last connection of this node.
+    listening: BTreeSet<NodeId>,
     /// For each partition, a peer that has contradicted the committed log since it last named its origin.
     contradicted: BTreeMap<Partition, NodeId>,
 }
@@ -85,6 +98,7 @@ impl Founding {
             origin,
             heard: BTreeMap::new(),
             connections: BTreeMap::new(),
+            listening: BTreeSet::new(),
             contradicted: BTreeMap::new(),
         }
     }
@@ -94,35 +108,58 @@ impl Founding {
         &self.origin
     }
 
-    /// Whether this directory has been a voter since the cluster began. An empty replica in it has forgotten nothing.
-    pub fn is_founder(&self) -> bool {
-        matches!(self.origin, Origin::Committed { is_founder: true, .. })
+    /// How this directory has come to its cluster.
+    pub fn joined(&self) -> Joined {
+        match self.origin {
+            Origin::Committed { is_founder: true, .. } => Joined::AsFounder,
+            Origin::Committed { .. } => Joined::Later,
+            Origin::Known(_, arrival) => Joined::Former(arrival),
+            _ => Joined::NotYet,
+        }
     }
 
-    /// Whether the cluster has begun without this directory, so that an empty replica in it becomes a learner.
-    pub fn is_successor(&self) -> bool {
-        matches!(
-            self.origin,
-            Origin::Committed {
-                is_founder: false,
-                ..
-            } | Origin::Known(_, Arrival::Successor)
-        )
+    /// Whether this directory has the data of a backup, and belongs to no founding yet.
+    pub fn is_restored(&self) -> bool {
+        matches!(&self.origin, Origin::Pending(own) if own.basis != self.bootstrap.placement)
     }
 
-    /// A peer names its origin on `connection`, and says whether the layout has ever changed. `None`: its program names none.
-    pub fn hear(&mut self, peer: NodeId, connection: u64, origin: Option<Origin>, has_changed: bool) {
+    /// A peer names its origin on `connection`. `None`: its program names none. `has_begun`: the peer's layout has changed, or the
+    /// peer uses version 15. Either shows that its cluster has served.
+    pub fn hear(&mut self, peer: NodeId, connection: u64, origin: Option<Origin>, has_begun: bool) {
         // The bootstrap relies on hearing the origins of one peer in the order in which the peer had them.
         if self.connections.get(&peer) > Some(&connection) {
             return;
         }
         self.connections.insert(peer, connection);
-        self.hear_of_former_founding(origin.as_ref(), has_changed);
-        if let (Origin::Pending(own), Some(Origin::Committed { founding, .. })) = (&self.origin, &origin) {
-            self.origin = own.joins(self.bootstrap.own, founding);
+        let heard = origin.clone().unwrap_or_else(Origin::unnamed);
+        if !self.is_other_backup(&heard) {
+            self.hear_of_former_founding(origin.as_ref(), has_begun);
+            if let (Origin::Pending(own), Origin::Committed { founding, .. }) = (&self.origin, &heard) {
+                self.origin = own.joins(self.bootstrap.own, founding);
+            }
         }
         self.contradicted.retain(|_, by| *by != peer);
-        self.heard.insert(peer, origin.unwrap_or_else(Origin::unnamed));
+        self.heard.insert(peer, heard);
+        self.advance();
+    }
+
+    /// Whether this directory is restored, and the cluster of `theirs` is not known to have begun with the same backup. The
+    /// directory's log would then be of another history.
+    fn is_other_backup(&self, theirs: &Origin) -> bool {
+        self.is_restored()
+            && match (&self.origin, theirs) {
+                (Origin::Pending(own), Origin::Committed { founding, .. }) => !founding.began_with(own.basis),
+                _ => theirs.is_decided(),
+            }
+    }
+
+    /// This node has tried to connect to `peer`. `is_listening`: something has accepted the connection.
+    pub fn dial(&mut self, peer: NodeId, is_listening: bool) {
+        if is_listening {
+            self.listening.insert(peer);
+        } else {
+            self.listening.remove(&peer);
+        }
         self.advance();
     }
 
@@ -141,18 +178,24 @@ impl Founding {
         self.advance();
     }
 
-    /// The peers of another founding.
+    /// The peers that have another history.
     pub fn strangers(&self) -> impl Iterator<Item = NodeId> {
-        let strangers = self
-            .heard
-            .iter()
-            .filter(|(_, origin)| self.origin.conflicts_with(origin));
+        let is_stranger = |origin| self.origin.conflicts_with(origin) || self.is_other_backup(origin);
+        let strangers = self.heard.iter().filter(move |(_, origin)| is_stranger(origin));
         strangers.map(|(peer, _)| *peer)
+    }
+
+    /// Whether this node has met at least as many strangers as nodes of its own founding, itself included. The cluster
+    /// may then be theirs.
+    pub fn is_outnumbered(&self) -> bool {
+        let own = self.heard.keys().filter(|peer| self.admits(**peer));
+        self.strangers().count() > own.count()
     }
 
     /// Whether this node takes the messages of `peer`.
     pub fn admits(&self, peer: NodeId) -> bool {
-        self.origin.is_decided() && self.strangers().all(|stranger| stranger != peer)
+        let is_refused = |origin| matches!(origin, &Origin::Pending(_)) || self.origin.conflicts_with(origin);
+        self.origin.is_decided() && !self.heard.get(&peer).is_some_and(is_refused)
     }
 
     /// A message of `peer` contradicts what is committed in `partition`.
@@ -168,11 +211,20 @@ impl Founding {
         }
     }
 
-    /// A peer that has another history of `partition`. While there is one, the replica does nothing, and so keeps its data.
-    pub fn stopped_by(&self, partition: Partition) -> Option<NodeId> {
-        (self.strangers().next()).or(self.contradicted.get(&partition).copied())
+    /// The peers because of which the replica of `partition` does nothing, and so keeps its data. They stand for a quorum that has
+    /// another history: two strangers that are no minority, or a leader that has contradicted the committed log.
+    /// A restored directory that no founding has taken in has no quorum of its own, so one stranger stops it.
+    pub fn stopped_by(&self, partition: Partition) -> impl Iterator<Item = NodeId> {
+        let are_enough = self.is_restored() || (self.strangers().count() >= QUORUM && self.is_outnumbered());
+        let strangers = self.strangers().filter(move |_| are_enough);
+        strangers.chain(self.contradicted.get(&partition).copied())
+    }
+
+    /// Whether the replica of `partition` must do nothing.
+    pub fn stops(&self, partition: Partition) -> bool {
+        self.stopped_by(partition).next().is_some()
     }
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

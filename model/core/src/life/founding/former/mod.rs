@@ -4,10 +4,13 @@
 //!
 //! - Version 14 lists the directories of the founders. Each founder may have another part of the list, so lists that agree are
 //!   merged. Two lists that name different directories for one node are two histories.
-//! - Earlier versions, and directories restored from a backup, have no list. Their founding is *unnamed*. A node that has met
+//! - Earlier versions have no list, nor have the clusters that a release up to 0.4.0 has restored. Their founding is *unnamed*. A node that has met
 //!   such a program believes any unnamed founding.
 //!
 //! A list does not say for certain whether an empty directory is a lost one. So its replicas ask their peers (`empty_disk.rs`).
+//! That ends with the upgrade: once the cluster uses version 15, every new directory begins as a learner.
+
+mod empty_disk;
 
 use super::bootstrap::TIMEOUT_MS;
 use super::{Founding, Origin, Pending};
@@ -63,7 +66,39 @@ pub enum Arrival {
     Successor,
 }
 
+/// What the logs of a directory show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Logs {
+    /// No replica has a record.
+    Empty,
+    /// No replica has an entry, and none is a voter. The directory was rebuilt, or its node was added without any partition.
+    OfLearners,
+    /// No replica has an entry, but one has entered an epoch.
+    WithEpochs,
+    /// A replica has an entry.
+    WithEntries,
+}
+
 impl Origin {
+    /// The origin of a directory that starts with these `logs`, and has `stored` this. A program before 0.3.0 stores nothing, and
+    /// ignores what a later one has stored. `placement` is the basis of an empty directory, and `random` the id of a directory
+    /// that has none yet.
+    pub fn at_start(stored: Option<Origin>, logs: Logs, placement: u32, random: u64) -> Origin {
+        let pending = match stored {
+            Some(Origin::Pending(pending)) => pending,
+            Some(Origin::New { directory, basis }) => Pending::new(directory, basis, false),
+            Some(Origin::Joining) => Pending::new(random, placement, true),
+            Some(decided) => return decided,
+            None if logs == Logs::WithEpochs => return Origin::unnamed(),
+            None => Pending::new(random, placement, logs == Logs::OfLearners),
+        };
+        // This program gives entries to a pending directory only from a backup.
+        if logs == Logs::WithEntries && pending.basis == placement {
+            return Origin::unnamed();
+        }
+        Origin::Pending(pending)
+    }
+
     /// The origin of a directory that has data, and has not recorded its founding.
     pub fn unnamed() -> Origin {
         Origin::Known(Founders::unnamed(), Arrival::Late)
@@ -73,9 +108,7 @@ impl Origin {
     pub fn in_version_14(&self) -> Option<Origin> {
         match *self {
             Origin::Pending(Pending { is_rebuilt: true, .. }) => Some(Origin::Joining),
-            Origin::Pending(Pending {
-                directory, placement, ..
-            }) => Some(Origin::New { directory, placement }),
+            Origin::Pending(Pending { directory, basis, .. }) => Some(Origin::New { directory, basis }),
             Origin::Committed { .. } => None,
             _ => Some(self.clone()),
         }
@@ -84,7 +117,7 @@ impl Origin {
 
 impl Founding {
     /// Joins the founding of a peer, or merges its list. `origin` is `None` if the peer's program names none.
-    pub(super) fn hear_of_former_founding(&mut self, origin: Option<&Origin>, has_changed: bool) {
+    pub(super) fn hear_of_former_founding(&mut self, origin: Option<&Origin>, has_begun: bool) {
         let is_unnamed = origin.is_none();
         let theirs = match origin {
             None => &Founders::unnamed(),
@@ -98,7 +131,7 @@ impl Founding {
                     _ if own.is_rebuilt => Arrival::Successor,
                     Some(listed) if *listed == own.directory => Arrival::Founder,
                     Some(_) => Arrival::Successor,
-                    None if has_changed => Arrival::Successor,
+                    None if has_begun => Arrival::Successor,
                     // A peer that names no founding may be new itself. Its replicas will say.
                     None if is_unnamed => Arrival::Founder,
                     None => Arrival::Late,

@@ -1,4 +1,6 @@
-//! Each rule by one example. `model/check/tests/founding/model.rs` searches the orders in which they can meet.
+//! Each rule by one example. `model/check/tests/searches/founding/model.rs` searches the orders in which they can meet.
+
+mod older;
 
 use super::*;
 use Arrival::*;
@@ -7,13 +9,26 @@ const P: Partition = Partition(4);
 const PLACEMENT: u32 = 7;
 const THREE: &[[u8; 3]] = &[[0, 1, 2]];
 
+impl Founding {
+    fn is_founder(&self) -> bool {
+        self.joined() == Joined::AsFounder
+    }
+
+    fn is_successor(&self) -> bool {
+        matches!(self.joined(), Joined::Later | Joined::Former(Successor))
+    }
+}
+
 fn start(id: u8, origin: Origin, groups: &[[u8; 3]], waits_for_all: bool) -> Founding {
     let groups = groups.iter().map(|group| group.map(NodeId));
     let random = match &origin {
         Origin::Pending(pending) => pending.directory * 100,
         _ => 0,
     };
-    Founding::new(origin, Bootstrap::new(NodeId(id), groups, waits_for_all, random))
+    Founding::new(
+        origin,
+        Bootstrap::new(NodeId(id), groups, PLACEMENT, waits_for_all, random),
+    )
 }
 
 fn empty(directory: u64) -> Origin {
@@ -58,12 +73,16 @@ fn founded(mut one: Founding, mut other: Founding) -> Founding {
     one
 }
 
+pub(in crate::life) fn committed() -> Origin {
+    founded(new(0, 10), new(1, 11)).origin
+}
+
 fn is_bound(node: &Founding) -> bool {
     matches!(node.origin(), Origin::Pending(pending) if pending.is_bound())
 }
 
 /// n0 has proposed all three, and n1 has accepted.
-fn half_accepted() -> [Founding; 3] {
+pub(in crate::life) fn half_accepted() -> [Founding; 3] {
     let [mut n0, mut n1, n2] = [new(0, 10), new(1, 11), new(2, 12)];
     tell(&n1, &mut n0);
     tell(&n2, &mut n0);
@@ -85,8 +104,10 @@ fn a_founding_is_committed_when_all_its_members_have_accepted() {
     );
     tell(&n0, &mut n2);
     tell(&n2, &mut n0);
-    assert!(n0.is_founder() && n0.admits(NodeId(1)) && !n1.is_founder());
+    assert!(n0.is_founder() && !n0.admits(NodeId(1)) && !n1.is_founder());
     tell(&n0, &mut n1);
+    tell(&n1, &mut n0);
+    assert!(n0.admits(NodeId(1)));
     assert_eq!(n1.origin(), n0.origin());
     assert!(!n1.is_successor() && !n1.lets_new_replicas_go_on());
 }
@@ -199,10 +220,7 @@ fn a_rebuilt_node_is_no_voter_and_makes_the_others_wait_for_all() {
 
 #[test]
 fn nobody_founds_beside_another_placement_an_older_program_or_an_added_node() {
-    let older = |placement| Origin::New {
-        directory: 12,
-        placement,
-    };
+    let older = |basis| Origin::New { directory: 12, basis };
     for (peer, origin, is_misplaced) in [
         (2, Origin::Pending(Pending::new(12, PLACEMENT + 1, false)), true),
         (2, older(PLACEMENT + 1), true),
@@ -220,7 +238,7 @@ fn nobody_founds_beside_another_placement_an_older_program_or_an_added_node() {
 
 #[test]
 fn an_origin_on_an_earlier_connection_is_ignored() {
-    let committed = founded(new(0, 10), new(1, 11)).origin;
+    let committed = committed();
     for (connection, is_heard) in [(4, false), (5, true), (6, true)] {
         let mut n2 = new(2, 12);
         n2.hear(NodeId(0), 5, Some(empty(20)), false);
@@ -247,7 +265,7 @@ fn former(id: u8, directories: [Option<u64>; 3]) -> Founding {
 const N0_AND_N1: [Option<u64>; 3] = [Some(10), Some(11), None];
 
 #[test]
-fn another_founding_stops_a_node_until_that_peer_is_rebuilt() {
+fn one_stranger_is_refused_and_two_stop_a_node_until_one_is_rebuilt() {
     let committed = founded(new(0, 10), new(1, 11));
     let second = founded(new(2, 12), new(1, 21));
     let unnamed = start(2, Origin::unnamed(), THREE, false);
@@ -266,14 +284,33 @@ fn another_founding_stops_a_node_until_that_peer_is_rebuilt() {
         let before = (n0.origin.clone(), n2.origin.clone());
         meet(&mut [&mut n0, &mut n2]);
         n0.disconnect(NodeId(2), 0);
-        assert_eq!(
-            [n0.stopped_by(P), n2.stopped_by(P)],
-            [Some(NodeId(2)), Some(NodeId(0))]
-        );
+        assert!(n0.strangers().eq([NodeId(2)]) && !n0.stops(P) && !n2.stops(P));
         assert_eq!([1, 2].map(|peer| n0.admits(NodeId(peer))), [true, false]);
-        assert_eq!((n0.origin.clone(), n2.origin), before);
-        tell(&rebuilt(2, 22), &mut n0);
-        assert_eq!(n0.stopped_by(P), None);
+        n2.hear(NodeId(1), 0, Some(n0.origin.clone()), false);
+        assert!(n2.stopped_by(P).eq([0, 1].map(NodeId)) && n2.stops(P));
+        assert_eq!((n0.origin, n2.origin.clone()), before);
+        tell(&rebuilt(1, 21), &mut n2);
+        assert!(!n2.stops(P));
+    }
+}
+
+/// A node that is rebuilt joins the founding of which it hears first, so one stranger can become two.
+#[test]
+fn two_strangers_stop_no_node_whose_own_founding_has_more_nodes() {
+    let mut n0 = start(0, committed(), THREE, false);
+    let strange = founded(new(1, 21), new(2, 22)).origin;
+    for (peer, origin, is_outnumbered, stops) in [
+        (4, strange.clone(), true, false),
+        (1, committed(), false, false),
+        (3, strange, true, true),
+        (2, committed(), false, false),
+    ] {
+        n0.hear(NodeId(peer), 0, Some(origin), false);
+        assert_eq!(
+            [n0.is_outnumbered(), n0.stops(P)],
+            [is_outnumbered, stops],
+            "n{peer}"
+        );
     }
 }
 
@@ -282,7 +319,7 @@ fn a_failed_greeting_does_not_make_a_committed_founding_believe_an_unnamed_one()
     let mut n0 = founded(new(0, 10), new(1, 11));
     n0.speak_unnamed();
     n0.hear(NodeId(2), 0, None, false);
-    assert_eq!(n0.stopped_by(P), Some(NodeId(2)));
+    assert!(n0.strangers().eq([NodeId(2)]));
 }
 
 #[test]
@@ -291,11 +328,11 @@ fn a_contradiction_stops_one_partition_until_that_peer_speaks_again() {
     n0.contradict(NodeId(1), P);
     tell(&new(2, 12), &mut n0);
     assert_eq!(
-        [P, Partition(5)].map(|of| n0.stopped_by(of)),
+        [P, Partition(5)].map(|of| n0.stopped_by(of).next()),
         [Some(NodeId(1)), None]
     );
     tell(&new(1, 21), &mut n0);
-    assert_eq!(n0.stopped_by(P), None);
+    assert!(!n0.stops(P));
 }
 
 #[test]
@@ -308,80 +345,86 @@ fn a_removed_peer_stops_nothing_any_more() {
         }
         n0.forget(peers[0]);
         assert_eq!(
-            Vec::from_iter(Partition::all().filter_map(|of| n0.stopped_by(of))),
+            Vec::from_iter(Partition::all().flat_map(|of| n0.stopped_by(of))),
             left
         );
     }
 }
 
 #[test]
-fn the_first_former_founding_that_a_node_hears_of_decides_what_it_is() {
-    let known = Some(listed(N0_AND_N1));
-    for (mut node, heard, has_changed, expected) in [
-        (new(1, 11), known.clone(), true, Founder),
-        (new(1, 21), known.clone(), false, Successor),
-        (new(2, 12), known.clone(), false, Late),
-        (new(2, 12), known.clone(), true, Successor),
-        (rebuilt(2, 12), known.clone(), false, Successor),
-        (new(2, 12), Some(Origin::unnamed()), false, Late),
-        (new(2, 12), None, false, Founder),
-        (new(2, 12), None, true, Successor),
-    ] {
-        node.hear(NodeId(0), 0, heard.clone(), has_changed);
-        node.hear(NodeId(0), 0, heard, !has_changed);
-        assert!(!node.lets_new_replicas_go_on());
-        node.wait(TIMEOUT_MS);
-        assert!(matches!(node.origin, Origin::Known(_, arrival) if arrival == expected));
-        assert_eq!(node.stopped_by(P), None);
-        assert_eq!(node.is_successor(), expected == Successor);
-        assert_eq!(node.lets_new_replicas_go_on(), expected == Founder);
+fn nobody_founds_beside_a_node_that_accepts_connections_and_has_not_said_that_it_is_new() {
+    for dialling in 0..2 {
+        let mut nodes = [new(0, 10), new(1, 11)];
+        nodes[dialling].dial(NodeId(2), true);
+        nodes[dialling].dial(NodeId(1 - dialling as u8), true);
+        meet_and_wait(&mut nodes.each_mut());
+        assert!(!is_bound(&nodes[1]) && !nodes[0].is_founder());
+        assert!(nodes[dialling].mute().eq([NodeId(2)]));
+        nodes[dialling].dial(NodeId(2), false);
+        meet(&mut nodes.each_mut());
+        assert!(nodes.iter().all(Founding::is_founder));
     }
-    let mut waits_for_all = start(0, listed(N0_AND_N1), THREE, true);
-    waits_for_all.wait(TIMEOUT_MS);
-    assert!(!waits_for_all.lets_new_replicas_go_on());
+}
+
+const MONDAY: u32 = 100;
+const TUESDAY: u32 = 200;
+
+fn restored(id: u8, directory: u64, basis: u32) -> Founding {
+    start(
+        id,
+        Origin::Pending(Pending::new(directory, basis, false)),
+        THREE,
+        false,
+    )
 }
 
 #[test]
-fn lists_that_agree_are_merged() {
-    let mut n0 = former(0, N0_AND_N1);
-    tell(&former(2, [None, Some(11), Some(12)]), &mut n0);
-    let mut n2 = new(2, 22);
-    tell(&n0, &mut n2);
-    assert_eq!((n0.stopped_by(P), n2.is_successor()), (None, true));
-}
-
-#[test]
-fn a_peer_that_has_run_an_older_program_is_no_stranger_after_its_upgrade() {
-    let [mut n0, mut n1] = [0, 1].map(|id| former(id, N0_AND_N1));
-    let mut n2 = start(2, Origin::unnamed(), THREE, false);
-    n0.hear(NodeId(2), 0, None, false);
-    meet(&mut [&mut n0, &mut n1, &mut n2]);
-    assert_eq!([&n0, &n1, &n2].map(|node| node.stopped_by(P)), [None; 3]);
-    assert_eq!(n2.origin, Origin::unnamed());
-}
-
-#[test]
-fn a_peer_that_has_heard_no_introduction_is_no_stranger() {
-    let [mut n0, mut n1] = [0, 1].map(|id| former(id, N0_AND_N1));
-    let mut n2 = rebuilt(2, 12);
-    n0.speak_unnamed();
-    n2.hear(NodeId(0), 0, None, false);
-    meet(&mut [&mut n2, &mut n0, &mut n1]);
-    assert_eq!([&n0, &n1, &n2].map(|node| node.stopped_by(P)), [None; 3]);
-}
-
-#[test]
-fn version_14_hears_of_everything_but_a_committed_founding() {
-    let new_in_14 = Origin::New {
-        directory: 10,
-        placement: PLACEMENT,
-    };
-    for (origin, expected) in [
-        (empty(10), Some(new_in_14)),
-        (rebuilt(0, 10).origin, Some(Origin::Joining)),
-        (listed(N0_AND_N1), Some(listed(N0_AND_N1))),
-        (founded(new(0, 10), new(1, 11)).origin, None),
+fn only_directories_of_one_backup_found_a_restored_cluster() {
+    let (founder, later, waits) = (Joined::AsFounder, Joined::Later, [Joined::NotYet; 3]);
+    for (bases, expected) in [
+        ([MONDAY, MONDAY, MONDAY], [founder; 3]),
+        ([PLACEMENT, MONDAY, MONDAY], [later, founder, founder]),
+        ([MONDAY, MONDAY, TUESDAY], waits),
+        ([MONDAY, PLACEMENT, PLACEMENT], waits),
+        ([PLACEMENT, PLACEMENT, MONDAY], waits),
     ] {
-        assert_eq!(origin.in_version_14(), expected);
+        let mut nodes = [0, 1, 2].map(|id| restored(id, 10 + u64::from(id), bases[usize::from(id)]));
+        meet_and_wait(&mut nodes.each_mut());
+        assert_eq!(nodes.each_ref().map(Founding::joined), expected, "{bases:?}");
+    }
+}
+
+#[test]
+fn a_restored_directory_joins_only_a_cluster_that_began_with_its_backup_and_is_no_founder_there() {
+    let monday = |directory| founded(restored(0, directory, MONDAY), restored(1, 11, MONDAY)).origin;
+    let waiting = |basis| restored(2, 12, basis).origin;
+    let histories = [
+        monday(10),
+        monday(20),
+        committed(),
+        waiting(MONDAY),
+        waiting(TUESDAY),
+    ];
+    for one in &histories {
+        assert!(
+            histories
+                .iter()
+                .all(|other| one.shares_history_with(other) == (one == other))
+        );
+    }
+    for (cluster, basis, joins) in [
+        (Some(monday(10)), MONDAY, true),
+        (Some(monday(10)), PLACEMENT, true),
+        (Some(monday(10)), TUESDAY, false),
+        (Some(committed()), MONDAY, false),
+        (Some(listed(N0_AND_N1)), MONDAY, false),
+        (None, MONDAY, false),
+    ] {
+        let mut n1 = restored(1, 21, basis);
+        tell(&restored(2, 12, basis), &mut n1);
+        assert!(!n1.stops(P));
+        n1.hear(NodeId(0), 0, cluster, false);
+        assert_eq!(n1.joined(), if joins { Joined::Later } else { Joined::NotYet });
+        assert_eq!([n1.admits(NodeId(0)), !n1.stops(P)], [joins; 2]);
     }
 }

@@ -1,8 +1,8 @@
 //! A replica whose disk is empty, and whose node has not said that the directory is a founder's. The disk may be a lost one.
 //!
-//! After a bootstrap of version 15 the node knows, and says [`Regroup::Founder`](crate::Regroup::Founder) or
-//! [`Regroup::Begun`](crate::Regroup::Begun) before any message arrives. In a cluster that an older program has founded, the
-//! replica has to ask. Peers that have restarted do not remember its promises (`doubt.rs`), but they have their logs.
+//! After a committed founding the node knows, and tells the replica before any message arrives (`startup.rs`). In a cluster that an
+//! older program has founded, the replica has to ask. Peers that have restarted do not remember its promises (`recall.rs`), but
+//! they have their logs.
 //!
 //! - A new replica takes only questions and answers while it waits, and afterwards nothing else from a peer that has not
 //!   answered. So its disk stays empty, and after a crash it is new again.
@@ -10,26 +10,41 @@
 //! - Without such a sign, the replica has acknowledged nothing that counts. It may have voted, but in no later epoch than its
 //!   peers are in, because a candidate syncs its epoch before it asks. So it enters the latest of these, with its vote spent.
 //! - To go on without an answer is wrong if two disks are lost. So the replica gets no election timeouts unless its node
-//!   allows that (`founding/former.rs`).
+//!   allows that ([`Founding::lets_new_replicas_go_on`](crate::Founding::lets_new_replicas_go_on)).
 
+use crate::life::recall::Phase;
 use crate::step::Step;
-use crate::{EntryId, Epoch, HardState, Log, Message, Node, NodeId, Rules, Store};
+use crate::{EntryId, Epoch, Log, Message, Node, NodeId, Rules, Store};
 
 impl<L, S> Node<L, S> {
     /// Whether its disk is empty, and a peer has yet to say that the cluster has not begun.
     pub fn is_new(&self) -> bool {
-        self.recall.is_some() && self.hard == HardState::default() && !self.lives.is_founder
+        match self.recall_phase() {
+            Phase::Waits { is_new, .. } | Phase::GoesOn { is_new } => is_new,
+            Phase::Over => false,
+        }
+    }
+}
+
+impl<L: Log, S> Node<L, S> {
+    /// The id of the next life if the caller has given no random number. It is made of the later of two log ends. With three
+    /// fixed peers, the promotion makes every log longer, so no later life gets the same id. With moves, ids could repeat.
+    pub(in crate::life) fn id_by_logs(&self, last_of_peer: EntryId) -> u64 {
+        let last = last_of_peer.max(self.log.last());
+        let of_log = (last.epoch.0 << 40).wrapping_add(last.index.0);
+        of_log.wrapping_add(self.start_id().unwrap_or(0))
     }
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    pub(super) fn is_new(&self) -> bool {
-        self.node.is_new() && self.rules.doubts_empty_disk()
-    }
-
     /// Whether a message of `from` is for [`Step::receive_as_new`].
     pub(crate) fn is_new_to(&self, from: NodeId) -> bool {
-        self.is_new() && (self.node.is_recalling() || self.node.asks(from))
+        let is_new_to_it = match self.node.recall_phase() {
+            Phase::Waits { is_new, .. } => is_new,
+            Phase::GoesOn { is_new } => is_new && self.node.asks(from),
+            Phase::Over => false,
+        };
+        is_new_to_it && self.rules.doubts_empty_disk()
     }
 
     pub(crate) fn receive_as_new(&mut self, from: NodeId, message: &Message) {
@@ -60,22 +75,21 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.end_recall();
     }
 
-    /// The node knows that this directory is a founder's. If the disk is empty, the replica has simply not been asked yet.
-    pub(crate) fn on_founder(&mut self) {
-        self.node.lives.is_founder = self.rules.trusts_founder();
-    }
-
     /// The node knows that its cluster had begun without this disk.
     pub(crate) fn on_begun(&mut self) {
-        if self.is_new() {
+        if self.node.is_new() && self.rules.doubts_empty_disk() {
             self.has_forgotten(EntryId::ZERO);
         }
     }
 
     /// A new replica that waits no longer enters the latest epoch that a peer has reported.
     pub(crate) fn begin_if_new(&mut self) {
-        let is_answered = self.node.unanswered().next().is_none();
-        let begins = self.is_new() && (is_answered || !self.node.is_recalling());
+        let begins = match self.node.recall_phase() {
+            Phase::Waits { missing: 0, is_new } | Phase::GoesOn { is_new } => {
+                is_new && self.rules.doubts_empty_disk()
+            }
+            Phase::Waits { .. } | Phase::Over => false,
+        };
         let vote = self.rules.vote_of_empty_disk(self.node.id());
         if let Some(recall) = &mut self.node.recall
             && begins

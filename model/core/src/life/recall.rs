@@ -1,4 +1,4 @@
-//! A replica that starts doubts its disk, until the members have said what it had promised to them.
+//! A replica that starts *recalls*: it asks the members what it had promised to them.
 //!
 //! A disk can go back to an earlier state: somebody restores yesterday's copy of a volume, or a disk loses writes that it
 //! had reported as synced. An earlier state looks like any other, but the peers remember.
@@ -11,10 +11,10 @@
 //!   n2        does not have e1:9. Its next life begins.
 //! ```
 //!
-//! - In doubt, the replica follows its leader and promises nothing.
-//! - **The doubt survives a restart.** Each start asks again, and a later epoch that the replica has stored in between is no
+//! - While it waits, the replica follows its leader and promises nothing.
+//! - **A restart does not end the recall.** Each start asks again, and a later epoch that the replica has stored in between is no
 //!   excuse: see [`keeps`].
-//! - **Only members end the doubt.** The replica asks the members in its log, those that an answer names, and whoever sends it
+//! - **Only members end the recall.** The replica asks the members in its log, those that an answer names, and whoever sends it
 //!   a message. A learner may have forgotten who the members are, so it does not answer.
 //! - A member may be down. Once a quorum has answered, the replica waits for
 //!   [`Limits::recall_attempts`](crate::Limits::recall_attempts) election timeouts, and then goes on. It asks again when
@@ -35,6 +35,24 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+
+/// How far a replica's recall is.
+///
+/// ```text
+///   start --> Waits -- a quorum has answered, and the wait is over --> GoesOn
+///               |                                                        |
+///               +------> Over <-- all have answered, or a life begins ---+
+/// ```
+/// A replica *is new* if its disk is empty and may be a lost one: see `founding/former/empty_disk.rs`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// The replica promises nothing, because so many answers are `missing`.
+    Waits { missing: usize, is_new: bool },
+    /// The replica counts again, and asks the silent members when they connect.
+    GoesOn { is_new: bool },
+    /// No question is open.
+    Over,
+}
 
 /// What a replica has found on its disk, until the members have said what it had promised to them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -89,6 +107,11 @@ impl Recall {
         self.hard.vote = self.hard.vote.map(&name);
         self.witnesses.iter_mut().for_each(|peer| *peer = name(*peer));
         self.witnesses.sort();
+        self.others = (self
+            .others
+            .iter()
+            .map(|(peer, is_missing)| (name(*peer), *is_missing)))
+        .collect();
         if exchanged {
             self.unanswered.reverse();
         }
@@ -111,12 +134,22 @@ fn keeps<R: Rules + ?Sized>(rules: &R, promise: &Promise, hard: &HardState, log:
 }
 
 impl<L, S> Node<L, S> {
-    /// Whether it has restarted, and waits to hear what it had promised. Until then it promises nothing. A learner
-    /// waits for as long as it takes: without a peer, nobody could promote it.
+    pub(super) fn recall_phase(&self) -> Phase {
+        let Some(recall) = &self.recall else {
+            return Phase::Over;
+        };
+        let is_new = self.hard == HardState::default() && !self.lives.is_founder;
+        // A learner waits for as long as it takes: without a peer, nobody could promote it.
+        if recall.attempts >= self.config.limits.recall_attempts && self.membership().is_voter() {
+            return Phase::GoesOn { is_new };
+        }
+        let missing = recall.missing();
+        Phase::Waits { missing, is_new }
+    }
+
+    /// Whether the replica has restarted, and waits to hear what it had promised. Until then it promises nothing.
     pub fn is_recalling(&self) -> bool {
-        let attempts_max = self.config.limits.recall_attempts;
-        let is_waiting = |recall: &Recall| recall.attempts < attempts_max || !self.membership().is_voter();
-        self.recall.as_ref().is_some_and(is_waiting)
+        matches!(self.recall_phase(), Phase::Waits { .. })
     }
 
     /// Whether it still has to ask `peer` what it had promised to it.
@@ -127,8 +160,8 @@ impl<L, S> Node<L, S> {
     /// The peers that it still has to ask.
     pub fn unanswered(&self) -> impl Iterator<Item = NodeId> {
         self.recall.iter().flat_map(|recall| {
-            let founders = self.config.peers.iter().zip(&recall.unanswered);
-            founders
+            let initial = self.config.peers.iter().zip(&recall.unanswered);
+            initial
                 .chain(&recall.others)
                 .filter_map(|(peer, is_missing)| is_missing.then_some(*peer))
         })
@@ -172,8 +205,10 @@ impl<L: Log, S> Node<L, S> {
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Whether it knows what it had promised before it restarted, or has waited long enough.
     pub(crate) fn has_recalled(&self) -> bool {
-        let recall = self.node.recall.as_ref().filter(|_| self.node.is_recalling());
-        self.rules.has_recalled(recall.map_or(0, Recall::missing))
+        self.rules.has_recalled(match self.node.recall_phase() {
+            Phase::Waits { missing, .. } => missing,
+            Phase::GoesOn { .. } | Phase::Over => 0,
+        })
     }
 
     /// A connection to or from `peer` is new: a question may get through now.
@@ -192,7 +227,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             _ => None,
         };
         for peer in named.into_iter().flatten().chain([from]) {
-            let is_other = self.node.start_id().is_some() && peer != self.node.id() && !self.node.asks(peer);
+            let is_other = self.node.allows_moves() && peer != self.node.id() && !self.node.asks(peer);
             if let Some(recall) = &mut self.node.recall
                 && is_other
                 && !recall.others.contains_key(&peer)
@@ -310,16 +345,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let Some(recall) = &node.recall else {
             return self.rules.reached(Branch::RecalledAlready);
         };
-        // Check the promise against the state at startup. If the replica has stopped waiting and the promise is of a later
-        // epoch, the replica may have made it since, so use the current state.
-        let has_kept = match promise.epoch > recall.hard.epoch && !node.is_recalling() {
-            true => keeps(
-                self.rules,
-                &promise,
-                &node.hard,
-                &node.log.epoch_history(node.log.last().index),
-            ),
-            false => keeps(self.rules, &promise, &recall.hard, &recall.log),
+        let has_kept = match node.recall_phase() {
+            // The replica may have made this promise since it started.
+            Phase::GoesOn { .. } if promise.epoch > recall.hard.epoch => {
+                let log = node.log.epoch_history(node.log.last().index);
+                keeps(self.rules, &promise, &node.hard, &log)
+            }
+            _ => keeps(self.rules, &promise, &recall.hard, &recall.log),
         };
         // A learner may lack promises that this peer does not know of.
         if !node.membership().is_voter() || !has_kept {

@@ -1,0 +1,173 @@
+//! How a replica starts: what its node tells it before any message. The server and the model both ask [`Startup::inputs`].
+
+use crate::step::Step;
+use crate::{Arrival, EntryId, Log, Membership, Node, Regroup, Rules, Store};
+
+/// How a data directory has come to its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Joined {
+    /// The directory belongs to no founding yet.
+    NotYet,
+    /// The committed founding names the directory as a voter.
+    AsFounder,
+    /// The founding was committed without the directory.
+    Later,
+    /// A program before version 15 has founded the cluster.
+    Former(Arrival),
+}
+
+/// What a node knows about one of its replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Startup {
+    /// Random, and another one at each start: see [`Node::allow_moves`].
+    pub start_id: u64,
+    /// Whether the partition has just come to this node, so that the replica has no record.
+    pub is_added: bool,
+    /// Whether the cluster uses a version in which votes name their log.
+    pub names_votes: bool,
+    /// How the directory has come to its cluster.
+    pub joined: Joined,
+    /// Whether the node has heard of a change of the partition's members.
+    pub has_changed: bool,
+}
+
+impl Startup {
+    /// What `replica` has not been told yet, in order. A node asks again when it has learned something, and before it gives the
+    /// replica another message.
+    pub fn inputs<L, S>(self, replica: &Node<L, S>) -> impl Iterator<Item = Regroup> + use<L, S> {
+        let start_id = self.start_id;
+        let first = match replica.start_id() {
+            Some(_) => None,
+            None if self.is_added => Some(Regroup::Join { start_id }),
+            None => Some(Regroup::Allow { start_id }),
+        };
+        let votes = (self.names_votes && !replica.lives.names_votes).then_some(Regroup::NameVotes);
+        [first, votes, self.first_life(replica)].into_iter().flatten()
+    }
+
+    /// Whether a replica that was never promoted is a voter or a learner, once the node knows that.
+    fn first_life<L, S>(self, replica: &Node<L, S>) -> Option<Regroup> {
+        if self.is_added || replica.membership() != Membership::Original {
+            return None;
+        }
+        match self.joined {
+            Joined::NotYet => None,
+            // A founder has forgotten nothing, whatever has happened to the partition while it was away.
+            Joined::AsFounder => replica.is_new().then_some(Regroup::Founder),
+            // The directory may be empty, or restored from a backup. Either way it may stand for one that was lost.
+            Joined::Later => Some(Regroup::Successor),
+            Joined::Former(arrival) => {
+                let has_begun = arrival == Arrival::Successor || self.has_changed;
+                (has_begun && replica.is_new()).then_some(Regroup::Begun)
+            }
+        }
+    }
+}
+
+impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
+    /// The node knows that this directory is a founder's. If the disk is empty, the replica has simply not been asked yet.
+    pub(crate) fn on_founder(&mut self) {
+        self.node.lives.is_founder = self.rules.trusts_founder();
+    }
+
+    /// The node knows that this directory is no founder's, so only a promotion makes the replica a voter.
+    pub(crate) fn on_successor(&mut self) {
+        if self.node.membership() == Membership::Original {
+            self.has_forgotten(EntryId::ZERO);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        Config, Epoch, HardState, Input, Limits, MemLog, MemStore, NodeId, Record, Sound, rebuild, recover,
+        step,
+    };
+
+    const SERVER: Startup = Startup {
+        start_id: 9,
+        is_added: false,
+        names_votes: true,
+        joined: Joined::NotYet,
+        has_changed: false,
+    };
+
+    fn replica(record: Option<Record>) -> Node<MemLog, MemStore> {
+        let limits = Limits {
+            recall_attempts: 1,
+            ..Limits::default()
+        };
+        let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), limits);
+        let recovered = recover(
+            config,
+            record,
+            MemLog::default(),
+            MemStore::default(),
+            &mut Vec::new(),
+        );
+        recovered.expect("the record is valid")
+    }
+
+    /// The inputs that `startup` gives to `replica`. It has no more after them.
+    fn told(startup: Startup, replica: &mut Node<MemLog, MemStore>) -> Vec<Regroup> {
+        let inputs = Vec::from_iter(startup.inputs(replica));
+        for input in inputs.clone() {
+            step(&Sound, replica, Input::Regroup(input), &mut Vec::new());
+        }
+        assert_eq!(startup.inputs(replica).next(), None, "{startup:?}");
+        inputs
+    }
+
+    #[test]
+    fn every_replica_takes_part_in_moves_and_names_its_votes_once_the_cluster_does() {
+        let (start_id, mut held) = (SERVER.start_id, replica(None));
+        let older = Startup {
+            names_votes: false,
+            ..SERVER
+        };
+        assert_eq!(told(older, &mut held), [Regroup::Allow { start_id }]);
+        assert_eq!(told(SERVER, &mut held), [Regroup::NameVotes]);
+        let added = Startup {
+            is_added: true,
+            joined: Joined::Later,
+            ..SERVER
+        };
+        let expected = [Regroup::Join { start_id }, Regroup::NameVotes];
+        assert_eq!(told(added, &mut replica(None)), expected);
+    }
+
+    #[test]
+    fn only_a_founder_stays_a_voter_without_a_promotion() {
+        let hard = HardState {
+            epoch: Epoch(3),
+            ..HardState::default()
+        };
+        let used = Record {
+            hard: Some(hard),
+            ..Record::default()
+        };
+        let (founder, successor, begun) = (Regroup::Founder, Regroup::Successor, Regroup::Begun);
+        for (joined, has_changed, record, expected) in [
+            (Joined::NotYet, true, None, None),
+            (Joined::AsFounder, true, None, Some(&founder)),
+            (Joined::AsFounder, true, Some(&used), None),
+            (Joined::Later, false, None, Some(&successor)),
+            (Joined::Later, false, Some(&used), Some(&successor)),
+            (Joined::Later, false, Some(&rebuild(4)), None),
+            (Joined::Former(Arrival::Late), false, None, None),
+            (Joined::Former(Arrival::Late), true, None, Some(&begun)),
+            (Joined::Former(Arrival::Successor), false, None, Some(&begun)),
+            (Joined::Former(Arrival::Successor), true, Some(&used), None),
+        ] {
+            let startup = Startup {
+                joined,
+                has_changed,
+                ..SERVER
+            };
+            let mut replica = replica(record.cloned());
+            assert_eq!(told(startup, &mut replica).get(2), expected, "{startup:?}");
+        }
+    }
+}

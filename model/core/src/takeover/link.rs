@@ -1,0 +1,75 @@
+//! Whether the link to a peer is sound, by the round trips of the questions that a node asks five times a second.
+//!
+//! TCP hides a lost packet, but the connection *stalls* until the packet is sent again. A busy node sees stalls
+//! on all its links, so a link is lossy only in comparison with the steadiest one.
+
+use super::Obstacle;
+use std::collections::VecDeque;
+
+/// An answer has stalled if it takes so much longer than the fastest recent one. Linux waits 200 ms before it
+/// sends a packet again.
+const STALL_MS: u64 = 150;
+/// For how long an answer counts.
+const RECENT_MS: u64 = 10_000;
+/// A link is lossy with so many more recent stalls than twice those of the steadiest link.
+const STALLS: usize = 3;
+/// A link is congested from this round trip on.
+const CONGESTED_MS: u64 = 1000;
+/// A peer may send answers without being asked.
+const ANSWERS_MAX: usize = 64;
+
+/// The recent answers of one peer. Times are milliseconds of a steady clock.
+#[derive(Clone, Debug, Default)]
+pub struct RoundTrips(VecDeque<Answer>);
+
+#[derive(Clone, Copy, Debug)]
+struct Answer {
+    at_ms: u64,
+    took_ms: u64,
+    has_stalled: bool,
+}
+
+impl RoundTrips {
+    /// An answer has arrived. If it `has_queued` behind large messages, the link is not to blame for its delay.
+    pub fn note(&mut self, asked_ms: u64, now_ms: u64, has_queued: bool) {
+        let took_ms = now_ms.saturating_sub(asked_ms);
+        let is_slow = self
+            .recent(now_ms)
+            .any(|other| took_ms >= other.took_ms + STALL_MS);
+        // One stall holds up all questions that were on their way.
+        let is_counted = self
+            .0
+            .iter()
+            .any(|other| other.has_stalled && other.at_ms >= asked_ms);
+        self.0.push_front(Answer {
+            at_ms: now_ms,
+            took_ms,
+            has_stalled: is_slow && !is_counted && !has_queued,
+        });
+        self.0.truncate(ANSWERS_MAX);
+    }
+
+    /// How long the last answer took.
+    pub fn latest_ms(&self) -> u64 {
+        self.0.front().map_or(0, |answer| answer.took_ms)
+    }
+
+    /// How often the link has stalled lately.
+    pub fn stalls(&self, now_ms: u64) -> usize {
+        self.recent(now_ms).filter(|answer| answer.has_stalled).count()
+    }
+
+    /// What is wrong with the link, if the node's steadiest link has had `stalls_min`.
+    pub fn obstacle(&self, now_ms: u64, stalls_min: usize) -> Option<Obstacle> {
+        if self.latest_ms() >= CONGESTED_MS {
+            return Some(Obstacle::Congested);
+        }
+        (self.stalls(now_ms) >= 2 * stalls_min + STALLS).then_some(Obstacle::Lossy)
+    }
+
+    fn recent(&self, now_ms: u64) -> impl Iterator<Item = &Answer> {
+        self.0
+            .iter()
+            .filter(move |answer| now_ms < answer.at_ms + RECENT_MS)
+    }
+}

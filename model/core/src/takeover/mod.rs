@@ -1,0 +1,165 @@
+//! Whether a replica can take over from another one without a pause.
+//!
+//! A replica that answers and votes may still lack minutes of the log, or hear only the node that is about to
+//! stop. The probes, leadership transfers, the balancer, the hand-over at a stop and the removal of a node
+//! all ask this module:
+//!
+//! - [`Follower::obstacles`]: what a leader holds against one follower;
+//! - [`awaited`]: whether some replicas of a partition can commit together.
+//!
+//! `lag.rs` and `link.rs` turn measurements into the facts that these two need. The criteria follow Vault's
+//! autopilot: last contact, trailing log, and time of stability. Safety depends on none of this.
+
+mod lag;
+mod link;
+#[cfg(test)]
+mod tests;
+
+pub use lag::Lag;
+pub use link::RoundTrips;
+
+use crate::{Ailment, Members, NodeId, Progress};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// How many heartbeats a follower may have missed.
+pub const MISSED_HEARTBEATS_MAX: u32 = 2;
+
+/// How many committed bytes a follower may lack. The largest entry alone is not too much.
+pub const BYTES_BEHIND_MAX: u64 = 2 << 20;
+
+/// What keeps a replica from taking over. The worst comes first. Nodes send these, so the order is fixed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Obstacle {
+    /// The replica's vote does not count in the partition.
+    NoMember,
+    /// The replica waits for its promotion.
+    Learner,
+    /// The replica has restarted, and waits to hear what it had promised.
+    Recalling,
+    /// The node is sick.
+    Sick(Ailment),
+    /// The replica does not answer its leader.
+    MissesHeartbeats,
+    /// The node does not answer.
+    Silent,
+    /// The replica lacks too much of the committed log, or has lacked some of it for too long.
+    Behind {
+        /// About how much of the leader's log. What the leader has compacted is not included.
+        bytes: u64,
+    },
+    /// Messages to the node wait for long behind others.
+    Congested,
+    /// The link to the node stalls again and again.
+    Lossy,
+}
+
+impl Obstacle {
+    /// Whether the replica is of no use to a quorum. Every other obstacle only makes it slow.
+    pub fn rules_out(self) -> bool {
+        use Obstacle::*;
+        matches!(self, NoMember | Learner | Recalling | MissesHeartbeats | Silent)
+    }
+}
+
+/// The words after the name of the node.
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Obstacle::NoMember => f.write_str("does not hold it"),
+            Obstacle::Learner => f.write_str("is being rebuilt, and is not a voter yet"),
+            Obstacle::Recalling => f.write_str("has restarted, and does not count yet"),
+            Obstacle::Sick(ailment) => write!(f, "is sick: {ailment}"),
+            Obstacle::MissesHeartbeats => f.write_str("has missed several heartbeats"),
+            Obstacle::Silent => f.write_str("does not answer"),
+            Obstacle::Behind { bytes: 0 } => f.write_str("has not caught up"),
+            Obstacle::Behind { bytes } => {
+                write!(
+                    f,
+                    "has not caught up with about {} KiB of the log",
+                    bytes.div_ceil(1024)
+                )
+            }
+            Obstacle::Congested => f.write_str("takes more than a second to answer"),
+            Obstacle::Lossy => f.write_str("often answers late, as if packets were lost"),
+        }
+    }
+}
+
+/// What a leader knows of a follower.
+#[derive(Clone, Copy, Debug)]
+pub struct Follower<'a> {
+    /// `None` if the follower's vote does not count.
+    pub progress: Option<&'a Progress>,
+    /// About how many bytes of committed entries the follower lacks. Entries that no quorum has are left out:
+    /// those grow with the load.
+    pub bytes_behind: u64,
+    /// See [`Lag::is_late`].
+    pub is_late: bool,
+}
+
+impl Follower<'_> {
+    /// All obstacles that lie in the follower's replica, the worst first. Its node and its link may add some.
+    pub fn obstacles(self) -> impl Iterator<Item = Obstacle> + use<> {
+        let bytes = self.bytes_behind;
+        let obstacles = match self.progress {
+            None => [Some(Obstacle::NoMember), None, None],
+            Some(progress) => [
+                progress.is_learner().then_some(Obstacle::Learner),
+                (progress.missed_heartbeats > MISSED_HEARTBEATS_MAX).then_some(Obstacle::MissesHeartbeats),
+                (self.is_late || bytes > BYTES_BEHIND_MAX).then_some(Obstacle::Behind { bytes }),
+            ],
+        };
+        obstacles.into_iter().flatten()
+    }
+}
+
+/// A node that a partition has to wait for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Awaited {
+    /// The peer that reports the obstacle, unless that lies in the replica.
+    pub says: Option<NodeId>,
+    /// What has to end.
+    pub obstacle: Obstacle,
+    /// The node.
+    pub node: NodeId,
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(peer) = self.says {
+            write!(f, "{peer} says that ")?;
+        }
+        write!(f, "{} {}", self.node, self.obstacle)
+    }
+}
+
+/// `None` if the `members` can commit at once `without` one of them: some replica could lead, and exchanges
+/// messages with a quorum that has caught up. Otherwise the node to wait for.
+///
+/// `of_replica` gives the obstacle of a member's replica, and `of_link` what one node holds against another.
+pub fn awaited(
+    members: Members,
+    without: Option<NodeId>,
+    of_replica: impl Fn(NodeId) -> Option<Obstacle>,
+    of_link: impl Fn(NodeId, NodeId) -> Option<Obstacle>,
+) -> Option<Awaited> {
+    let stays = |node: NodeId| members.counts(node) && Some(node) != without;
+    let others = || members.all().filter(|node| stays(*node));
+    let reported = |says: Option<NodeId>, node: NodeId| {
+        let obstacle = says.map_or_else(|| of_replica(node), |peer| of_link(peer, node))?;
+        Some(Awaited { says, obstacle, node })
+    };
+    let between = |leader: NodeId, node: NodeId| {
+        reported(None, leader)
+            .or_else(|| reported(None, node))
+            .or_else(|| reported(Some(leader), node))
+            .or_else(|| reported(Some(node), leader))
+    };
+    let can_lead = |leader| members.quorum(|node| stays(node) && between(leader, node).is_none());
+    if others().any(can_lead) {
+        return None;
+    }
+    let against = |leader| others().filter_map(move |node| between(leader, node));
+    others().flat_map(against).min()
+}
