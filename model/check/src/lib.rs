@@ -207,9 +207,33 @@ pub mod search {
 pub mod show {
 
     /// Stateright's Explorer on a scope, opened at the end of a trace.
+    #[cfg(not(target_family = "wasm"))]
     pub mod explore {
         #[doc(inline)]
-        pub use katakv_model_show::explore::{ExploreError, serve};
+        pub use katakv_model_show::explore::ExploreError;
+        use katakv_model_show::explore::{Setting, server::Server};
+
+        /// Serves the Explorer on the loopback interface until the process ends, opened at the end of `trace`:
+        /// on the Stateright actors, or on the faster model. Stateright's search ends after `states_max`
+        /// states. `ready` gets the address to open.
+        pub fn serve(
+            trace: &crate::Trace,
+            actors: bool,
+            port: u16,
+            states_max: usize,
+            ready: impl FnOnce(&str),
+        ) -> Result<(), ExploreError> {
+            let setting = Setting::new(&katakv_model_search::own::NONE, actors);
+            let server = Server {
+                port,
+                states_max,
+                ready,
+            };
+            server.of_protocol(
+                Some((&trace.clone().into(), setting)),
+                &crate::search::expression::Cel(&[]),
+            )
+        }
     }
 
     /// The golden traces and pictures beside the specification.

@@ -38,9 +38,7 @@ impl Model for System {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let mut initial = self.initial();
-        self.judge(&mut initial, None);
-        vec![initial]
+        vec![self.outset()]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
@@ -58,7 +56,8 @@ impl Model for System {
             .iter()
             .find_map(|watcher| watcher.computed(state, &action));
         let mut transition = computed.or_else(|| self.perform(state, &action))?;
-        self.judge(&mut transition.state, Some(&action)).then_some(())?;
+        self.judge(&mut transition.state, Some((state, &action)))
+            .then_some(())?;
         let step = Step {
             before: state,
             action: &action,

@@ -200,7 +200,7 @@ pub const ALL: &[Mutant] = &[
     liveness::NEWCOMER_ASKED_ONCE,
 ];
 
-/// The mutant called `name`.
+/// The mutant called `name`, in any case.
 pub fn find(name: &str) -> Option<&'static Mutant> {
-    ALL.iter().find(|mutant| mutant.name == name)
+    ALL.iter().find(|mutant| mutant.name.eq_ignore_ascii_case(name))
 }

@@ -187,7 +187,10 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
         depth: checker.max_depth(),
         memory_mib: memory_mib.max(report.memory_mib),
         exhausted: violation.is_none() && left == 0 && !system.observed.has_gaps.load(Ordering::Relaxed),
-        counterexample: violation.map(|path| Trace::new(system.scope.name, None, path.into_actions())),
+        counterexample: violation.map(|path| {
+            let steps = [system.prefix.clone(), path.into_actions()].concat();
+            Trace::new(system.scope.name, None, steps)
+        }),
         ..report
     }
 }

@@ -19,15 +19,17 @@ pub struct OwnReport {
     pub error: Option<String>,
 }
 
-/// Searches `scope`. A violation of one of `own` ends an exhaustive search, which then begins again without that property.
+/// Searches `scope`. A violation of one of `own` ends the search. If the user has other properties, an
+/// exhaustive search then begins again with those, after `found_early` has got the violation.
 pub fn run(
     scope: Scope,
     mutant: Option<&'static Mutant>,
     mut own: Own,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
+    mut found_early: impl FnMut(&Outcome),
 ) -> (ScopeReport, OwnReport) {
-    let is_changed = !own.only.is_empty() || !scopes::names().contains(&scope.name);
+    let is_changed = !own.restriction().is_empty() || !scopes::names().contains(&scope.name);
     let (mut scope, spent, mut found) = (own.fit(scope), Spent::default(), OwnReport::default());
     let system = move || System::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
     let report = loop {
@@ -48,17 +50,22 @@ pub fn run(
             break report;
         };
         trace.steps = own.shorten(system(), trace.steps);
-        let property = match own.violated(&system(), &trace) {
+        let property = match own.violated(&own.constraints().watch(system(), None), &trace) {
             Ok(Some(violated)) => own.always.remove(violated),
             other => {
                 found.error = other.err();
                 break report;
             }
         };
-        found.always.push(outcome(&*property, &own, &report, Some(trace)));
-        if report.walks.is_some() {
+        let violation = outcome(&*property, &own, &report, Some(trace));
+        if report.walks.is_some() || own.always.is_empty() {
+            // The names of a report are static, and this happens once in a search.
+            report.violated.push(format!("`{}`", property.text()).leak());
+            found.always.push(violation);
             break report;
         }
+        found_early(&violation);
+        found.always.push(violation);
         scope.stop.seconds_max = scope.stop.seconds_max.saturating_sub(report.seconds as u64);
     };
     found.always.extend(

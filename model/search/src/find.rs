@@ -3,13 +3,13 @@
 use crate::progress::{POLL, Progress};
 use crate::shortest::{self, Visit};
 use katakv_model_lib::process::memory;
-use katakv_model_lib::properties::witnesses::{Seen, Witness};
-use katakv_model_lib::{Action, State, System};
+use katakv_model_lib::properties::witnesses::Witness;
+use katakv_model_lib::{Action, State, System, properties};
 use std::collections::HashSet;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use web_time::Instant;
 
 /// What a search has found.
 pub enum Answer {
@@ -23,19 +23,8 @@ pub enum Answer {
 
 /// Looks for a witness.
 pub fn witness(system: &System, witness: &Witness, progress: impl FnMut(&Progress)) -> Answer {
-    let is_it = |met: &Visit<'_>| {
-        Ok::<_, Infallible>(match witness.seen {
-            Seen::InState(seen) => met.is_new && seen(system, met.state),
-            Seen::InStep(seen) => met.step.as_ref().is_some_and(|(_, step)| seen(step)),
-        })
-    };
+    let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(met.state.is_flagged() || met.shows(system, witness));
     let Ok(answer) = first(system, is_it, progress);
-    answer
-}
-
-/// Looks for a state that a user's [own](crate::own) conditions flag.
-pub fn flagged(system: &System, progress: impl FnMut(&Progress)) -> Answer {
-    let Ok(answer) = first(system, |_| Ok::<_, Infallible>(false), progress);
     answer
 }
 
@@ -48,15 +37,43 @@ pub fn by_facts<E>(
     // Most states differ from an earlier one only in what is in flight.
     let mut asked = HashSet::new();
     let is_it = |met: &Visit<'_>| {
-        Ok(met.is_new
-            && asked.insert((met.state.property_digest, met.state.ledger.spent()))
-            && is_it(met.state)?)
+        let is_new = met.is_new && asked.insert((met.state.property_digest, met.state.ledger.spent()));
+        Ok(met.state.is_flagged() || (is_new && is_it(met.state)?))
     };
     first(system, is_it, progress)
 }
 
-/// Searches breadth-first, until `is_it` says yes or fails, a state is flagged, or a limit of the scope is reached.
-fn first<E>(
+/// What [`until_stopped`] looks for. Every search ends at a state that a user's own conditions flag.
+pub enum Goal {
+    /// Only such a state.
+    Flagged,
+    /// A state or a step that shows the witness.
+    Witness(&'static Witness),
+    /// A state that violates a property.
+    Violation,
+}
+
+/// Looks for `goal`, for as long as `goes_on` says yes.
+pub fn until_stopped(system: &System, goal: &Goal, goes_on: &mut dyn FnMut(&Progress) -> bool) -> Answer {
+    let is_it = |met: &Visit<'_>| {
+        Ok::<_, Infallible>(match goal {
+            _ if met.state.is_flagged() => true,
+            Goal::Flagged => false,
+            Goal::Witness(witness) => met.shows(system, witness),
+            Goal::Violation => met.is_new && properties::violated(system, met.state) != 0,
+        })
+    };
+    let Ok(answer) = first(system, is_it, |so_far| {
+        system
+            .observed
+            .has_gaps
+            .fetch_or(!goes_on(so_far), Ordering::Relaxed);
+    });
+    answer
+}
+
+/// Searches breadth-first, until `is_it` says yes or fails, or a limit of the scope is reached.
+pub(crate) fn first<E>(
     system: &System,
     mut is_it: impl FnMut(&Visit<'_>) -> Result<bool, E>,
     mut progress: impl FnMut(&Progress),
@@ -81,7 +98,7 @@ fn first<E>(
         states += 1;
         unique += usize::from(met.is_new);
         answer = is_it(&met)
-            .map(|is_it| (is_it || met.state.is_flagged()).then(|| Answer::Found(met.path())))
+            .map(|is_it| is_it.then(|| Answer::Found(met.path())))
             .transpose();
         if answer.is_none()
             && (unique > scope.stop.states_max || states % 64 == 0 && polled.elapsed() >= POLL)

@@ -6,6 +6,7 @@
 //! | `options`, `progress`, `scope_report` | how to search; how far a search is; what it has found |
 //! | `shortest` | breadth-first search for the shortest path to a state |
 //! | `find` | the same, with progress and within the limits of a scope |
+//! | `distinct` | several such paths that really differ |
 //! | `graph`, `edge_class` | a scope's state graph, and paths that cover every edge; classes of edges |
 //! | `shard` | one of several shares of the work |
 //! | `verdicts` | the verdict on a property over several scopes |
@@ -22,6 +23,7 @@
 pub mod check;
 pub mod check_own;
 pub mod coverage;
+pub mod distinct;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod edge_class;
 pub mod explain;

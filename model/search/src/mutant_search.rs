@@ -63,6 +63,18 @@ pub fn system(mutant: &Mutant) -> System {
     System::new(scope, mutant.rules)
 }
 
+/// What catches a mutant that has no counterexample.
+pub fn without_counterexample(mutant: &Mutant) -> Option<String> {
+    let Killer::Witness(witness) = mutant.killed_by else {
+        return None;
+    };
+    let scope = mutant.scope;
+    Some(format!(
+        "This mutant has no counterexample, because it violates no property in its scope. A missing witness \
+         catches it instead: “{witness}” must happen in the scope {scope}, and never does."
+    ))
+}
+
 /// Searches the scope of one mutant.
 pub fn run(mutant: &'static Mutant) -> MutantResult {
     let started = Instant::now();

@@ -48,6 +48,19 @@ pub struct Progress {
 }
 
 impl Progress {
+    /// What a search that was stopped here has seen.
+    #[doc(hidden)]
+    pub fn extent(&self) -> String {
+        let queue = self
+            .queue
+            .map(|queue| format!(", and {} of them are still queued", grouped(queue)));
+        format!(
+            "{} states were seen{}",
+            grouped(self.unique),
+            queue.unwrap_or_default()
+        )
+    }
+
     /// Whether the search has to end.
     pub(crate) fn exceeds(&self, stop: &Stop) -> bool {
         self.unique > stop.states_max

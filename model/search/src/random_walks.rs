@@ -103,6 +103,7 @@ pub(crate) fn walk(
     };
     let search = Search {
         system,
+        outset: system.outset(),
         seed,
         started: Instant::now(),
         next: AtomicU64::new(from),
@@ -124,6 +125,7 @@ const NO_PANIC: &str = "no thread panics while it holds a lock";
 
 struct Search<'a, P> {
     system: &'a System,
+    outset: State,
     seed: u64,
     started: Instant,
     /// The number of the next walk.
@@ -140,7 +142,7 @@ impl<P: FnMut(Progress)> Search<'_, P> {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
             let (path, unique, is_violation) = self.one(number);
             let (report, progress) = &mut *self.report.lock().expect(NO_PANIC);
-            report.steps += path.len();
+            report.steps += path.len() - self.system.prefix.len();
             report.unique += unique;
             report.depth = report.depth.max(path.len());
             let is_first = report.violation.as_ref().is_none_or(|(first, _)| number < *first);
@@ -170,12 +172,12 @@ impl<P: FnMut(Progress)> Search<'_, P> {
     /// property.
     fn one(&self, number: u64) -> (Vec<Action>, usize, bool) {
         let mut random_path = RandomPath::new(self.seed, number);
-        let mut state = self.system.initial();
-        let (mut path, mut unique) = (Vec::new(), 0);
-        if self.system.judge(&mut state, None) && state.is_flagged() {
+        let mut state = self.outset.clone();
+        let (mut path, mut unique) = (self.system.prefix.clone(), 0);
+        if state.is_flagged() {
             return (path, unique, true);
         }
-        while path.len() < STEPS_MAX
+        while path.len() < self.system.prefix.len() + STEPS_MAX
             && let Some((action, transition)) = random_path.step(self.system, &state)
         {
             let step = Step {

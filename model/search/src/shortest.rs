@@ -91,11 +91,7 @@ pub fn paths_to_witnesses(
     breadth_first(system, |met| {
         unique += usize::from(met.is_new);
         for (witness, path) in witnesses.iter().zip(&mut paths) {
-            let shows = || match witness.seen {
-                Seen::InState(seen) => met.is_new && seen(system, met.state),
-                Seen::InStep(seen) => met.step.as_ref().is_some_and(|(_, step)| seen(step)),
-            };
-            if path.is_none() && shows() {
+            if path.is_none() && met.shows(system, witness) {
                 *path = Some(met.path());
             }
         }
@@ -128,10 +124,11 @@ pub fn ends_with_witness(system: &System, trace: &Trace, witness: &Witness) -> b
     shown
 }
 
-/// The states that a search has reached. Each has a place: the initial state is 0, and nearer states come
+/// The states that a search has reached. Each has a place: the outset is 0, and nearer states come
 /// first.
 pub(crate) struct Reached<'a> {
     system: &'a System,
+    outset: State,
     /// How each state was first reached: the place of the state before it, and which of the actions enabled
     /// there was taken.
     steps: Vec<(usize, usize)>,
@@ -148,8 +145,8 @@ impl Reached<'_> {
             choices.push(choice);
             place = before;
         }
-        let mut state = self.system.initial();
-        let mut path = Vec::new();
+        let mut state = self.outset.clone();
+        let mut path = self.system.prefix.clone();
         for choice in choices.into_iter().rev() {
             let mut actions = Vec::new();
             self.system.enabled(&state, &mut actions);
@@ -174,10 +171,18 @@ pub(crate) struct Visit<'a> {
 }
 
 impl Visit<'_> {
+    /// Whether the step shows `witness`, or the state does and is new.
+    pub(crate) fn shows(&self, system: &System, witness: &Witness) -> bool {
+        match witness.seen {
+            Seen::InState(seen) => self.is_new && seen(system, self.state),
+            Seen::InStep(seen) => self.step.as_ref().is_some_and(|(_, step)| seen(step)),
+        }
+    }
+
     /// The shortest path that ends with this very step.
     pub(crate) fn path(&self) -> Vec<Action> {
         let Some((from, step)) = &self.step else {
-            return Vec::new();
+            return self.reached.path(0);
         };
         let mut path = self.reached.path(*from);
         path.push(step.action.clone());
@@ -190,10 +195,10 @@ pub(crate) fn breadth_first(
     system: &System,
     mut visit: impl FnMut(Visit<'_>) -> ControlFlow<()>,
 ) -> Reached<'_> {
-    let mut initial = system.initial();
-    system.judge(&mut initial, None);
+    let initial = system.outset();
     let mut reached = Reached {
         system,
+        outset: initial.clone(),
         steps: vec![(0, 0)],
         exhausted: false,
     };
@@ -240,7 +245,9 @@ pub(crate) fn breadth_first(
                 return reached;
             }
             // After a refusal the protocol has failed: the model only keeps the replica as it was.
-            if is_new && !transition.state.all().any(|replica| replica.refused()) {
+            let has_failed = || transition.state.all().any(|replica| replica.refused());
+            // All flagged states share one digest, so none of them is expanded.
+            if is_new && !has_failed() && !transition.state.is_flagged() {
                 frontier.push_back((transition.state, place));
             }
         }

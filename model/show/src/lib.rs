@@ -8,12 +8,10 @@
 //! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
 //! | `trace_source.rs` | the trace that a name, a scope or a file stands for |
 //! | `golden.rs` | the traces and pictures beside the specification |
-//! | `explore.rs`, `explored.rs`, `banner.rs`, `state_panel.rs`, `explorer.*` | Stateright's Explorer, and how it shows a state |
+//! | [`explore`] | Stateright's Explorer, and how it shows a state |
 
-mod banner;
 pub mod diagram;
 pub mod explore;
-mod explored;
 pub mod golden;
 pub mod json;
 pub mod junit;
@@ -21,6 +19,5 @@ pub mod live_check;
 pub mod mix;
 pub mod outcomes;
 pub mod report;
-mod state_panel;
 pub mod table;
 pub mod trace_source;

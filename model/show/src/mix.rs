@@ -80,7 +80,7 @@ pub type Path = (Claimed, String);
 fn paths(mixed: &Mixed) -> Vec<Path> {
     let with_text = |path: Claimed| {
         let text = path
-            .with_violations(&[])
+            .printed(&[], &[])
             .expect("the search has just taken these steps");
         (path, text)
     };

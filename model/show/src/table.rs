@@ -8,6 +8,10 @@ use katakv_model_search::verdicts::{self, PropertyVerdict};
 use std::slice;
 use tabular::{Table, row};
 
+/// What a stopped search does not know.
+const DEPTH_FIRST: &str = "Any number of states may lie behind the queue. This search is depth-first, so it \
+    has completed no depth. `find` is breadth-first, and says which depth it has completed.";
+
 /// The titles of the columns of [`scope`].
 pub fn scope_titles() -> String {
     let titles = [
@@ -90,10 +94,8 @@ pub fn scopes_summary(reports: &[ScopeReport]) -> String {
     let is_cut_off =
         |report: &&ScopeReport| report.verdict() == Verdict::NotExhausted && report.walks.is_none();
     for report in reports.iter().filter(is_cut_off) {
-        text += &format!(
-            "\n{}\n",
-            too_large(&report.scope, report.unique, report.seconds, report.memory_mib)
-        );
+        let advice = too_large(&report.scope, report.unique, report.seconds, report.memory_mib);
+        text += &format!("\n{advice}\n{DEPTH_FIRST}\n");
     }
     text
 }
@@ -136,7 +138,12 @@ pub fn verdict(report: &ScopeReport) -> String {
     } else if let Some(Walks { seed, from, to }) = report.walks {
         format!("not exhausted: walks {from}..{to} of seed {seed}")
     } else if !report.exhausted {
-        format!("not exhausted: {} states left", grouped(report.left))
+        format!(
+            "not exhausted: {} states seen depth-first, so no depth is complete; \
+             {} still queued, with an unknown number behind them",
+            grouped(report.unique),
+            grouped(report.left)
+        )
     } else if report
         .recovery
         .as_ref()

@@ -53,9 +53,9 @@ pub fn with_claim(name: &str, witness: Option<&str>, place: usize) -> Result<Cla
     if let Some(mutant) = mutants::find(name) {
         check_only(name, place)?;
         let trace = golden_counterexample(mutant).or_else(|| of_mutant(mutant));
-        return trace
-            .map(Claimed::from)
-            .ok_or_else(|| SourceError::NotFound(name.to_owned()));
+        let why_not = || mutant_search::without_counterexample(mutant).map(|why| format!(". {why}"));
+        let not_found = || SourceError::NotFound(format!("{name}{}", why_not().unwrap_or_default()));
+        return trace.map(Claimed::from).ok_or_else(not_found);
     }
     match (scope(name)?, witness) {
         (Some(scope), Some(witness)) => {
@@ -84,10 +84,18 @@ pub fn golden_file(mutant: &Mutant) -> std::path::PathBuf {
     format!("traces/mutants/{}.trace", mutant.name).into()
 }
 
+/// The folder `specs` of the sources. A published page must name no folder of its builder.
+pub(crate) fn specs() -> &'static Path {
+    if cfg!(target_family = "wasm") {
+        Path::new("specs")
+    } else {
+        Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs"))
+    }
+}
+
 /// The mutant's counterexample without a search, if the sources are where this was built, and it still is one.
 pub fn golden_counterexample(mutant: &Mutant) -> Option<Trace> {
-    let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs");
-    let trace = Trace::read(&specs.join(golden_file(mutant))).ok()?.pop()?;
+    let trace = Trace::read(&specs().join(golden_file(mutant))).ok()?.pop()?;
     let is_its_own = trace.scope == mutant.scope && trace.mutant.as_deref() == Some(mutant.name);
     let violations = trace.violations(&trace.system().ok()?).ok()?;
     let fails_its_claim = || Some(Explainer::of(&trace).ok()?.explain().ok()?.failure().is_some());

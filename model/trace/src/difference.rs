@@ -2,21 +2,23 @@
 //! model and of a real node.
 
 use katakv_core::{
-    Base, Effect, EpochHistory, Index, Log, Message, NodeId, Promise, Record, Role, SnapshotData, StoreData,
-    Timer,
+    Base, Effect, Elected, EpochHistory, Index, Log, Message, NodeId, Promise, Record, Role, SnapshotData,
+    StoreData, Timer,
 };
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::words::leadership;
 use katakv_model_lib::words::records::{membership_text, record_text};
-use katakv_model_lib::words::state_table::{ROWS, StateTable, client_record};
-use katakv_model_lib::{MemNode, Msg, State};
+use katakv_model_lib::words::state_table::ROWS;
+use katakv_model_lib::{MemNode, Msg, Replica, State};
 use std::fmt::Debug;
 
 /// These topics come first, whichever side has them.
-const FOREMOST: [&str; 5] = ["refusal", "record", "message", "reply", "held"];
+const FOREMOST: [&str; 7] = [
+    "refusal", "ahead", "record", "snapshot", "message", "reply", "held",
+];
 
 /// Where the records differ, these topics only say the same again.
-const RECORDED: [&str; 5] = ["epoch", "vote", "life", "members", "log"];
+const RECORDED: [&str; 4] = ["epoch", "vote", "members", "log"];
 
 /// Something that a replica does or has.
 #[derive(Clone, PartialEq)]
@@ -93,8 +95,16 @@ impl Phrases {
             );
         }
         for (id, client) in store.clients.iter() {
-            let client = client_record(*id, client).replace('\n', ", ");
-            self.add("clients", format!("{verb} the client “{client}”{place}"));
+            let (active, done) = (client.active, client.done);
+            for (seq, result) in &client.executed {
+                let result = format!(
+                    "the result of the client's write {seq} ({}, {})",
+                    result.at, result.outcome
+                );
+                self.add("results", format!("{verb} {result}{place}"));
+            }
+            let client = format!("the client {id} (last active at index {active}, done to write {done})");
+            self.add("clients", format!("{verb} {client}{place}"));
         }
         for (key, at) in store.deadlines.iter() {
             self.add("deadlines", format!("{verb} the deadline {at} of {key}{place}"));
@@ -131,7 +141,7 @@ impl Phrases {
             self.add("members", format!("takes “{}” for the members", group.members));
         }
         self.log(node);
-        self.data("stores", "", node.store().contents());
+        self.data("keeps", " in its store", node.store().contents());
         for entry in node.store().in_quarantine() {
             self.add("quarantine", format!("keeps {entry} in quarantine"));
         }
@@ -156,12 +166,15 @@ impl Phrases {
         for entry in node.log().all() {
             self.add("log", format!("keeps “{entry}” in its log"));
         }
-        self.add("commit", format!("commits up to index {}", node.commit()));
+        self.add("commit", format!("has the commit index {}", node.commit()));
         self.add(
             "durable",
             format!("takes its log for durable up to index {}", node.durable()),
         );
-        self.add("applied", format!("applies up to index {}", node.applied().index));
+        self.add(
+            "applied",
+            format!("has applied up to index {}", node.applied().index),
+        );
         let compacted = node.log().compacted().index;
         if compacted > Index::ZERO {
             let history = node.log().epoch_history(compacted);
@@ -173,7 +186,10 @@ impl Phrases {
         if let Some(staged) = node.staged() {
             self.add(
                 "snapshot",
-                format!("keeps a snapshot to {} until its disk has it", staged.last()),
+                format!(
+                    "keeps a snapshot to {} aside until its disk has it",
+                    staged.last()
+                ),
             );
         }
     }
@@ -181,17 +197,35 @@ impl Phrases {
     /// Adds what the model has at `node`: a replica's memory, or what the clients know.
     pub fn state(mut self, state: &State, node: NodeId) -> Phrases {
         let Some(replica) = state.find(node) else {
-            for fact in StateTable::of(state)
-                .clients
-                .iter()
-                .flat_map(|line| line.split("; "))
-            {
-                self.add("client", format!("notes “{fact}”"));
+            for client in state.clients() {
+                self.add("token", format!("has the token {}", client.seen));
+                if let Some(at) = client.in_doubt {
+                    self.add(
+                        "doubt",
+                        format!("keeps {at} in doubt, to ask later whether it is lost"),
+                    );
+                }
+            }
+            if let Some(router) = &state.router {
+                let leader = router.directory.leader().map(|leader| leader.to_string());
+                self.add(
+                    "router",
+                    format!("takes {} for the leader", leader.as_deref().unwrap_or("nobody")),
+                );
+                if let Some(Elected { leader, epoch }) = router.directory.elected() {
+                    self.add(
+                        "elected",
+                        format!("takes {leader} in epoch {} for the latest election", epoch.0),
+                    );
+                }
             }
             return self;
         };
         if replica.refused() {
             self.add("refusal", "fails a check of its own");
+        }
+        if let Some(words) = store_ahead_of_disk(replica) {
+            self.add("ahead", words);
         }
         self.node(replica.node())
     }
@@ -222,7 +256,17 @@ impl Phrases {
                 .position(|first| first == topic)
                 .unwrap_or(usize::MAX)
         });
-        own.retain(|phrase| others.extract_if(.., |other| other == phrase).next().is_none());
+        let common = Vec::from_iter(own.extract_if(.., |phrase| {
+            others.extract_if(.., |other| other == phrase).next().is_some()
+        }));
+        // Two requests may get the same answer, and only one side may give both.
+        for phrase in own
+            .iter_mut()
+            .chain(&mut others)
+            .filter(|phrase| common.contains(phrase))
+        {
+            phrase.words += " once more";
+        }
         let differs = |topic: &str| own.iter().chain(&others).any(|phrase| phrase.topic == topic);
         topics.retain(|topic| differs(topic) && !(differs("record") && RECORDED.contains(topic)));
         let about = |topic| {
@@ -270,15 +314,14 @@ impl Difference {
         self
     }
 
-    /// The phrases of each side, on the first so many `topics`.
-    pub fn sides(&self, topics: usize) -> [Vec<String>; 2] {
-        [0, 1].map(|side| {
-            self.0
-                .iter()
-                .take(topics)
-                .flat_map(|(_, sides)| sides[side].clone())
-                .collect()
-        })
+    /// Each topic with the phrases of both sides, the most telling first.
+    pub fn topics(&self) -> &[(&'static str, [Vec<String>; 2])] {
+        &self.0
+    }
+
+    /// The phrases of each side.
+    pub fn sides(&self) -> [Vec<String>; 2] {
+        [0, 1].map(|side| self.0.iter().flat_map(|(_, sides)| sides[side].clone()).collect())
     }
 }
 
@@ -300,6 +343,22 @@ fn field_paths(value: &str) -> impl Iterator<Item = String> {
     })
 }
 
+/// A crash would leave such a store with more than the log has.
+fn store_ahead_of_disk(replica: &Replica) -> Option<String> {
+    let applied = replica.node().applied();
+    let disk = replica.disk();
+    if applied.index == Index::ZERO
+        || disk.damaged()
+        || disk.log().epoch_at(applied.index) == Some(applied.epoch)
+    {
+        return None;
+    }
+    Some(match replica.node().log().entry(applied.index) {
+        Some(_) => format!("applies {applied} to its store before that entry is synced"),
+        None => format!("installs the snapshot to {applied} in its store before its record is synced"),
+    })
+}
+
 fn name(timer: Timer) -> &'static str {
     match timer {
         Timer::Election => "election",
@@ -314,6 +373,7 @@ fn role(node: &MemNode) -> String {
         Role::PreCandidate { granted } => {
             format!("asks for pre-votes, with those of [{}]", joined(granted, ", "))
         }
+        Role::Candidate { votes } if votes.is_empty() => "campaigns".to_owned(),
         Role::Candidate { votes } => format!("campaigns, with the votes of [{}]", joined(votes, ", ")),
         Role::Leader(_) if node.serving() => "leads and serves".to_owned(),
         Role::Leader(_) => "leads without serving".to_owned(),
@@ -328,7 +388,7 @@ mod tests {
     #[test]
     fn a_field_that_has_no_phrase_is_named() {
         let [one, other] = [1, 2].map(|epoch| Some(Message::Vote { epoch: Epoch(epoch) }));
-        let sides = Difference::of_fields([&one, &other]).sides(1);
+        let sides = Difference::of_fields([&one, &other]).sides();
         assert_eq!(sides, [["ends with `epoch = 1`"], ["ends with `epoch = 2`"]]);
         assert!(Difference::of_fields([&one, &one]).is_empty());
     }

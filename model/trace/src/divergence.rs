@@ -33,7 +33,7 @@ fn lines(mut difference: Difference, values: [&dyn Debug; 2]) -> [String; 2] {
     if difference.is_empty() {
         difference = Difference::of_fields(values);
     }
-    difference.sides(usize::MAX).map(|mut phrases| {
+    difference.sides().map(|mut phrases| {
         match phrases.len().checked_sub(PHRASES_MAX) {
             _ if phrases.is_empty() => phrases.push("does not".to_owned()),
             Some(more @ 1..) => drop(phrases.splice(PHRASES_MAX.., [format!("and {more} more")])),

@@ -1,6 +1,6 @@
-//! Files of traces, in both forms. Every command reads them here.
+//! Files of traces, in every form. Every command reads them here.
 
-use crate::{Claimed, ReplayError, Trace, text};
+use crate::{Claimed, ReplayError, Trace, itf, text};
 use katakv_model_lib::process::text_file::{self, Beginning};
 use serde_json::Value;
 use std::fmt::Display;
@@ -11,7 +11,7 @@ pub use crate::unreadable::{STEPS_MAX, Unreadable};
 
 fn bytes_max(file: Beginning) -> u64 {
     match (file.is_json, file.has_an_end) {
-        (false, _) => 1 << 20,
+        (false, _) => 4 << 20,
         (true, false) => 64 << 20,
         // All edges of a large scope.
         (true, true) => 4 << 30,
@@ -31,7 +31,8 @@ pub enum ReadError {
 }
 
 impl Trace {
-    /// The traces of a file, as text or as JSON; or those of every `.trace`, `.json` and `.jsonl` in a folder.
+    /// The traces of a file, as text, JSON or ITF; or those of every `.trace`, `.json` and `.jsonl` in a
+    /// folder.
     pub fn read(path: &Path) -> Result<Vec<Trace>, ReadError> {
         let traces = Claimed::read(path)?.into_iter();
         Ok(traces.map(|claimed| claimed.trace).collect())
@@ -48,12 +49,16 @@ impl Claimed {
             return Ok(traces?.concat());
         }
         let text = text_file::read(path, bytes_max).map_err(cannot_read)?;
-        let traces = match text_file::is_json(&text) {
-            true => parse_json(&text).map(crate::json::under_their_rules),
+        Claimed::parse(&text).map_err(|unreadable| ReadError::Line(path.to_owned(), unreadable))
+    }
+
+    /// The traces in the text of a file.
+    pub fn parse(text: &str) -> Result<Vec<Claimed>, Unreadable> {
+        match text_file::is_json(text) {
+            true => parse_json(text).map(crate::json::under_their_rules),
             false if text.trim().is_empty() => Ok(Vec::new()),
-            false => text::parse(&text),
-        };
-        traces.map_err(|unreadable| ReadError::Line(path.to_owned(), unreadable))
+            false => text::parse(text),
+        }
     }
 }
 
@@ -72,6 +77,9 @@ pub fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 fn traces_in(json: &Value) -> Vec<&Value> {
     if let Value::Array(list) = json {
         return list.iter().collect();
+    }
+    if let Value::Array(several) = &json["traces"] {
+        return several.iter().collect();
     }
     let lists = ["scopes", "always", "eventually", "findings"].map(|key| json[key].as_array());
     if lists.iter().all(Option::is_none) && json.get("answer").is_none() {
@@ -93,6 +101,10 @@ fn parse_json(text: &str) -> Result<Vec<Claimed>, Unreadable> {
             return Ok(traces);
         };
         let json = json.map_err(|error| wrong(error.line(), &error))?;
+        if itf::is_itf(&json) {
+            traces.push(Claimed::from_itf(&json).map_err(|why| wrong(line(), &why))?);
+            continue;
+        }
         for json in traces_in(&json) {
             if json["steps"]
                 .as_array()

@@ -1,8 +1,8 @@
 //! A trace in the [Informal Trace Format](https://apalache-mc.org/docs/adr/015adr-trace.html), which the tools of Quint
-//! and Apalache read. Its variables are those of a question.
+//! and Apalache read. Its variables are those of a question. Such a file opens again by the sentences of its
+//! steps.
 
-use crate::facts;
-use crate::{Claimed, ReplayError, Trace};
+use crate::{Claimed, ReplayError, Trace, facts, text};
 use katakv_model_lib::State;
 use serde_json::{Map, Value, json};
 
@@ -63,6 +63,34 @@ impl Claimed {
         }
         Ok(itf)
     }
+
+    /// Reads what [`Claimed::to_itf`] has written. The values of the variables follow from the steps, and are
+    /// not read.
+    pub(crate) fn from_itf(itf: &Value) -> Result<Claimed, String> {
+        let foreign = || {
+            format!(
+                "this ITF file is not from `katakv-model`, whose files name their scope in \
+                 `#meta.description` and each step in `{ACTION}`. Other ITF files cannot be opened"
+            )
+        };
+        let description = itf["#meta"]["description"].as_str();
+        let head = description
+            .filter(|head| head.starts_with("scope: "))
+            .ok_or_else(foreign)?;
+        let mut lines = head.replace("; mutant: ", "\nmutant: ");
+        let states = itf["states"].as_array().ok_or_else(foreign)?;
+        for (number, state) in states.iter().enumerate().skip(1) {
+            lines += &format!("\n{number}. {}", state[ACTION].as_str().ok_or_else(foreign)?);
+        }
+        let traces =
+            text::parse(&lines).map_err(|unreadable| format!("in this ITF file: {}", unreadable.why))?;
+        let first = traces.into_iter().next().ok_or_else(foreign)?;
+        Claimed::with_json_claim(first.trace, &itf["#meta"]["claim"])
+    }
+}
+
+pub(crate) fn is_itf(json: &Value) -> bool {
+    json.get("states").is_some_and(Value::is_array) && json.get("steps").is_none()
 }
 
 fn with_big_integers(value: Value) -> Value {

@@ -1,6 +1,6 @@
 //! Traces as JSON. Messages have gained fields over the releases, which an older file lacks.
 
-use crate::{Claim, Claimed, Trace};
+use crate::{Claim, Claimed, Trace, releases};
 use katakv_core::Sound;
 use katakv_model_lib::{System, scopes};
 use katakv_model_mutants::{Mutant, RELEASED};
@@ -18,8 +18,11 @@ impl Trace {
 impl Claimed {
     pub(crate) fn from_json(json: &Value) -> Result<Claimed, String> {
         let trace = Trace::from_json(json).map_err(|error| error.to_string())?;
-        let claim =
-            Option::<Claim>::deserialize(&json["claim"]).map_err(|error| format!("its claim: {error}"))?;
+        Claimed::with_json_claim(trace, &json["claim"])
+    }
+
+    pub(crate) fn with_json_claim(trace: Trace, claim: &Value) -> Result<Claimed, String> {
+        let claim = Option::<Claim>::deserialize(claim).map_err(|error| format!("its claim: {error}"))?;
         let claim = claim.unwrap_or_default();
         let claimed = Claimed { trace, claim };
         claimed
@@ -37,15 +40,17 @@ pub(crate) fn under_their_rules(mut traces: Vec<Claimed>) -> Vec<Claimed> {
             // Elsewhere no replica asks about its promises, or chooses an id.
             let scope =
                 scopes::find(&trace.scope).filter(|it| it.limits.recall_attempts > 0 || it.moves > 0)?;
-            let systems_of = |mutant: &Mutant| {
-                let system = || System::new(scope, mutant.rules);
-                [system(), system().with_former_nodes()].map(|system| (mutant.name, system))
+            let systems = |rules, has_mutant| {
+                releases(has_mutant)
+                    .iter()
+                    .map(move |of| of(System::new(scope, rules)))
             };
-            let former = Vec::from_iter(RELEASED.iter().flat_map(systems_of));
-            Some((System::new(scope, &Sound), former))
+            let named = |mutant: Mutant| systems(mutant.rules, true).map(move |system| (mutant.name, system));
+            let former = Vec::from_iter(RELEASED.into_iter().flat_map(named));
+            Some((Vec::from_iter(systems(&Sound, false)), former))
         });
-        if let Some((today, former)) = both
-            && trace.replay(today).is_err()
+        if let Some((sound, former)) = both
+            && sound.iter().all(|system| trace.replay(system).is_err())
             && let Some((name, _)) = former.iter().find(|(_, system)| trace.replay(system).is_ok())
         {
             trace.mutant = Some((*name).to_owned());
@@ -55,8 +60,12 @@ pub(crate) fn under_their_rules(mut traces: Vec<Claimed>) -> Vec<Claimed> {
 }
 
 fn complete(json: &Value) -> Option<Trace> {
-    let mut trace = Trace::new(json["scope"].as_str()?, json["mutant"].as_str(), Vec::new());
-    let system = trace.system().ok()?;
+    let empty = Trace::new(json["scope"].as_str()?, json["mutant"].as_str(), Vec::new());
+    let mut releases = releases(empty.mutant.is_some()).iter();
+    releases.find_map(|of| complete_in(&of(empty.system().ok()?), empty.clone(), json))
+}
+
+fn complete_in(system: &System, mut trace: Trace, json: &Value) -> Option<Trace> {
     let mut state = system.initial();
     for step in json["steps"].as_array()? {
         let mut enabled = Vec::new();

@@ -4,10 +4,11 @@
 //! |---|---|
 //! | `claim.rs`, `claim_text.rs` | the question that a trace answers |
 //! | `difference.rs`, `divergence.rs` | how two outcomes of a step differ; the same as a line for each |
-//! | `file.rs`, `unreadable.rs` | reads traces in either form, within limits |
+//! | `file.rs`, `unreadable.rs` | reads traces in any form, within limits |
 //! | `facts.rs` | a state as plain values, for questions and other tools |
 //! | `itf.rs` | a trace for the tools of Quint and Apalache |
-//! | `text.rs` | a trace as text that can be replayed |
+//! | `text.rs`, `wording.rs` | a trace as text that can be replayed; the sentence of one step |
+//! | `outcome.rs`, `earlier.rs`, `grid.rs` | its comments: a step's result and causes, and the logs |
 //! | `json.rs` | a trace as JSON, also of an older release |
 //!
 //! As JSON, traces are what the conformance suite replays, and what a counterexample is saved as.
@@ -16,15 +17,20 @@ mod claim;
 mod claim_text;
 pub mod difference;
 pub mod divergence;
+mod earlier;
 pub mod facts;
 pub mod file;
+mod grid;
 mod itf;
 mod json;
+mod outcome;
 mod text;
 mod unreadable;
+mod wording;
 
 pub use claim::{Claim, Claimed, FairRun, Question};
 pub use text::comment;
+pub use wording::step_text;
 
 use katakv_core::Sound;
 use katakv_model_lib::{Action, Loss, State, System, properties, scopes};
@@ -72,23 +78,27 @@ impl Trace {
         }
     }
 
-    /// The system that the trace is of.
+    /// The system that the trace is of. If the trace is possible only in the model of an earlier release, it is that one.
     pub fn system(&self) -> Result<System, ReplayError> {
         let scope = scopes::find(&self.scope).ok_or_else(|| ReplayError::UnknownScope(self.scope.clone()))?;
-        let Some(name) = &self.mutant else {
-            return Ok(System::new(scope, &Sound).with_refinement());
+        let find =
+            |name: &String| mutants::find(name).ok_or_else(|| ReplayError::UnknownMutant(name.clone()));
+        let mutant = self.mutant.as_ref().map(find).transpose()?;
+        let today = || match mutant {
+            Some(mutant) => System::new(scope, mutant.rules),
+            None => System::new(scope, &Sound),
         };
-        let mutant = mutants::find(name).ok_or_else(|| ReplayError::UnknownMutant(name.clone()))?;
-        let today = System::new(scope, mutant.rules);
-        if scope.limits.recall_attempts == 0 || self.replay(&today).is_ok() {
-            return Ok(today);
-        }
-        // The trace may be from a release whose nodes refused no late message.
-        let former = System::new(scope, mutant.rules).with_former_nodes();
-        Ok(if self.replay(&former).is_ok() {
-            former
+        let releases = releases(mutant.is_some());
+        let is_possible =
+            |of: &&fn(System) -> System| self.steps.is_empty() || self.replay(&of(today())).is_ok();
+        let system = releases
+            .iter()
+            .find(is_possible)
+            .map_or_else(today, |of| of(today()));
+        Ok(if mutant.is_some() {
+            system
         } else {
-            today
+            system.with_refinement()
         })
     }
 
@@ -141,9 +151,17 @@ impl Trace {
     /// The steps as numbered sentences, one a line.
     pub fn describe(&self, system: &System) -> Result<String, ReplayError> {
         let states = self.replay(system)?;
-        let steps = (1..).zip(self.steps.iter().zip(&states));
+        let steps = (1..).zip(self.steps.iter().zip(states.windows(2)));
         Ok(steps
-            .map(|(number, (action, before))| format!("{number:>4}. {}\n", action.describe(before)))
+            .map(|(number, (action, around))| {
+                format!("{number:>4}. {}\n", step_text(action, &around[0], &around[1]))
+            })
             .collect())
     }
+}
+
+/// The models that a trace may be of, the newest first. The nodes of 0.3.0 are not sound, so they need a mutant.
+fn releases(has_mutant: bool) -> &'static [fn(System) -> System] {
+    let [sound @ .., _] = &System::RELEASES;
+    if has_mutant { &System::RELEASES } else { sound }
 }

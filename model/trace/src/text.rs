@@ -13,11 +13,14 @@
 
 use crate::claim_text::{Reader, Said};
 use crate::unreadable::{STEPS_MAX, Unreadable};
-use crate::{Claimed, ReplayError, Trace};
+use crate::{Claimed, ReplayError, Trace, earlier, grid, outcome, releases, wording};
+use katakv_core::{EntryId, Log};
+use katakv_model_lib::Disks;
 use katakv_model_lib::process::{suggest, text_file};
+use katakv_model_lib::properties::{self, Property};
+use katakv_model_lib::system::step::Step;
 use katakv_model_lib::{Action, State, System, scopes};
 use katakv_model_mutants as mutants;
-use std::convert::identity;
 use std::iter;
 
 impl Trace {
@@ -26,9 +29,10 @@ impl Trace {
         Claimed::from(self.clone()).to_text(about)
     }
 
-    /// The trace as it is printed: the steps, and what is violated after them. It is read like [`Trace::to_text`].
+    /// The trace as it is printed: the steps with what came of each, what is violated after them, and the
+    /// logs. It is read like [`Trace::to_text`].
     pub fn with_violations(&self) -> Result<String, ReplayError> {
-        Claimed::from(self.clone()).with_violations(&[])
+        Claimed::from(self.clone()).printed(&[], &[])
     }
 
     /// Reads such a text: the first trace in it. [`Trace::read`] has errors that say more.
@@ -55,21 +59,66 @@ impl Claimed {
         Ok(format!("{about}\n\n{}\n{}\n", self.head(), steps.trim_end()))
     }
 
-    /// As [`Trace::with_violations`], with the claim. `comments` are for the first state, and then for each step.
-    pub fn with_violations(&self, comments: &[Vec<String>]) -> Result<String, ReplayError> {
+    /// As [`Trace::with_violations`], with the claim. `values` are comments on the first state, and then on
+    /// each step.
+    /// `remarks` follow the violations.
+    pub fn printed(&self, values: &[Vec<String>], remarks: &[&str]) -> Result<String, ReplayError> {
         let (trace, system) = (&self.trace, self.trace.system()?);
-        let mut text = self.head() + &self.steps(&system, comments)?;
+        let states = trace.replay(&system)?;
+        let (first, end) = (&states[0], &states[trace.steps.len()]);
+        let has_entries = first
+            .all()
+            .any(|replica| replica.node().log().last() != EntryId::ZERO);
+        let start = (has_entries && !trace.steps.is_empty()).then(|| grid::of("At the start", first, &[]));
+        let inputs = || trace.steps.iter().zip(&states);
+        let transitions =
+            Vec::from_iter(inputs().map_while(|(action, before)| system.perform(before, action)));
+        let taken = inputs().zip(&transitions);
+        let taken = Vec::from_iter(taken.map(|((action, before), transition)| Step {
+            before,
+            action,
+            transition,
+        }));
+        let mut comments = vec![Vec::from_iter(start)];
+        for (place, step) in taken.iter().enumerate() {
+            let outcome = outcome::of(&system, step).into_iter();
+            comments.push(outcome.chain(earlier::of(&taken[..place], step)).collect());
+        }
+        if system.scope.disks == Disks::Immediate {
+            comments[0].insert(0, "In this scope a record is synced at once.".to_owned());
+        }
+        for (comments, values) in comments.iter_mut().zip(values) {
+            comments.extend_from_slice(values);
+        }
+        let mut text = self.head() + &self.steps(&system, &comments)?;
         let violations = trace.violations(&system)?;
         // The path to a stuck state violates no property.
         if violations.is_empty()
-            && let Some(beyond) = trace.beyond(&system, &trace.replay(&system)?)
+            && let Some(beyond) = trace.beyond(&system, &states)
         {
             text += &comment(&beyond);
         }
-        for violation in violations {
-            text += &format!("{INDENT}After this, {violation}\n");
+        for violation in &violations {
+            if trace.steps.is_empty() {
+                text += &comment(&format!("Before any step, {violation}"));
+            } else {
+                text += &format!("{INDENT}After this, {violation}\n");
+            }
         }
-        Ok(text)
+        text.extend(remarks.iter().map(|remark| comment(remark)));
+        // A name says less than its property demands.
+        for Property {
+            name, description, ..
+        } in properties::ALL
+        {
+            if violations
+                .iter()
+                .any(|violation| violation.starts_with(&format!("“{name}”")))
+            {
+                text += &comment(&format!("“{name}” demands: {description}"));
+            }
+        }
+        Ok(text + &comment(&grid::of("At the end", end, &taken)))
     }
 
     fn head(&self) -> String {
@@ -188,23 +237,28 @@ fn unnumbered(sentence: &str) -> &str {
     sentence.trim_start_matches(|letter: char| letter.is_ascii_digit() || "-*".contains(letter))
 }
 
-/// A trace may be from an earlier release. Without a mutant it then gets the one with the rules of that release. With one, it may
-/// need the nodes of that release, and its sentences may have other numbers where the rules differ.
+/// A trace may be from an earlier release, and so need the model of that release. If it has no mutant and the sound rules do not
+/// allow it, it gets the mutant with the rules of that release. If it has one, its sentences may have other numbers where the
+/// rules differ.
 fn parse_one(lines: &[Numbered<'_>]) -> Result<Claimed, Unreadable> {
-    parse_under(lines, None, identity, essence).or_else(|error| {
-        let former = match mutant(lines) {
-            Ok(None) => mutants::RELEASED.iter().find_map(|released| {
-                parse_under(lines, Some(released.name), identity, essence)
-                    .or_else(|_| parse_under(lines, Some(released.name), System::with_former_nodes, essence))
-                    .ok()
-            }),
-            _ => parse_under(lines, None, identity, former_essence)
-                .or_else(|_| parse_under(lines, None, System::with_former_nodes, essence))
-                .or_else(|_| parse_under(lines, None, System::with_former_nodes, former_essence))
-                .ok(),
-        };
-        former.ok_or(error)
-    })
+    let has_mutant = mutant(lines).is_ok_and(|mutant| mutant.is_some());
+    let mut readings: Vec<(Option<&str>, Essence)> = vec![(None, essence)];
+    if has_mutant {
+        readings.push((None, former_essence));
+    } else {
+        readings.extend(mutants::RELEASED.map(|released| (Some(released.name), essence as Essence)));
+    }
+    let mut errors = Vec::new();
+    for (rules, essence) in readings {
+        for release in releases(has_mutant || rules.is_some()) {
+            match parse_under(lines, rules, *release, essence) {
+                Ok(claimed) => return Ok(claimed),
+                Err(error) => errors.push(error),
+            }
+        }
+    }
+    // The first reading is that of today.
+    Err(errors.swap_remove(0))
 }
 
 /// What is compared of a sentence.
@@ -278,7 +332,7 @@ fn mutant(lines: &[Numbered<'_>]) -> Result<Option<&'static str>, Unreadable> {
         let wrong =
             |name: &str, why| Unreadable::instead(number, ReplayError::UnknownMutant(name.into()), why);
         match line {
-            Line::Mutant("" | "none") => {}
+            Line::Mutant(name) if name.is_empty() || name.eq_ignore_ascii_case("none") => {}
             Line::Mutant(name) => {
                 let known: Vec<&str> = mutants::ALL.iter().map(|mutant| mutant.name).collect();
                 let unknown = || suggest::unknown("mutant", name, &known, "`katakv-model properties`");
@@ -307,7 +361,7 @@ fn mutant(lines: &[Numbered<'_>]) -> Result<Option<&'static str>, Unreadable> {
 fn meant<'a>(sentence: &str, enabled: &'a [Action], state: &State, essence: Essence) -> Option<&'a Action> {
     let typed = essence(unnumbered(sentence));
     let is_meant = |action: &&Action| {
-        [action.describe(state), action.to_string()]
+        wording::readings(action, state)
             .iter()
             .any(|text| essence(text) == typed)
     };
@@ -319,7 +373,9 @@ fn meant<'a>(sentence: &str, enabled: &'a [Action], state: &State, essence: Esse
 fn essence(sentence: &str) -> String {
     let sentence = sentence.replace("->", "→").replace("=>", "→").to_lowercase();
     let letters = sentence.trim_end().trim_end_matches('.').chars();
-    letters.filter(|letter| !letter.is_whitespace()).collect()
+    let dense = String::from_iter(letters.filter(|letter| !letter.is_whitespace()));
+    // Up to release 0.4.0, a delivery named the client by its id.
+    dense.replace("n3→", "theclient→").replace("→n3:", "→theclient:")
 }
 
 /// The same without what an answer says about promises, and without a rebuild id. Earlier releases have other values there.

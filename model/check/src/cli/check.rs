@@ -1,19 +1,20 @@
 //! `check`.
 
+use super::onward::Prefix;
 use super::output::Then;
 use super::own_args::{LivenessArgs, OwnArgs};
 use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, code, error, interrupt};
-use katakv_model::mutants::Mutant;
-use katakv_model::process::terminal::{Progress, say};
+use katakv_model::process::terminal::{Progress, note, say};
 use katakv_model::search::check::{ScopeReport, SearchOptions, Stage, Verdict};
 use katakv_model::search::shard::Shard;
 use katakv_model::search::{coverage, recoverability};
 use katakv_model::show::{json, junit, table};
 use katakv_model::{Scope, ScopeSet};
 use katakv_model_search::check_own::{self, OwnReport};
+use katakv_model_search::own::{Outcome, Own};
 use katakv_model_show::{live_check, outcomes};
-use katakv_model_trace::{Claimed, Question};
+use katakv_model_trace::{Claimed, Question, comment};
 use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -33,6 +34,9 @@ Examples:
   katakv-model check tiny --always 'n0.commit <= n0.synced' --show n0.disk.last -o why.html
                                                       a counterexample as a page; --explore opens it in the Explorer
   katakv-model check main --only 'n2.epoch < 2'       a part of a scope
+  katakv-model check --from lost.trace                only what can follow this trace, with fresh budgets
+  katakv-model check votes --always 'n0.disk.epoch >= before.n0.disk.epoch'
+                                                      a property of each step
   katakv-model check --actors                         the quick scopes as Stateright actors: twice as long
   katakv-model check full --seconds 60                every exhaustive scope, a minute each at most
   katakv-model check full --shard 2/8                 the second of eight shares
@@ -46,8 +50,9 @@ Exit codes:
   3    nothing was found, but not every state was seen, or --whenever was never true, or no node had to stay away
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
-    /// What to check: a set (quick, standard, full, deep) or scopes by name, or TOML files.
-    #[arg(value_name = "SET|SCOPE", default_value = "quick")]
+    /// What to check: a set (quick, standard, full, deep) or scopes by name, or TOML files [default: quick,
+    /// or the scope of the trace of --from].
+    #[arg(value_name = "SET|SCOPE")]
     what: Vec<String>,
     #[command(flatten)]
     with: With,
@@ -72,9 +77,11 @@ pub(crate) struct Args {
     /// The seed of the random walks through deep scopes.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// The number of the first random walk: where an earlier search with this seed ended.
-    #[arg(long, default_value_t = 0)]
-    from: u64,
+    /// Begin at the end of this trace: a file, or a mutant for its counterexample. The budgets of the scope
+    /// count from there, and the result is the whole path. A number is that of the first random walk: where
+    /// an earlier search with this seed ended. One of each may be given.
+    #[arg(long, value_name = "TRACE|N")]
+    from: Vec<String>,
     /// Only share K of N, to divide the work among machines: every N-th exhaustive scope, and walks of its own through each deep one.
     #[arg(long, value_name = "K/N")]
     shard: Option<Shard>,
@@ -92,41 +99,68 @@ pub(crate) struct Args {
     junit: Option<PathBuf>,
 }
 
-pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
-    let mut scopes = Vec::from_iter(
-        args.with
-            .scopes(&args.what)?
-            .into_iter()
-            .map(|scope| args.limits.on(scope)),
-    );
-    let except = args.with.scopes(&args.except)?;
-    scopes.retain(|scope| except.iter().all(|other| other.name != scope.name));
-    if scopes.is_empty() {
-        return Err(error(
-            USAGE,
-            "`--except` leaves no scope: nothing would be checked",
-        ));
+impl Args {
+    /// The two meanings of `--from`: the number of the first random walk, and a trace.
+    fn beginnings(&self) -> Result<(u64, Option<&str>), ExitCode> {
+        let walks = Vec::from_iter(self.from.iter().filter_map(|from| from.parse::<u64>().ok()));
+        let traces = Vec::from_iter(self.from.iter().filter(|from| from.parse::<u64>().is_err()));
+        if walks.len() > 1 || traces.len() > 1 {
+            return Err(error(USAGE, "give --from one trace and one number at most"));
+        }
+        Ok((
+            walks.first().copied().unwrap_or(0),
+            traces.first().map(|trace| trace.as_str()),
+        ))
     }
-    let scopes = match args.shard {
-        Some(shard) => share(scopes, shard).map_err(|problem| error(USAGE, problem))?,
-        None => scopes,
+
+    /// The scopes to search.
+    fn scopes(&self, prefix: &Prefix) -> Result<Vec<Scope>, ExitCode> {
+        let default = [prefix.scope_name().unwrap_or("quick").to_owned()];
+        let mut scopes = self.with.scopes(if self.what.is_empty() {
+            &default
+        } else {
+            &self.what
+        })?;
+        let except = self.with.scopes(&self.except)?;
+        scopes.retain(|scope| except.iter().all(|other| other.name != scope.name));
+        if scopes.is_empty() {
+            return Err(error(
+                USAGE,
+                "`--except` leaves no scope: nothing would be checked",
+            ));
+        }
+        if let Some(shard) = self.shard {
+            scopes = share(scopes, shard).map_err(|problem| error(USAGE, problem))?;
+        }
+        scopes
+            .into_iter()
+            .map(|scope| Ok(self.limits.on(prefix.scope(scope)?)))
+            .collect()
+    }
+}
+
+pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    let (first_walk, trace) = args.beginnings()?;
+    let prefix = Prefix::new(trace, args.mutant.as_deref(), &args.limits)?;
+    let (scopes, mutant) = (args.scopes(&prefix)?, prefix.mutant);
+    let constraints = Own {
+        from: prefix.steps(),
+        ..args.own.own(&scopes)?.constraints()
     };
-    let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
-    let (constraints, liveness) = (
-        args.own.own(&scopes)?.constraints(),
-        args.liveness.properties(&scopes)?,
-    );
+    let liveness = args.liveness.properties(&scopes)?;
     let options = SearchOptions {
         threads: usize::from(args.threads),
         actors: args.actors,
         seed: args.seed,
-        from: args.shard.map_or(args.from, |shard| shard.first_walk(args.from)),
+        from: args
+            .shard
+            .map_or(first_walk, |shard| shard.first_walk(first_walk)),
         coverage: args.coverage,
         seconds_max: None,
     };
     args.then.show.check(&scopes)?;
     args.then.handle_interrupts();
-    let (reports, own) = check_safety(args, &scopes, mutant, options)?;
+    let (reports, own) = check_safety(args, &scopes, &prefix, options)?;
     let (mut outcomes, mut progress) = (own.always, Progress::new());
     let always = outcomes.len();
     for (property, scope) in liveness
@@ -224,11 +258,30 @@ fn share(scopes: Vec<Scope>, shard: Shard) -> Result<Vec<Scope>, String> {
     }
 }
 
+/// Prints a violation while the search goes on with other properties. The path is in comments, because the
+/// lines of the table follow it, and the whole output is a file of traces. Beside JSON it goes to stderr.
+fn tell_early(args: &Args, violation: &Outcome) {
+    let path = violation
+        .path
+        .clone()
+        .and_then(|path| args.then.show.explain(path).ok());
+    let path = path.map_or(String::new(), |path| comment(path.explained.text().trim_end()));
+    let text = format!(
+        "{}: VIOLATED. The search goes on with your other properties.\n{path}",
+        violation.name
+    );
+    if args.json {
+        note(text.trim_end());
+    } else {
+        say(text.trim_end());
+    }
+}
+
 /// Searches the scopes, and prints the line of each as soon as it is done.
 fn check_safety(
     args: &Args,
     scopes: &[Scope],
-    mutant: Option<&'static Mutant>,
+    prefix: &Prefix,
     options: SearchOptions,
 ) -> Result<(Vec<ScopeReport>, OwnReport), ExitCode> {
     let print_line = |line: String| {
@@ -239,17 +292,20 @@ fn check_safety(
     print_line(table::scope_titles());
     let search = |scope, options, progress: &mut (dyn FnMut(Stage) + Send)| {
         // Each scope has to exercise the expressions by itself.
-        let own = args.own.own(scopes).expect("they were read before");
-        let (report, found) = check_own::run(scope, mutant, own, options, progress);
+        let mut own = args.own.own(scopes).expect("they were read before");
+        own.from = prefix.steps();
+        let tell = |violation: &Outcome| tell_early(args, violation);
+        let (report, found) = check_own::run(scope, prefix.mutant, own, options, progress, tell);
         if found.error.is_some() {
             katakv_model::process::interrupt::request();
         }
         (report, found)
     };
-    let restricted = if args.own.only.is_empty() {
-        ""
-    } else {
-        " (restricted by --only)"
+    let restricted = match (args.own.only.is_empty(), prefix.scope_name()) {
+        (true, None) => "",
+        (true, Some(_)) => " (from the trace on)",
+        (false, None) => " (restricted by --only)",
+        (false, Some(_)) => " (from the trace on, restricted by --only)",
     };
     let results = live_check::check_by(
         search,

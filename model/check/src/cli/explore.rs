@@ -4,14 +4,16 @@ use super::output::{Path, Show};
 use super::own_args::OwnArgs;
 use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, error, interrupt};
+use clap::ArgGroup;
 use katakv_model::process::terminal::{ParallelProgress, say};
 use katakv_model::search::{expression::Cel, shortest};
 use katakv_model::{ScopeSet, System, Trace};
-use katakv_model_search::explain::Explainer;
 use katakv_model_search::liveness::BuiltIn;
-use katakv_model_search::own::{Language, Own};
-use katakv_model_show::{explore, trace_source};
-use katakv_model_trace::{Claimed, Question};
+use katakv_model_search::mutant_search;
+use katakv_model_search::own::Own;
+use katakv_model_show::explore::{ExploreError, Setting, server::Server};
+use katakv_model_show::trace_source;
+use katakv_model_trace::Claimed;
 use std::process::ExitCode;
 
 pub(super) const PORT: u16 = 3000;
@@ -19,11 +21,13 @@ pub(super) const STATES: usize = 500_000;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Click an action to take it. The page shows which properties hold in the state that follows. \"Run to completion\"
-starts Stateright's search; before that, the list of properties on the left says nothing. \"Save this path\" gives a file
-that every command reads.
+Click an action or a message in flight to take that step. The arrow keys, Home and End go along the path.
+Type an expression to see its value at every step, or to search for a state in which it is true. At a
+mutant's mistake, \"Take the correct rule\" shows both futures. \"Save this path\" gives a file that every
+command reads.
 
 Examples:
+  katakv-model explore                                the start page, with all mutants and witnesses
   katakv-model explore tiny                           from the beginning; every possible action is a link
   katakv-model explore tiny --actors                  the same with Stateright's actors, network and timers
   katakv-model explore --mutant vote-not-persisted    a mutant, at the end of its counterexample
@@ -35,9 +39,11 @@ Exit codes:
   2    wrong usage, or no such trace
   3    the file needs more than --seconds or --memory-mib
   130  ended with Ctrl-C, which is the normal way to end it")]
+#[command(group = ArgGroup::new("opened").multiple(true).args(["scope", "mutant", "trace"]))]
+#[command(group = ArgGroup::new("about").multiple(true).requires("opened")
+    .args(["with", "actors", "states", "always", "only", "show"]))]
 pub(crate) struct Args {
-    /// The scope: a name, or a TOML file.
-    #[arg(required_unless_present_any = ["trace", "mutant"])]
+    /// The scope: a name, or a TOML file. Without a scope, a mutant or a trace, the start page opens.
     scope: Option<String>,
     #[command(flatten)]
     with: With,
@@ -57,7 +63,7 @@ pub(crate) struct Args {
     /// The port on the loopback interface.
     #[arg(long, default_value_t = PORT)]
     port: u16,
-    /// "Run to completion" ends after so many states. It keeps its queue in memory.
+    /// "Run to completion" ends after so many states of this scope. It keeps its queue in memory.
     #[arg(long, value_name = "N", default_value_t = STATES)]
     states: usize,
     #[command(flatten)]
@@ -69,6 +75,18 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    if args.scope.is_none() && args.mutant.is_none() && args.trace.is_none() {
+        interrupt::ends_with("the Explorer is stopped");
+        let server = Server {
+            port: args.port,
+            states_max: args.states,
+            ready: |address: &str| say(format_args!("Open {address}\nEnd it with Ctrl-C.")),
+        };
+        server
+            .of_protocol(None, &Cel(&[]))
+            .map_err(|problem| error(FAILURE, problem))?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let (path, about) = target(args)?;
     interrupt::ends_with("the Explorer is stopped");
     let own = args.own.own(&[path.explainer.system().scope])?;
@@ -79,40 +97,36 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
 /// Serves until the process ends.
 pub(super) fn serve(
     path: Path,
-    mut own: Own,
+    own: Own,
     about: &str,
     actors: bool,
     port: u16,
-    states: usize,
+    states_max: usize,
 ) -> Result<(), ExitCode> {
     let scope = path.explainer.system().scope;
-    // Stateright's search looks for a violation of the claim, too.
-    if let Some(Question::Always(text)) = &path.explained.claimed.claim.question
-        && own.always.iter().all(|property| property.text() != text)
-        && let Ok(property) = Cel(&[scope]).condition(text, &[])
-    {
-        own.always.push(property);
-    }
-    let is_fair_run = path.explained.claimed.claim.run.is_some();
-    // An expression about messages needs those that the scope would drop.
-    let mut claimed = path.explained.claimed;
-    claimed.trace.scope = own.fit(scope).name.to_owned();
-    let explainer = Explainer::new(claimed, &Cel(&[])).map_err(|problem| error(USAGE, problem))?;
-    let served = explore::serve_with(explainer, &own, actors, port, states, |address| {
+    let claimed = &path.explained.claimed;
+    let is_fair_run = claimed.claim.run.is_some();
+    let ready = |address: &str| {
         say(format_args!("Open {address}\n{about}"));
         if is_fair_run {
             say("\"Run to completion\" checks only safety. Steps that are not fair are struck out.");
         } else if scope.set != ScopeSet::Quick {
             say(format_args!(
-                "\"Run to completion\" ends after {states} states, and the scope may have more. \
+                "\"Run to completion\" ends after {states_max} states, and the scope may have more. \
                  `katakv-model check '{}'` searches it within the limits of time and memory.",
                 scope.name
             ));
         }
         say("End it with Ctrl-C.");
-    });
+    };
+    let server = Server {
+        port,
+        states_max,
+        ready,
+    };
+    let served = server.of_protocol(Some((claimed, Setting::new(&own, actors))), &Cel(&[]));
     served.map_err(|problem| match problem {
-        explore::ExploreError::Replay if own.always.len() + own.only.len() > 0 => error(
+        ExploreError::Replay if own.always.len() + own.only.len() > 0 => error(
             USAGE,
             "the trace is no path under these expressions: leave out the trace, or them",
         ),
@@ -132,9 +146,9 @@ fn target(args: &Args) -> Result<(Path, String), ExitCode> {
     }
     let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
     let named = args.scope.as_deref().or(mutant.map(|mutant| mutant.scope));
-    let scope = args
-        .limits
-        .on(args.with.scope(named.expect("clap asks for one of them"))?);
+    let scope = args.limits.on(args
+        .with
+        .scope(named.expect("without them the start page opens"))?);
     args.show.check(&[scope])?;
     let beginning = || {
         args.show
@@ -167,9 +181,11 @@ fn target(args: &Args) -> Result<(Path, String), ExitCode> {
         }
         None => {
             let (own, killer) = (mutant.scope, mutant.killed_by.name());
+            let instead = mutant_search::without_counterexample(mutant)
+                .unwrap_or_else(|| format!("In the scope {own} it is caught by: {killer}."));
             let about = format!(
                 "No property catches {name} in the states of {} that were searched, so it opens at the \
-                 start. In the scope {own} it is caught by: {killer}.",
+                 start. {instead}",
                 scope.name
             );
             (beginning()?, about)

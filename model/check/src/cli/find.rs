@@ -1,6 +1,7 @@
 //! `find`.
 
-use super::output::Then;
+use super::onward::Prefix;
+use super::output::{Path, Then};
 use super::scope_args::{Limits, With};
 use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, interrupt, own_args};
 use katakv_core::Sound;
@@ -8,6 +9,7 @@ use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::question::{Answer, Question};
 use katakv_model::show::table::{self, grouped};
 use katakv_model::{System, Trace};
+use katakv_model_search::distinct::Paths;
 use katakv_model_trace::{Claimed, Question::Find};
 use serde_json::json;
 use std::process::ExitCode;
@@ -20,6 +22,9 @@ Examples:
   katakv-model find tiny --with crashes=1 'acks.exists(a, a.copies < 2)'
   katakv-model find takeover 'nodes.all(n, n.role == \"candidate\")' --explore
   katakv-model find takeover 'n1.serves' --show 'n1.followers.map(f, f.matched)'
+  katakv-model find tiny 'acks.size() > 0' --count 3 -o acks.trace      three paths that really differ
+  katakv-model find --from lost.trace 'n0.serves'                       what can follow that trace
+  katakv-model find tiny --with crashes=1 'n0.last < before.n0.last'    a step that shortens a log
 
 An expression is in CEL (https://cel.dev). Its variables:
   n0, n1, n2    id, role (follower, pre-candidate, candidate, leader), serves, is_voter, epoch, vote, leader, value,
@@ -36,25 +41,37 @@ An expression is in CEL (https://cel.dev). Its variables:
   acks          the acknowledged writes: value, level, node, epoch, index, copies (on synced disks), and answers:
                 what its session gets from each replica (value, not caught up, LOST)
   writes, crashes, losses    how many there have been
+  before        the state before the last step, with all these variables but last: before.n0.commit.
+                In the first state it is that state
 Where there is nothing, a text is empty. The functions are all, exists, exists_one, filter, map, has, size, contains,
 startsWith, endsWith, int, uint, double and string.
 
 Exit codes:
-  0    found
+  0    found, perhaps fewer paths than --count
   1    unreachable in this scope
   2    wrong usage
   3    not found, but not every state was seen
   130  ended with Ctrl-C")]
 pub(crate) struct Args {
-    /// The scope: a name, or a TOML file.
+    /// The scope: a name, or a TOML file. With --from you may leave it out, for the scope of the trace.
     scope: String,
     /// An expression, or the name of a witness.
-    question: String,
+    #[arg(required_unless_present = "from")]
+    question: Option<String>,
     #[command(flatten)]
     with: With,
     /// Take only steps after which this is true.
     #[arg(long, value_name = "EXPRESSION")]
     only: Vec<String>,
+    /// Begin at the end of this trace: a file, or a mutant for its counterexample. The budgets of the scope
+    /// count from there, and the result is the whole path.
+    #[arg(long, value_name = "TRACE")]
+    from: Option<String>,
+    /// Find so many paths that differ in more than the names of nodes and the order of steps. -o writes all
+    /// of them: into one .trace or .json, or as NAME.svg, NAME-2.svg and so on.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=1000))]
+    count: u16,
     /// Search under this wrong protocol.
     #[arg(long)]
     mutant: Option<String>,
@@ -68,57 +85,90 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
-    let scope = args.limits.on(args.with.scope(&args.scope)?);
-    let question = Question::new(&args.question).map_err(|problem| error(USAGE, problem))?;
-    let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
+    let prefix = Prefix::new(args.from.as_deref(), args.mutant.as_deref(), &args.limits)?;
+    // A single argument is the question.
+    let (scope, asked) = match &args.question {
+        Some(question) => (args.scope.as_str(), question),
+        None => (prefix.scope_name().expect("clap asks for --from"), &args.scope),
+    };
+    let scope = args.limits.on(prefix.scope(args.with.scope(scope)?)?);
+    let question = Question::new(asked).map_err(|problem| error(USAGE, problem))?;
     args.then.show.check(&[scope])?;
     args.then.handle_interrupts();
-    let (mut own, mut progress) = (own_args::own(&[], &args.only, &[scope])?, Progress::new());
-    let system = System::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
-    let answer = question.ask_within(system, args.mutant.as_deref(), &mut own, |so_far| {
+    let mut own = own_args::own(&[], &args.only, &[scope])?;
+    own.from = prefix.steps();
+    let system = System::new(scope, prefix.mutant.map_or(&Sound, |mutant| mutant.rules));
+    let mutant = prefix.mutant.map(|mutant| mutant.name);
+    let mut progress = Progress::new();
+    let found = question.ask_within(system, mutant, &mut own, args.count.into(), |so_far| {
         progress.show(|| so_far.to_string())
     });
     progress.clear();
-    let ((answer, scope), restriction) = (
-        answer.map_err(|problem| error(USAGE, problem))?,
-        own.restriction(),
-    );
-    let (code, answer, text, path) = match answer {
-        Answer::Found(steps) => {
-            let text = format!("The shortest path has {} steps{restriction}.\n", steps.len());
-            let trace = Trace::new(scope.name, args.mutant.as_deref(), steps);
-            let path = args
-                .then
-                .show
-                .explain(Claimed::new(trace, Find(args.question.clone())))?;
-            (0, "found", text + &path.explained.text(), Some(path))
-        }
-        Answer::Unreachable(unique) => {
+    let (found, scope) = found.map_err(|problem| error(USAGE, problem))?;
+    let explain = |steps: &Vec<_>| {
+        let trace = Trace::new(scope.name, mutant, steps.clone());
+        args.then.show.explain(Claimed::new(trace, Find(asked.clone())))
+    };
+    let paths = found.paths.iter().map(explain).collect::<Result<Vec<_>, _>>()?;
+    let restriction = own.restriction();
+    let (code, answer, text) = match &found.end {
+        Answer::Unreachable(unique) if paths.is_empty() => {
             let idle = own.always.iter().filter_map(|question| question.never_applied());
             let text = format!(
                 "Unreachable in this scope: it is true in none of its {} states{restriction}.{}",
-                grouped(unique),
+                grouped(*unique),
                 String::from_iter(idle.map(|part| format!("\n`{part}` never applied.")))
             );
-            (FAILURE, "unreachable", text, None)
+            (FAILURE, "unreachable", text)
         }
-        Answer::NotExhausted(so_far) => {
+        Answer::NotExhausted(so_far) if paths.is_empty() => {
             let advice = table::too_large(&scope, so_far.unique, so_far.seconds, so_far.memory_mib);
             let text = format!(
-                "Not found, not exhausted: no path of under {} steps leads there{restriction}.\n{advice}",
-                so_far.depth
+                "Not found, not exhausted: no path of under {} steps leads \
+                 there{restriction}.\n{}.\n{advice}",
+                so_far.depth,
+                so_far.extent()
             );
-            (NOT_EXHAUSTED, "not exhausted", text, None)
+            (NOT_EXHAUSTED, "not exhausted", text)
         }
+        _ => (0, "found", told(&found, &paths, args.count.into(), &restriction)),
     };
-    let trace = path.as_ref().map(|path| &path.explained.claimed);
-    match args.json {
-        true => say(format_args!(
-            "{:#}",
-            json!({"answer": answer, "scope": scope.name, "only": args.only, "trace": trace})
-        )),
-        false => say(text.trim_end()),
+    if args.json {
+        let traces = Vec::from_iter(paths.iter().map(|path| &path.explained.claimed));
+        let mut json =
+            json!({"answer": answer, "scope": scope.name, "only": args.only, "trace": traces.first()});
+        if args.count > 1 {
+            json["traces"] = json!(traces);
+        }
+        say(format_args!("{json:#}"));
+    } else {
+        say(text.trim_end());
     }
-    args.then.with_first(path, &own.constraints())?;
+    args.then.with_all(paths, &own.constraints())?;
     Ok(interrupt::code().unwrap_or(code.into()))
+}
+
+/// The paths, each below a title, so that the text is a file of traces.
+fn told(found: &Paths, paths: &[Path], wanted: usize, restriction: &str) -> String {
+    let count = paths.len();
+    let mut text = match &found.end {
+        _ if count == wanted => String::new(),
+        Answer::NotExhausted(so_far) => {
+            format!(
+                "Found {count} of {wanted} paths before the search was stopped: {}.\n",
+                so_far.extent()
+            )
+        }
+        _ => format!("Found {count} of {wanted} paths. The search has ended, and has met no other.\n"),
+    };
+    for (number, path) in (1..).zip(paths) {
+        let steps = path.explained.claimed.trace.steps.len();
+        text += &match number {
+            1 => format!("The shortest path has {steps} steps{restriction}.\n"),
+            _ if number <= found.direct => format!("\nPath {number} has {steps} steps.\n"),
+            _ => format!("\nPath {number} has {steps} steps, and does not need all of them.\n"),
+        };
+        text += &path.explained.text();
+    }
+    text
 }

@@ -1,13 +1,14 @@
 //! `liveness`.
 
+use super::onward::Prefix;
 use super::output::Then;
 use super::scope_args::{Limits, With};
-use super::{code, interrupt, no_such};
+use super::{USAGE, code, error, interrupt, no_such};
 use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::show::json::verdict_text;
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
-use katakv_model_search::own;
+use katakv_model_search::own::Own;
 use katakv_model_show::outcomes;
 use serde_json::json;
 use std::process::ExitCode;
@@ -24,6 +25,7 @@ Examples:
   katakv-model liveness 'a move ends' --with undos=1  one of them, with other bounds
   katakv-model liveness --mutant waits-for-every-peer --explore
                                                       a counterexample in the Explorer
+  katakv-model liveness --from lost.trace             only the runs that begin with this trace
   katakv-model check tiny --eventually 'nodes.exists(n, n.serves)'
                                                       a property of your own
 
@@ -41,6 +43,10 @@ pub(crate) struct Args {
     with: With,
     #[command(flatten)]
     limits: Limits,
+    /// Begin at the end of this trace: a file, or a mutant for its counterexample. The budgets of the scope
+    /// count from there, and the result is the whole path. The scope is that of the trace.
+    #[arg(long, value_name = "TRACE")]
+    from: Option<String>,
     /// Check this wrong protocol.
     #[arg(long, value_name = "NAME")]
     mutant: Option<String>,
@@ -58,18 +64,26 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         true => Vec::from_iter(&BUILT_IN),
         false => args.names.iter().map(find).collect::<Result<_, _>>()?,
     };
-    let scopes = chosen
-        .iter()
-        .map(|property| args.with.scope(property.scope().name))
-        .collect::<Result<Vec<_>, _>>()?;
-    let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
+    let prefix = Prefix::new(args.from.as_deref(), args.mutant.as_deref(), &args.limits)?;
+    let scope_of = |property: &&BuiltIn| {
+        let name = prefix.scope_name().unwrap_or(property.scope().name);
+        prefix.scope(args.with.scope(name)?)
+    };
+    let scopes = chosen.iter().map(scope_of).collect::<Result<Vec<_>, _>>()?;
+    let own = Own {
+        from: prefix.steps(),
+        ..Own::default()
+    };
     args.then.show.check(&scopes)?;
     args.then.handle_interrupts();
     let (mut progress, mut found) = (Progress::new(), Vec::new());
     for (property, scope) in chosen.into_iter().zip(scopes) {
-        found.push(property.check(args.limits.on(scope), mutant, |so_far| {
-            progress.show(|| format!("{}: {so_far}", property.name))
-        }));
+        let outcome = property
+            .property()
+            .check(args.limits.on(scope), prefix.mutant, &own, |so_far| {
+                progress.show(|| format!("{}: {so_far}", property.name))
+            });
+        found.push(outcome.map_err(|problem| error(USAGE, problem))?);
     }
     progress.clear();
     let paths = args.then.show.explain_all(&mut found)?;
@@ -84,6 +98,6 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         )),
         false => say(outcomes::text(&found).trim()),
     }
-    args.then.with_first(paths, &own::NONE)?;
+    args.then.with_first(paths, &own)?;
     Ok(interrupt::code().unwrap_or(code(worst)))
 }

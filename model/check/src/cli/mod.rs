@@ -14,6 +14,7 @@ mod list;
 mod liveness;
 mod mix;
 mod mutants;
+mod onward;
 mod output;
 mod own_args;
 mod prove;

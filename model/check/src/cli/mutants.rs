@@ -3,14 +3,16 @@
 use super::output::Show;
 use super::scope_args::With;
 use super::{FAILURE, error, interrupt, no_such, success};
-use katakv_model::mutants::{self, Killer, Mutant};
+use katakv_model::mutants::{self, Mutant};
 use katakv_model::process::terminal::{ParallelProgress, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::search::matrix::Matrix;
 use katakv_model::search::mutant_search::{self, MutantResult};
 use katakv_model::show::junit::{self, Case};
 use katakv_model::{Trace, properties};
-use std::fmt::Write;
+use katakv_model_search::explain::lacked_path;
+use katakv_model_search::mutant_search::without_counterexample;
+use katakv_model_trace::comment;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -63,8 +65,13 @@ fn chosen(args: &Args) -> Result<Vec<&'static Mutant>, ExitCode> {
     args.mutants
         .iter()
         .try_for_each(|name| super::mutant(name).map(drop))?;
-    let is_named =
-        |mutant: &&Mutant| args.mutants.is_empty() || args.mutants.iter().any(|name| name == mutant.name);
+    let is_named = |mutant: &&Mutant| {
+        args.mutants.is_empty()
+            || args
+                .mutants
+                .iter()
+                .any(|name| name.eq_ignore_ascii_case(mutant.name))
+    };
     let in_its_scope = |mutant: &'static Mutant| {
         let scope = args
             .with
@@ -201,20 +208,15 @@ fn counterexample(result: &MutantResult, show: &Show) -> Result<String, ExitCode
     if let Some(trace) = &result.trace {
         text += &show.explain(trace.clone().into())?.explained.text();
     }
-    if let (Killer::Witness(name), true) = (mutant.killed_by, result.as_expected()) {
-        let scope = mutant.scope;
-        reasons.push(format!(
-            "It has no counterexample. But this never happens in the scope {scope}: {name}."
-        ));
+    if result.as_expected() {
+        reasons.extend(without_counterexample(mutant));
+        reasons.extend(lacked_path(mutant));
     }
     if !result.as_expected() {
         let killer = mutant.killed_by.name();
-        reasons.push(format!("# NOT AS EXPECTED: “{killer}” should catch it."));
+        reasons.push(format!("NOT AS EXPECTED: “{killer}” should catch it."));
     }
-    for reason in reasons {
-        // Writing to a string cannot fail.
-        let _ = writeln!(text, "      {reason}");
-    }
+    text.extend(reasons.iter().map(|reason| comment(reason)));
     Ok(text)
 }
 

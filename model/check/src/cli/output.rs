@@ -67,7 +67,8 @@ impl Show {
 pub(super) struct Then {
     #[command(flatten)]
     pub(super) show: Show,
-    /// Also write the path, or the first of several: .trace, .json, .itf.json, or a picture as .svg or .html.
+    /// Also write the path: .trace, .json, .itf.json, or a picture as .svg or .html. Of several
+    /// counterexamples, the first.
     #[arg(long, short, value_name = "FILE", value_parser = Output::parse)]
     output: Option<Output>,
     /// Then open Stateright's Explorer at the end of that path.
@@ -88,29 +89,28 @@ impl Then {
         }
     }
 
-    /// Writes the first of `paths`, and serves it until the process ends. `own` are the constraints of the search.
-    pub(super) fn with_first(
-        &self,
-        paths: impl IntoIterator<Item = Path>,
-        own: &Own,
-    ) -> Result<(), ExitCode> {
-        let Some(path) = paths.into_iter().next() else {
+    /// Writes all of `paths`, and serves the first one until the process ends.
+    pub(super) fn with_all(&self, paths: Vec<Path>, own: &Own) -> Result<(), ExitCode> {
+        let Some(first) = paths.first() else {
             if self.explore || self.output.is_some() {
                 note("there is no path to write or to explore");
             }
             return Ok(());
         };
-        self.output.iter().try_for_each(|output| output.write(&path))?;
-        if !self.explore {
+        self.output
+            .iter()
+            .try_for_each(|output| output.write_all(&paths))?;
+        // Constraints do not apply after the end of the faults, nor to the steps of `--from`. The Explorer
+        // begins in the first state of the scope.
+        let is_constrained = first.explained.claimed.claim.run.is_none() && own.from.is_empty();
+        let own = if is_constrained {
+            own.clone()
+        } else {
+            Own::default()
+        };
+        let Some(path) = paths.into_iter().next().filter(|_| self.explore) else {
             return Ok(());
-        }
-        // Constraints do not apply after the end of the faults.
-        let own = path
-            .explained
-            .claimed
-            .claim
-            .run
-            .map_or_else(|| own.clone(), |_| Own::default());
+        };
         explore::serve(
             path,
             own,
@@ -119,6 +119,15 @@ impl Then {
             self.port,
             explore::STATES,
         )
+    }
+
+    /// Writes the first of `paths`, and serves it until the process ends. `own` are the constraints of the search.
+    pub(super) fn with_first(
+        &self,
+        paths: impl IntoIterator<Item = Path>,
+        own: &Own,
+    ) -> Result<(), ExitCode> {
+        self.with_all(paths.into_iter().take(1).collect(), own)
     }
 }
 
@@ -139,23 +148,41 @@ const FORMS: [(&str, Form); 5] = [
 #[derive(Clone)]
 pub(super) struct Output {
     pub(super) name: String,
+    ending: &'static str,
     form: Form,
 }
 
 impl Output {
     pub(super) fn parse(name: &str) -> Result<Output, &'static str> {
         let form = FORMS.into_iter().find(|(ending, _)| name.ends_with(ending));
-        let (_, form) = form.ok_or("the name must end in .svg, .html, .trace, .json or .itf.json")?;
+        let (ending, form) = form.ok_or("the name must end in .svg, .html, .trace, .json or .itf.json")?;
         let name = name.to_owned();
-        Ok(Output { name, form })
+        Ok(Output { name, ending, form })
     }
 
     pub(super) fn write(&self, path: &Path) -> Result<(), ExitCode> {
-        let (name, text) = (
-            &self.name,
-            (self.form)(path).map_err(|problem| error(FAILURE, problem))?,
-        );
-        std::fs::write(name, text)
-            .map_err(|problem| error(FAILURE, format_args!("cannot write {name}: {problem}")))
+        self.write_all(std::slice::from_ref(path))
+    }
+
+    /// A file of text or of JSON holds all paths. In the other forms, the second path goes to `NAME-2.svg`,
+    /// and so on.
+    fn write_all(&self, paths: &[Path]) -> Result<(), ExitCode> {
+        let texts: Result<Vec<_>, _> = paths.iter().map(self.form).collect();
+        let mut texts = texts.map_err(|problem| error(FAILURE, problem))?;
+        match self.ending {
+            ".trace" => texts = vec![texts.join("\n")],
+            ".json" => texts = vec![texts.concat()],
+            _ => {}
+        }
+        let stem = &self.name[..self.name.len() - self.ending.len()];
+        for (number, text) in (1..).zip(texts) {
+            let name = match number {
+                1 => self.name.clone(),
+                _ => format!("{stem}-{number}{}", self.ending),
+            };
+            std::fs::write(&name, text)
+                .map_err(|problem| error(FAILURE, format_args!("cannot write {name}: {problem}")))?;
+        }
+        Ok(())
     }
 }

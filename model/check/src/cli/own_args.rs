@@ -22,6 +22,7 @@ pub(super) fn own(always: &[String], only: &[String], scopes: &[Scope]) -> Resul
     Ok(Own {
         always: all(always)?,
         only: all(only)?,
+        from: Vec::new(),
     })
 }
 

@@ -4,6 +4,7 @@
 use super::expression::Expression;
 use katakv_model_lib::properties::witnesses::{self, Witness};
 use katakv_model_lib::{DynRules, Scope, System};
+use katakv_model_search::distinct::{self, Paths};
 use katakv_model_search::own::Own;
 use katakv_model_search::{check::Progress, find};
 use katakv_model_trace::Trace;
@@ -63,20 +64,22 @@ impl Question {
         rules: &'static DynRules,
         progress: impl FnMut(&Progress),
     ) -> Result<Answer, QuestionError> {
-        Ok(self
-            .ask_within(System::new(scope, rules), None, &mut Own::default(), progress)?
-            .0)
+        let (found, _) =
+            self.ask_within(System::new(scope, rules), None, &mut Own::default(), 1, progress)?;
+        Ok(found.paths.into_iter().next().map_or(found.end, Answer::Found))
     }
 
-    /// The same within the constraints of `own`, which gets the question as a property. Also returns the scope as it was searched.
+    /// The same for `count` paths, within the constraints of `own`, which gets the question as a property.
+    /// Also returns the scope as it was searched.
     #[doc(hidden)]
     pub fn ask_within(
         &self,
         system: System,
         mutant: Option<&str>,
         own: &mut Own,
+        count: usize,
         progress: impl FnMut(&Progress),
-    ) -> Result<(Answer, Scope), QuestionError> {
+    ) -> Result<(Paths, Scope), QuestionError> {
         if let Asks::Expression { text, wanted } = &self.asks {
             let mut property = Expression::new(text, &[system.scope], &[]).map_err(QuestionError)?;
             property.is_negated = *wanted;
@@ -84,14 +87,15 @@ impl Question {
         }
         let time = Duration::from_secs(system.scope.stop.seconds_max);
         let system = own.watch(system, Some(time));
-        let answer = match self.asks {
-            Asks::Witness(witness) => find::witness(&system, witness, progress),
-            Asks::Expression { .. } => find::flagged(&system, progress),
+        let witness = match self.asks {
+            Asks::Witness(witness) => Some(witness),
+            Asks::Expression { .. } => None,
         };
-        if let Answer::Found(steps) = &answer {
+        let found = distinct::paths(&system, witness, count, progress);
+        for steps in &found.paths {
             own.violated(&system, &Trace::new(system.scope.name, mutant, steps.clone()))
                 .map_err(QuestionError)?;
         }
-        Ok((answer, system.scope))
+        Ok((found, system.scope))
     }
 }

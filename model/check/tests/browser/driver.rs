@@ -3,7 +3,7 @@
 use fantoccini::actions::{InputSource, KeyAction, KeyActions};
 use fantoccini::error::CmdError;
 use fantoccini::wd::WebDriverCompatibleCommand;
-use fantoccini::{Client, ClientBuilder};
+use fantoccini::{Client, ClientBuilder, Locator};
 use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
 use std::io::{self, BufRead, BufReader, Write};
@@ -86,6 +86,7 @@ impl Browser {
             "--disable-background-networking",
             "--disable-component-update",
             "--disable-sync",
+            "--disable-ipc-flooding-protection",
             "--hide-scrollbars",
             &directory,
         ];
@@ -120,6 +121,16 @@ impl Browser {
             assert!(started.elapsed() < TIMEOUT, "never true: {expression}");
             std::thread::sleep(Duration::from_millis(50));
         }
+    }
+
+    /// Clicks where the first such element is, as a mouse does.
+    pub fn click(&self, selector: &str) {
+        self.call(async { self.client.find(Locator::Css(selector)).await?.click().await });
+    }
+
+    pub fn type_into(&self, selector: &str, text: &str) {
+        let field = self.call(self.client.find(Locator::Css(selector)));
+        self.call(field.send_keys(text));
     }
 
     pub fn press(&self, key: char) {

@@ -9,27 +9,23 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
 /// The process of the Explorer. Dropping it ends the process.
-struct Explorer {
+pub struct Explorer {
     child: Child,
-    address: String,
+    pub address: String,
 }
 
 impl Explorer {
-    fn start(arguments: &[&str]) -> Explorer {
+    pub fn start(arguments: &[&str]) -> Explorer {
         let mut child = Command::new(env!("CARGO_BIN_EXE_katakv-model"))
             .args(["explore", "--port", "0"])
             .args(arguments)
             .stdout(Stdio::piped())
             .spawn()
             .expect("the binary runs");
-        let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
+        // The pipe stays open: the program ends if nobody reads its output.
+        let mut lines = BufReader::new(child.stdout.as_mut().expect("it is piped")).lines();
         let first = lines.next().expect("it says its address").expect("in a line");
         let address = first.strip_prefix("Open ").expect("that begins so").to_owned();
-        // It prints the address just before it listens.
-        let host = address.split('/').nth(2).expect("it is an address");
-        while std::net::TcpStream::connect(host).is_err() {
-            std::thread::sleep(std::time::Duration::from_millis(20));
-        }
         Explorer { child, address }
     }
 }
@@ -210,25 +206,24 @@ fn headline_grid_and_five_steps_fit_a_small_screen() {
 }
 
 #[test]
-fn a_link_names_its_scope_and_mutant_and_opens_nowhere_else() {
+fn a_link_names_its_scope_and_mutant_and_the_start_page_offers_what_was_asked_for() {
     let Some(browser) = Browser::start() else { return };
-    let explorer = Explorer::start(&["reader"]);
+    let explorer = Explorer::start(&["reader", "--actors"]);
     browser.open(&explorer.address);
     let heartbeat =
         "[...document.querySelectorAll('nav a')].find((link) => link.textContent === 'n0 sends heartbeats')";
     browser.wait_for(&format!("{heartbeat} !== undefined"));
     browser.value(&format!("{heartbeat}.click()"));
-    browser.wait_for(r"/^#.steps.0.\d+\?scope=reader$/.test(location.hash)");
+    browser.wait_for(r"/^#.steps.0.\d+\?scope=reader&actors=true$/.test(location.hash)");
     assert_eq!(
-        browser.value("document.querySelector('.broken, .cycle, .foreign')"),
+        browser.value("document.querySelector('.broken, .cycle')"),
         json!(null)
     );
-    for other in ["&mutant=no-owner-check", "%20with%20writes%3D2"] {
-        browser.open(&format!("{}{other}", explorer.address));
-        browser.wait_for(
-            "document.querySelector('.foreign') !== null && document.querySelector('.grid') === null",
-        );
-        browser.value("document.querySelector('.banner a').click()");
-        browser.wait_for("document.querySelector('.grid') !== null");
-    }
+    let title = "(document.querySelector('[data-page=run] .banner h3')?.textContent ?? '')";
+    browser.open(&format!("{}&mutant=no-owner-check", explorer.address));
+    browser.wait_for(&format!("{title}.startsWith('no-owner-check')"));
+    browser.click(".home");
+    browser.wait_for("document.body.dataset.page === 'start'");
+    browser.click("#asked");
+    browser.wait_for(&format!("{title}.startsWith('The sound protocol in reader')"));
 }

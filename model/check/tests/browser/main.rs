@@ -1,5 +1,6 @@
 //! Pages and pictures in a real browser: keys and links work, and no text overlaps another or is cut off.
 
+mod asking;
 mod driver;
 mod explorer;
 mod report;
@@ -35,32 +36,35 @@ fn text(browser: &Browser, id: &str) -> String {
 #[test]
 fn keys_go_from_step_to_step() {
     let Some(browser) = Browser::start() else { return };
-    browser.open(&format!("file://{}", page("early-vote-request").display()));
-    assert_eq!(text(&browser, "place"), "step 0 of 17");
+    browser.open(&format!("file://{}", page("vote-without-freshness").display()));
+    assert_eq!(text(&browser, "place"), "step 0 of 10");
     browser.press(ARROW_DOWN);
-    assert_eq!(text(&browser, "place"), "step 1 of 17");
-    assert_eq!(text(&browser, "description"), "n0 hears no leader and campaigns");
+    assert_eq!(text(&browser, "place"), "step 1 of 10");
+    assert_eq!(
+        text(&browser, "description"),
+        "a client writes at n0, to be acknowledged at level leader"
+    );
     let changed = browser.value("document.querySelectorAll('#rows td.new').length");
     assert!(changed.as_u64() > Some(2), "{changed}");
     assert_eq!(text(&browser, "violations"), "");
     browser.press(END);
-    assert_eq!(text(&browser, "place"), "step 17 of 17");
+    assert_eq!(text(&browser, "place"), "step 10 of 10");
     let why = text(&browser, "violations");
     assert!(
-        why.contains("“leader completeness” is violated: n1 leads epoch 2"),
+        why.contains("“leader completeness” is violated: n2 leads epoch 2"),
         "{why}"
     );
     let marked =
         browser.value("[...document.querySelectorAll('#grid .entry.named')].map((entry) => entry.title)");
-    assert!(marked.to_string().contains("e1:1 barrier"), "{marked}");
+    assert!(marked.to_string().contains("e1:2 put k=v0"), "{marked}");
     browser.press(ARROW_DOWN);
-    assert_eq!(text(&browser, "place"), "step 17 of 17");
+    assert_eq!(text(&browser, "place"), "step 10 of 10");
     browser.press(ARROW_LEFT);
-    assert_eq!(text(&browser, "place"), "step 16 of 17");
+    assert_eq!(text(&browser, "place"), "step 9 of 10");
     browser.press(HOME);
-    assert_eq!(text(&browser, "place"), "step 0 of 17");
+    assert_eq!(text(&browser, "place"), "step 0 of 10");
     browser.value("document.getElementById('row-9').dispatchEvent(new MouseEvent('click'))");
-    assert_eq!(text(&browser, "place"), "step 9 of 17");
+    assert_eq!(text(&browser, "place"), "step 9 of 10");
     assert_eq!(browser.value("location.hash"), json!("#9"));
 }
 

@@ -21,7 +21,7 @@ pub fn explained(text: &str) -> Explained {
 }
 
 /// What `command` prints, and what it writes to a file with this `ending`.
-fn written(command: &[&str], ending: &str, code: i32) -> [String; 2] {
+pub fn written(command: &[&str], ending: &str, code: i32) -> [String; 2] {
     let dir = tempfile::tempdir().expect("there is room");
     let file = dir.path().join(format!("path.{ending}"));
     let printed = run(&[command, &["-o", &file.to_string_lossy()]].concat(), code);
@@ -98,7 +98,13 @@ fn every_search_writes_its_claim_and_every_form_keeps_it() {
                 written(&["diagram", &file.to_string_lossy()], ending, 0)[1].clone()
             })
         };
-        for form in [printed, json, as_form("json"), as_form("trace")] {
+        for form in [
+            printed,
+            json,
+            as_form("json"),
+            as_form("trace"),
+            as_form("itf.json"),
+        ] {
             assert_eq!(claimed(&form).as_ref(), Ok(&found), "{form}");
         }
         // A program of an older release reads the steps.
@@ -169,7 +175,7 @@ fn any_text_of_an_expression_is_read_again() {
             Trace::new("base", None, Vec::new()),
             Question::Always(text.to_owned()),
         );
-        assert_eq!(claimed(&trace.with_violations(&[]).unwrap()), Ok(trace));
+        assert_eq!(claimed(&trace.printed(&[], &[]).unwrap()), Ok(trace));
     }
 }
 

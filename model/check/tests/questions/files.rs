@@ -131,7 +131,7 @@ fn the_limits_are_those_of_the_manual() {
             expression(format!("1 in [{}1]", "1,".repeat(commas)))
         }),
         ("10,000 steps", 10_000, &|steps| read(as_json(steps)).is_ok()),
-        ("1 MiB as text", 1 << 20, &|bytes| {
+        ("4 MiB as text", 4 << 20, &|bytes| {
             read(padded(&beats(1), bytes)).is_ok()
         }),
     ];

@@ -4,6 +4,10 @@ mod claims;
 mod expressions;
 mod files;
 mod liveness;
+mod onward;
+mod phrases;
+mod sentences;
+mod steps;
 mod suggested;
 mod two_clients;
 mod verdicts;
@@ -72,7 +76,8 @@ fn a_file_and_flags_give_the_same_scope_and_its_name_gives_it_again() {
     let name = "tiny with levels=[Leader,All],losses=[1,[{Latest=1}]],window=2";
     let flags = "Window = 2, levels=[leader, ALL],losses=[1,[{Latest=1}]]";
     assert_eq!(scopes::chosen("tiny", flags).unwrap().name, name);
-    let file = "\u{feff}# mine\r\nextends = 'tiny'\r\nwindow = 2\r\nlevels = ['leader', 'all']\r\nlosses = [1, [{ Latest = 1 }]]";
+    let file = "\u{feff}# mine\r\nExtends = 'Tiny'\r\nDescription = 'mine'\r\n\
+        window = 2\r\nlevels = ['leader', 'all']\r\nlosses = [1, [{ Latest = 1 }]]";
     let read = in_file(file, |path| scope(&path.to_string_lossy()));
     assert_eq!((read.name, read.limits.window), (name, 2));
     assert_eq!(scope(name).fields(), read.fields());
@@ -184,6 +189,8 @@ fn an_edited_trace_is_the_same_trace() {
         ("\n", "\r"),
         ("\n", "  # a comment\n\n"),
         ("What", "\u{feff}What"),
+        ("scope: votes", "Scope: Votes"),
+        ("mutant: vote", "Mutant: VOTE"),
     ] {
         assert_eq!(
             read(COUNTEREXAMPLE.replace(from, to)).as_ref(),
@@ -301,6 +308,53 @@ fn two_traces_in_one_file_keep_their_steps() {
     );
     let empty = in_file("# nothing\n", |path| scopes::chosen(&path.to_string_lossy(), ""));
     assert!(empty.unwrap_err().to_string().contains("no keys"));
+}
+
+#[test]
+fn the_client_has_one_name_and_its_former_id_is_still_read() {
+    let printed = run(
+        &[
+            "find",
+            "client",
+            "last.kind == 'deliver' && last.node == 'client'",
+        ],
+        0,
+    );
+    for said in ["the client → n", "→ the client: "] {
+        assert!(printed.contains(said) && !printed.contains("n3"), "{printed}");
+    }
+    let former = printed
+        .replace("the client → ", "n3 → ")
+        .replace("→ the client", "→ n3");
+    assert_eq!(read(former).unwrap(), read(printed).unwrap());
+}
+
+#[test]
+fn a_foreign_itf_file_is_refused_as_such() {
+    let error = read(json!({"vars": ["x"], "states": [{"x": 1}]}).to_string()).unwrap_err();
+    assert!(
+        error.contains("this ITF file is not from `katakv-model`"),
+        "{error}"
+    );
+}
+
+#[test]
+fn a_mutant_without_a_counterexample_names_its_witness() {
+    let error = run(&["diagram", "window-blocks-probe", "-o", "never.svg"], 2);
+    let witness = mutants::find("window-blocks-probe").unwrap().killed_by.name();
+    assert!(
+        error.contains("no counterexample") && error.contains(witness),
+        "{error}"
+    );
+    let printed = run(&["mutants", "window-blocks-probe", "--trace"], 0);
+    for said in [
+        witness,
+        "begins to serve",
+        "first goes otherwise in step 5: n0 decides",
+        "(`limit_reached`)",
+    ] {
+        assert!(printed.contains(said), "{printed}");
+    }
 }
 
 #[test]

@@ -6,12 +6,8 @@ use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 const PROGRAM: &str = "katakv-model ";
-
-/// A command that has run for so long has understood its arguments. On a slow machine a late refusal may go unnoticed.
-const UNDERSTOOD_AFTER: Duration = Duration::from_millis(700);
 
 fn files(folder: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(folder).expect("the sources are here") {
@@ -53,6 +49,32 @@ fn is_a_pattern(command: &str) -> bool {
     ) || words.iter().any(is_placeholder)
 }
 
+/// The same command, changed so that it ends or serves soon after it has read its arguments.
+fn shortened(command: &str) -> String {
+    let mut words = Vec::from_iter(command.split(' '));
+    let serves = words[0] == "explore" || words.contains(&"--explore");
+    let limit = match words[..] {
+        // A limit could end the command while it loads the trace, before it reads its expressions.
+        _ if words.contains(&"--from") => None,
+        ["check" | "find" | "liveness", ..] => Some(["--seconds", "0"]),
+        ["mix", ..] => Some(["--seconds", "1"]),
+        // A search of all mutants has no limit. The parser reads the flags before `--help`.
+        ["mutants", ..] if words.get(1).is_none_or(|word| word.starts_with('-')) => {
+            return format!("{command} --help");
+        }
+        ["report", ..] => return format!("{command} --help"),
+        ["mutants", ..] if !words.contains(&"--scope") => Some(["--scope", "base"]),
+        _ => None,
+    };
+    for [flag, value] in limit.into_iter().chain(serves.then_some(["--port", "0"])) {
+        match words.iter().position(|word| *word == flag) {
+            Some(at) => words[at + 1] = value,
+            None => words.extend([flag, value]),
+        }
+    }
+    words.join(" ")
+}
+
 /// The error, if the command is wrong usage in `folder`.
 fn refusal(command: &str, folder: &Path) -> Option<String> {
     // Nothing is written outside `folder`: the last `>` is a redirection unless a quoted expression goes on after it.
@@ -60,27 +82,25 @@ fn refusal(command: &str, folder: &Path) -> Option<String> {
         .rsplit_once(" > ")
         .filter(|(_, file)| !file.contains('\''));
     let command = redirected.map_or(command, |(command, _)| command);
-    let command = command.trim_end_matches(" || true").split(" --port ").next()?;
-    let serves = command.starts_with("explore") || command.contains("--explore");
-    let line = format!("exec \"$0\" {command} {}", if serves { "--port 0" } else { "" });
+    let command = command.trim_end_matches(" || true").split("; katakv").next()?;
+    // Without a `PATH` there is no z3, so `prove` ends when it has read its arguments.
+    let line = format!("PATH= exec \"$0\" {} 2>&1", shortened(command));
     let mut shell = Command::new("bash");
     shell
         .args(["-c", &line, env!("CARGO_BIN_EXE_katakv-model")])
         .current_dir(folder);
-    let mut child = shell
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("there is a bash");
-    let started = Instant::now();
-    while child.try_wait().expect("it was started").is_none() && started.elapsed() < UNDERSTOOD_AFTER {
-        std::thread::sleep(Duration::from_millis(10));
+    let mut child = shell.stdout(Stdio::piped()).spawn().expect("there is a bash");
+    let mut printed = String::new();
+    for line in BufReader::new(child.stdout.take().expect("it is piped")).lines() {
+        let line = line.expect("it is text");
+        if line.contains("http://") {
+            // The Explorer serves, and would never end.
+            let _ = child.kill();
+        }
+        printed += &line;
     }
-    let _ = child.kill();
     let is_refused = child.wait().expect("it ends").code() == Some(2);
-    let error = child.stderr.take().filter(|_| is_refused)?;
-    let error = std::io::read_to_string(error).expect("it is text");
-    Some(format!("{command}: {error}"))
+    is_refused.then(|| format!("{command}: {printed}"))
 }
 
 /// What `explore` prints about a scope with other bounds.

@@ -17,12 +17,33 @@ fn a_search_that_is_stopped_names_the_bounds_to_lower() {
     for limit in ["--memory-mib=1", "--seconds=0"] {
         for search in [&["check", "main"][..], &["find", "main", "writes == 7"]] {
             let printed = run(&[search, &[limit]].concat(), 3);
-            for said in ["not exhausted", "states a second", "--with epochs=1"] {
+            for said in [
+                "not exhausted",
+                "still queued",
+                "states a second",
+                "--with epochs=1",
+            ] {
                 assert!(printed.contains(said), "{search:?} {limit}: {printed}");
             }
             assert!(!printed.contains("does not show"), "{printed}");
         }
     }
+}
+
+#[test]
+fn a_violated_expression_ends_the_search_or_is_told_before_it_goes_on() {
+    let early = "nodes.all(n, n.epoch == 0)";
+    let found: Value =
+        serde_json::from_str(&run(&["check", "main", "--json", "--always", early], 1)).unwrap();
+    assert!(found["scopes"][0]["unique"].as_u64().unwrap() < 10_000, "{found}");
+    assert_eq!(found["properties"]["election safety"], "not exhausted");
+    let printed = run(&["check", "base", "--always", early, "--always", "true"], 1);
+    let place = |words| {
+        printed
+            .find(words)
+            .unwrap_or_else(|| panic!("{words}: {printed}"))
+    };
+    assert!(place("VIOLATED") < place("does not hold: n") && place("does not hold: n") < place("exhausted,"));
 }
 
 #[test]

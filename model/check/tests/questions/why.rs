@@ -5,14 +5,14 @@ use crate::expressions::rows;
 use crate::{COUNTEREXAMPLE, run};
 use katakv_core::Sound;
 use katakv_model::show::golden;
-use katakv_model::{State, System, Trace, mutants, properties};
+use katakv_model::{State, Trace, mutants, properties};
 use katakv_model_search::explain::Explainer;
 use std::path::Path;
 
 /// Whether `trace` still violates a property if only the steps `wrong` are the mutant's. `None` if its steps are not possible then.
 fn is_violated_with(trace: &Trace, wrong: &[usize]) -> Option<bool> {
     let mutant = trace.system().expect("it is a golden trace");
-    let sound = System::new(mutant.scope, &Sound);
+    let sound = mutant.alike(mutant.scope, &Sound);
     let take = |state: State, (number, action)| {
         let (system, mut enabled) = (if wrong.contains(&number) { &mutant } else { &sound }, Vec::new());
         system.enabled(&state, &mut enabled);
@@ -44,7 +44,13 @@ fn every_counterexample_of_a_mutant_is_explained_by_steps_that_it_needs() {
         let text = found.text();
         assert!(!found.mistakes.is_empty(), "{text}");
         for mistake in &found.mistakes {
-            assert!(mistake.text.contains(". The sound protocol "), "{text}");
+            let names_the_right_way = [". The sound protocol ", ". The correct answer is "];
+            assert!(
+                names_the_right_way
+                    .iter()
+                    .any(|words| mistake.text.contains(words)),
+                "{text}"
+            );
         }
         // A second opinion, which repairs nothing. Without any one of the marked steps the violation is gone.
         let in_steps = found.mistakes.iter().filter(|mistake| mistake.is_in_step);
@@ -75,7 +81,7 @@ fn the_harmless_departures_of_a_mutant_are_not_marked() {
     for words in [
         "n1 records “epoch 1”",
         "records “vote n0 in e1”",
-        "step 6 (“n1 crashes",
+        "That shows in step 6",
         "n1 remembers no vote",
     ] {
         assert!(mistake.text.contains(words), "{}", mistake.text);
@@ -106,6 +112,8 @@ fn the_false_part_of_an_expression_is_named_with_its_values() {
         n0.followers.all(f, f.in_flight == 0)               ¦ n0.followers[0]: in_flight 1 != 0
         n0.followers.all(f, f.next == f.matched + 1)        ¦ n0.followers[0]: next 3 != (matched + 1) 2
         n0.disk.last == n0.last || n0.disk.vote != "n0"     ¦ n0.disk.last 1 != n0.last 2 and n0.disk.vote "n0" == "n0"
+        nodes.filter(n, n.last == 1).size() < 2             ¦ nodes.filter(n, …).size() 2 (n1, n2) >= 2
+        n0.last == before.n0.last                           ¦ n0.last 2 != before.n0.last 1
         n0.disk.unsynced < size(n0.disk.log)                ¦ n0.disk.unsynced 1 >= size(n0.disk.log) 1
     "#,
     ) {

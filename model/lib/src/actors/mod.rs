@@ -180,6 +180,7 @@ impl Actors {
                 Some(ProcessState::Router(router)) => Some(router.clone()),
                 _ => None,
             },
+            step_violations: None,
             digest: 0,
             property_digest: 0,
             ledger_digest: 0,
@@ -191,21 +192,22 @@ impl Model for Actors {
     type State = ActorsState;
     type Action = Action;
 
-    /// The scope's prelude leads from empty disks to where it begins.
+    /// The scope's prelude leads from empty disks to where it begins, and the prefix to where the search
+    /// does.
     fn init_states(&self) -> Vec<ActorsState> {
         let begin = |actors: ProcessStates| {
             let mut view = self.view(&actors);
             view.update_digest(self.system.scope.symmetry);
-            let prelude = self.system.prelude();
-            let mut initial = prelude
-                .iter()
-                .fold(ActorsState { actors, view }, |state, action| {
-                    let (actors, transition) = self.perform(&state, action).expect("the prelude is possible");
-                    let view = transition.state;
-                    ActorsState { actors, view }
-                });
-            self.system.judge(&mut initial.view, None);
-            initial
+            let mut before = None;
+            let mut state = ActorsState { actors, view };
+            for action in self.system.prelude().iter().chain(&self.system.prefix) {
+                let (actors, transition) = self.perform(&state, action).expect("the step is possible");
+                let view = transition.state;
+                before = Some(std::mem::replace(&mut state, ActorsState { actors, view }).view);
+            }
+            let arrival = before.as_ref().zip(self.system.prefix.last());
+            self.system.judge_origin(&mut state.view, arrival);
+            state
         };
         self.inner.init_states().into_iter().map(begin).collect()
     }
@@ -237,7 +239,7 @@ impl Model for Actors {
     fn next_state(&self, state: &ActorsState, action: Action) -> Option<ActorsState> {
         let (actors, mut transition) = self.perform(state, &action)?;
         self.system
-            .judge(&mut transition.state, Some(&action))
+            .judge(&mut transition.state, Some((&state.view, &action)))
             .then_some(())?;
         let step = Step {
             before: &state.view,

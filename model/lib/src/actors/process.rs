@@ -14,7 +14,7 @@ use stateright::actor::{Actor, Id, Out, model_timeout};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// The router's id. The founders and the client come before it. A scope with moves has the newcomer there instead.
+/// The router's id. The initial members and the client come before it. A scope with moves has the newcomer there instead.
 pub(super) const ROUTER: NodeId = NodeId(CLIENT.0 + 1);
 
 /// An actor: a replica, a client or the router, by its id.

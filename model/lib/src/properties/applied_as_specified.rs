@@ -19,20 +19,30 @@ fn why(_: &System, state: &State) -> Option<String> {
         if expected.matches_store(store) {
             return None;
         }
-        let difference = if !expected.matches_data(store.data()) {
+        let difference = if let Some(gone) = expected.gone_early(store) {
+            gone
+        } else if !expected.matches_data(store.data()) {
             let found = store.data().iter();
             let found = found.map(|(key, found)| format!("{key}={} ({})", found.value, found.version));
             let expected = expected.data.iter();
             let expected = expected.map(|(key, (value, version))| format!("{key}={value} ({version})"));
             format!(
-                "its store holds [{}], its log says [{}]",
+                "its store holds [{}], where its log says [{}]",
                 joined(found, ", "),
                 joined(expected, ", ")
             )
-        } else if !expected.matches_clock(store) {
-            "its store has other deadlines, or another time, than its log".into()
         } else {
-            "its client table differs from its log".into()
+            let [expected, found] = expected.facts_beside(store);
+            let only = |one: &[String], other: &[String]| {
+                joined(one.iter().filter(|it| !other.contains(it)), " and ")
+            };
+            match (only(&found, &expected), only(&expected, &found)) {
+                (more, lacked) if more.is_empty() => format!("its store lacks what its log says: {lacked}"),
+                (more, lacked) if lacked.is_empty() => {
+                    format!("its store has what its log does not say: {more}")
+                }
+                (more, lacked) => format!("its store has {more}, where its log says {lacked}"),
+            }
         };
         Some(format!("{id} has applied {applied}, and {difference}"))
     })

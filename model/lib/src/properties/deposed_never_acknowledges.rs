@@ -1,5 +1,6 @@
 use super::queries::{MemNode, nodes};
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::step::Step;
 use crate::world::state::State;
 use katakv_core::{AckLevel, Effect, EntryId, Log, Reply};
@@ -10,8 +11,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         committed another entry at its index, and no serving leader of a later epoch lacks it.",
     source: "Raft §5.1 and §5.4.3: every majority that elects shares a replica with every majority that \
         acknowledges",
-    violation: "a deposed leader has acknowledged a write at level quorum or all, and its successor has \
-        committed without it",
+    why,
     holds: |_, step| {
         acknowledged(step).all(|at| {
             let mut later = successors(&step.transition.state, at);
@@ -19,6 +19,19 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         })
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    acknowledged(step).find_map(|at| {
+        let mut later = successors(&step.transition.state, at);
+        let other = later.find(|node| node.log().epoch_at(at.index) != Some(at.epoch))?;
+        Some(format!(
+            "{} has acknowledged {at} at level quorum or all, although {} has gone on in epoch {} without it",
+            step.action.node(),
+            other.id(),
+            other.epoch().0
+        ))
+    })
+}
 
 /// The writes that the step acknowledges at level quorum or all. Registrations and no-ops have no level in
 /// the ledger.

@@ -1,17 +1,41 @@
-use super::queries::{MemNode, last_committed_group, nodes};
+use super::queries::{MemNode, last_committed_group, last_committed_members, nodes};
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::step::Step;
 use katakv_core::{EntryId, Log, Message, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a dismissed replica neither wins nor disturbs",
-    description: "Once a group without a replica is committed, that replica wins no election in that entry's epoch or a later \
-        one, and its questions bring no voter that knows of it into another epoch. A replica removes its data only if such \
-        a group is committed.",
+    description: "Once a group without a replica is committed, that replica wins no election in that \
+        entry's epoch or a later one, and its requests bring no voter that knows of that group into another \
+        epoch. A voter does not remove its data while the last committed group counts it and is in its log, \
+        even if an earlier group had left it out.",
     source: "Ongaro's thesis, §4.2.3: disruptive servers",
-    violation: "a dismissed replica has won an election or has ended an epoch, or a member has removed its data",
+    why,
     holds: |system, step| system.scope.moves == 0 || !(wins(step) || disturbs(step) || leaves_unasked(step)),
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (before, after) = step.replica()?;
+    let (id, epoch) = (after.node().id(), after.node().epoch().0);
+    let members = last_committed_members(step.before);
+    if wins(step) {
+        return Some(format!(
+            "{id} has won epoch {epoch}, although the members {members} are committed without it"
+        ));
+    }
+    let (from, ..) = step.delivered()?;
+    if disturbs(step) {
+        let (old, known) = (before.node().epoch().0, before.node().committed_members());
+        return Some(format!(
+            "{from} has brought {id} from epoch {old} into epoch {epoch}, although {id} has committed the \
+             members {known}, without {from}"
+        ));
+    }
+    Some(format!(
+        "{id} has removed its data, although it is one of the last committed members, {members}"
+    ))
+}
 
 /// Whether `voter` knows that `other` is no member: it has committed a group without it, which `other` has not heard of.
 pub(super) fn has_dismissed(voter: &MemNode, other: &MemNode) -> bool {

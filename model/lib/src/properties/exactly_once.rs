@@ -16,13 +16,13 @@ fn why(system: &System, state: &State) -> Option<String> {
     }
     nodes(state).find_map(|node| {
         let log = node.log();
-        let mut writes: Vec<_> = entries(state, log, log.last().index)
-            .filter_map(write_id)
-            .collect();
+        let entries = entries(state, log, log.last().index);
+        let mut writes = Vec::from_iter(entries.filter_map(|entry| Some((write_id(entry)?, entry.id))));
         writes.sort();
-        let (client, seq) = writes.windows(2).find(|pair| pair[0] == pair[1])?[0];
+        let pair = writes.windows(2).find(|pair| pair[0].0 == pair[1].0)?;
+        let (((_, seq), first), (_, second)) = (pair[0], pair[1]);
         Some(format!(
-            "the log of {} holds write {seq} of client {client} twice",
+            "the log of {} holds write {seq} of the client twice, as {first} and as {second}",
             node.id()
         ))
     })

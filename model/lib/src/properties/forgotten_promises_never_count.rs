@@ -1,9 +1,10 @@
 use super::queries::is_member;
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::step::Step;
 use crate::world::replica::Replica;
 use crate::world::state::State;
-use katakv_core::{HardState, Log, MemLog, Message, NodeId, Promise, Role};
+use katakv_core::{EntryId, Epoch, HardState, Log, MemLog, Message, NodeId, Promise, Role};
 use std::sync::Arc;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -12,19 +13,8 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         campaign, acknowledge entries or confirm a leader. A candidate counts no vote that it has asked for in an \
         earlier life.",
     source: "Raft §5, figure 2: votes and logs are persistent. A disk that goes back breaks this assumption",
-    violation: "a replica has made a promise, although its disk lacks an earlier one, or counts a vote for a log that it had in an earlier life",
+    why,
     holds: |_, step| {
-        let promises = |message: &Message| {
-            matches!(
-                message,
-                Message::Vote { .. }
-                    | Message::VoteFor { .. }
-                    | Message::PreVoted { .. }
-                    | Message::RequestVote { .. }
-                    | Message::Appended { .. }
-                    | Message::Confirmed { .. }
-            )
-        };
         let node = step.action.node();
         // The step itself may enter a later epoch, for which the peers remember nothing yet.
         let had_forgotten = || {
@@ -35,10 +25,53 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
             is_vote_for_another_log(step) && step.roles().is_some_and(|(before, after)| before != after);
         let votes_again = grants_vote(step) && had_forgotten();
         let promises_again =
-            step.sends(promises) && (has_forgotten(&step.transition.state, node) || had_forgotten());
+            step.sends(is_promise) && (has_forgotten(&step.transition.state, node) || had_forgotten());
         !(counts_old_vote || votes_again || promises_again)
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (before, after) = step.replica()?;
+    let id = before.node().id();
+    if let Some((from, _, Message::VoteFor { last, .. })) =
+        step.delivered().filter(|_| is_vote_for_another_log(step))
+    {
+        return Some(format!(
+            "{id} counts the vote of {from}, which is for a log that ends with {last}, although its log \
+             ends with {}",
+            before.node().log().last()
+        ));
+    }
+    let act = match step.sent(is_promise) {
+        Some((to, message)) => format!("sends “{message}” to {to}"),
+        None => format!("votes for {}", after.node().hard().vote?),
+    };
+    let states = [step.before, &step.transition.state];
+    let (peer, lacked) = states.into_iter().find_map(|state| {
+        let node = state.replica(id).node();
+        lacked_promise(state, id, node.hard(), node.log())
+    })?;
+    let lacked = match lacked {
+        Lacked::Entry(at) => format!("that it had {at} on its disk"),
+        Lacked::Vote(epoch) => format!("that it had voted in epoch {}", epoch.0),
+        Lacked::Epoch(epoch) => format!("that it had been in epoch {}", epoch.0),
+    };
+    Some(format!(
+        "{id} {act}, although it has forgotten {lacked}, which {peer} remembers"
+    ))
+}
+
+fn is_promise(message: &Message) -> bool {
+    matches!(
+        message,
+        Message::Vote { .. }
+            | Message::VoteFor { .. }
+            | Message::PreVoted { .. }
+            | Message::RequestVote { .. }
+            | Message::Appended { .. }
+            | Message::Confirmed { .. }
+    )
+}
 
 /// Whether a replica decides to vote for a peer. The vote leaves only once it is synced, and then it hides the forgotten one.
 fn grants_vote(step: &Step<'_>) -> bool {
@@ -68,9 +101,21 @@ pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
 
 /// The same for a disk with this state and log. It may lack an entry that a later leader has replaced.
 pub(crate) fn lacks_promise(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> bool {
+    lacked_promise(state, node, hard, log).is_some()
+}
+
+/// What a replica has promised, and its disk lacks.
+enum Lacked {
+    Entry(EntryId),
+    Vote(Epoch),
+    Epoch(Epoch),
+}
+
+/// A peer that remembers such a promise, and the promise.
+fn lacked_promise(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> Option<(NodeId, Lacked)> {
     // Without questions there are no answers, and nothing is remembered.
     let is_asked = |peer: &&Arc<Replica>| peer.node().config().limits.recall_attempts > 0;
-    state.all().filter(is_asked).any(|peer| {
+    state.all().filter(is_asked).find_map(|peer| {
         let Promise {
             epoch,
             voted,
@@ -86,6 +131,15 @@ pub(crate) fn lacks_promise(state: &State, node: NodeId, hard: HardState, log: &
             state.newcomer.is_some()
                 && (state.replica(node).is_promoted_anew() || !is_member(state, peer.node().id()))
         };
-        ((epoch > hard.epoch || lacks_vote) && !is_void()) || lacks_entry
+        let lacked = if lacks_entry {
+            Lacked::Entry(durable)
+        } else if (epoch <= hard.epoch && !lacks_vote) || is_void() {
+            return None;
+        } else if voted {
+            Lacked::Vote(epoch)
+        } else {
+            Lacked::Epoch(epoch)
+        };
+        Some((peer.node().id(), lacked))
     })
 }

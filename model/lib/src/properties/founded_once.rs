@@ -5,7 +5,7 @@ use katakv_core::{EntryId, Log, Membership};
 
 pub(super) const PROPERTY: Property = Property {
     name: "a partition is founded once",
-    description: "Once a partition has other members than its founders, no founder that has lost its disk takes the partition \
+    description: "Once a partition has other members than its initial ones, no initial member that has lost its disk takes the partition \
         for a new one. Two that did would begin a second history.",
     source: "the cluster id and the bootstrap snapshot of Kafka's KRaft",
     why,
@@ -24,8 +24,11 @@ fn why(system: &System, state: &State) -> Option<String> {
             && (system.scope.start != Start::Fresh || nodes(state).filter(is_empty).count() > 1)
     };
     let witness = nodes(state).find(|node| node.committed_group().is_some())?;
-    let (founder, witness) = (nodes(state).find(founds)?.id(), witness.id());
+    let founder = nodes(state).find(founds)?.id();
     Some(format!(
-        "{founder} votes as a founder with an empty log, although {witness} has committed a later group"
+        "{founder} has lost its disk and takes itself for a voter of a new partition, although {} has \
+         committed the members {}",
+        witness.id(),
+        witness.committed_members()
     ))
 }

@@ -1,12 +1,12 @@
 use super::queries::{entry_text, first_difference, nodes};
-use super::reported_fates_correct::can_win;
+use super::reported_fates_correct::{can_win, votes_text};
 use super::{Property, State, System};
 use katakv_core::Log;
 
 pub(super) const PROPERTY: Property = Property {
     name: "two groups never decide apart",
-    description: "Where replicas move: a replica that could win an election among the members that its own log names holds \
-        every entry that any replica knows to be committed.",
+    description: "Where replicas move: a replica that could win an election by its own count \
+        holds every entry that any replica knows to be committed.",
     source: "Raft §6, figure 10; Ongaro 2015, bug in single-server membership changes",
     why,
 };
@@ -18,12 +18,11 @@ fn why(system: &System, state: &State) -> Option<String> {
         nodes(state).find_map(|node| {
             let at = first_difference(state, candidate.log(), node.log(), node.commit())?;
             Some(format!(
-                "{} has committed {} among {}, and {} can be elected without it among {}",
+                "{} has committed {}, and {} lacks that entry but can win an election {}",
                 node.id(),
                 entry_text(state, node.log(), at),
-                node.members(),
                 candidate.id(),
-                candidate.members()
+                votes_text(system, state, candidate, candidate.log().last())
             ))
         })
     })

@@ -1,5 +1,6 @@
-use super::queries::{holds_write, is_recovering, leader_acks};
+use super::queries::{holds_write, is_recovering, leader_acks, write_text};
 use super::{Property, State, System};
+use crate::process::text::listed;
 use crate::world::ledger::Ack;
 use katakv_core::REPLICAS;
 
@@ -30,7 +31,9 @@ fn why(system: &System, state: &State) -> Option<String> {
     };
     let over = leader_acks(state).find(|ack| at_risk(ack.at.epoch).count() > bound as usize)?;
     Some(format!(
-        "{} has acknowledged more than {bound} writes at level leader that are on no majority of disks",
-        over.node
+        "{} has acknowledged {} at level leader, which no majority of disks has. The bound for such writes \
+         is {bound}",
+        over.node,
+        listed(at_risk(over.at.epoch).map(write_text))
     ))
 }

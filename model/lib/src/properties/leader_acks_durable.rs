@@ -1,4 +1,4 @@
-use super::queries::{holds_write, leader_acks, write_text};
+use super::queries::{entry_text, holds_write, leader_acks, write_text};
 use super::{Property, State, System};
 
 pub(super) const PROPERTY: Property = Property {
@@ -17,8 +17,9 @@ fn why(system: &System, state: &State) -> Option<String> {
         !ack.is_disk_lost && disk.hard().epoch <= ack.at.epoch && !holds_write(system, state, disk.log(), ack)
     })?;
     Some(format!(
-        "{} was acknowledged by {} at level leader and is not on its synced disk: a crash would lose it",
+        "{} was acknowledged by {} at level leader, and its synced disk has {} at that index",
         write_text(missing),
-        missing.node
+        missing.node,
+        entry_text(state, state.replica(missing.node).disk().log(), missing.at.index)
     ))
 }

@@ -1,17 +1,19 @@
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::action::Action;
+use crate::system::step::Step;
 use crate::world::network::Msg;
 use crate::world::state::State;
 use katakv_core::{Membership, Message, NodeId, Progress};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a learner is promoted",
-    description: "If a learner's log has passed its promotion entry without that entry, its leader appends \
-        another one as soon as the learner reports how far it is.",
+    description: "A learner needs a committed promotion entry in its log to become a voter. If a snapshot \
+        has taken it past that entry, its leader appends another one as soon as the learner reports how far \
+        it is.",
     source: "an entry promotes a learner, and a snapshot holds no entries: the learner may have got past it \
         by a snapshot",
-    violation: "a learner has passed its promotion entry without it, and its leader has not appended another \
-        one",
+    why,
     holds: |_, step| {
         let Some(learner) = passed_over(step.before, step.action) else {
             return true;
@@ -21,6 +23,15 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         promoted_at(&step.transition.state) > promoted_at(step.before)
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (leader, learner) = (step.action.node(), passed_over(step.before, step.action)?);
+    let at = progress(step.before, leader, learner)?.promoted_at;
+    Some(format!(
+        "{learner} has committed up to its promotion entry (index {at}), and is still a learner: only a new \
+         promotion entry can make it a voter. {leader} is told how far {learner} is, and appends none"
+    ))
+}
 
 /// The learner whose report `action` delivers, if no entry of its leader can promote it any more: its
 /// committed log goes past the promotion entry, and it is still a learner.

@@ -16,7 +16,15 @@ fn why(_: &System, state: &State) -> Option<String> {
         .map(|node| node.id())
         .filter(|member| is_learner(state, *member));
     let id = learners.find(|member| !follows(*member))?;
+    let node = state.replica(id).node();
+    let act = match node.role() {
+        Role::Leader(_) => "leads",
+        Role::PreCandidate { .. } => "asks for pre-votes",
+        _ => "campaigns",
+    };
     Some(format!(
-        "{id} campaigns or leads, and has lost entries with its disk: it is not a voter again"
+        "{id} {act} in epoch {}, although it has lost data with its disk and has not yet committed the \
+         entry that makes it a voter again",
+        node.epoch().0
     ))
 }

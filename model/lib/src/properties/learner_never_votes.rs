@@ -1,5 +1,7 @@
 use super::queries::is_learner;
 use super::steps::StepProperty;
+use crate::system::System;
+use crate::system::step::Step;
 use katakv_core::Message;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -7,14 +9,22 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     description: "A replica that has lost its disk grants no vote and no pre-vote until its promotion entry \
         is committed in its log. It cannot know how it has voted before.",
     source: "Ongaro's thesis, §4.2.1; Michael et al. 2017, Recovering Shared Objects Without Stable Storage",
-    violation: "a replica that has lost its disk has granted a vote or a pre-vote before it was a voter \
-        again",
-    holds: |_, step| {
-        !step.sends(|message| {
-            matches!(
-                message,
-                Message::Vote { .. } | Message::VoteFor { .. } | Message::PreVoted { .. }
-            )
-        }) || !is_learner(&step.transition.state, step.action.node())
-    },
+    why,
+    holds: |_, step| !step.sends(is_of_a_voter) || !is_learner(&step.transition.state, step.action.node()),
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (to, message) = step.sent(is_of_a_voter)?;
+    Some(format!(
+        "{} sends “{message}” to {to}, although it has lost its data and has not yet committed the entry \
+         that makes it a voter again",
+        step.action.node()
+    ))
+}
+
+fn is_of_a_voter(message: &Message) -> bool {
+    matches!(
+        message,
+        Message::Vote { .. } | Message::VoteFor { .. } | Message::PreVoted { .. }
+    )
+}

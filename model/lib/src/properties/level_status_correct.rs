@@ -46,11 +46,13 @@ fn wrong_status(system: &System, node: &MemNode, at: EntryId, level: AckLevel) -
             "{id} reports that {at} has reached level {level}, and does not hold it"
         )),
         Reply::Written { .. } => (at.index > reached).then(|| {
-            format!("{id} reports that {at} has reached level {level}, and knows it only up to {reached}")
+            format!(
+                "{id} reports that {at} has reached level {level}, but by what it knows, only the \
+                 entries up to index {reached} have"
+            )
         }),
-        Reply::Lost(_) => {
-            (!is_lost).then(|| format!("{id} reports that {at} is lost, and has committed only to {commit}"))
-        }
+        Reply::Lost(_) => (!is_lost)
+            .then(|| format!("{id} reports that {at} is lost, and has committed only up to index {commit}")),
         _ => (level == AckLevel::Quorum && has_it && at.index <= commit)
             .then(|| format!("{id} reports that {at} is not on a quorum yet, and has committed it")),
     }

@@ -16,8 +16,13 @@ fn why(_: &System, state: &State) -> Option<String> {
     };
     lives().enumerate().find_map(|(place, (node, id))| {
         let (first, _) = lives().take(place).find(|(_, earlier)| *earlier == id)?;
+        let who = if first == node {
+            format!("{node} has begun two rebuilds")
+        } else {
+            format!("{first} and {node} have each begun a rebuild")
+        };
         Some(format!(
-            "a life of {first} and a life of {node} both have the id {id}"
+            "{who} under the same id, so a promotion entry for the first would count for the second"
         ))
     })
 }

@@ -1,3 +1,4 @@
+use super::queries::write_text;
 use super::{Property, State, System};
 
 pub(super) const PROPERTY: Property = Property {
@@ -9,6 +10,36 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &System, state: &State) -> Option<String> {
-    let is_violated = !state.ledger.history.as_ref()?.linearizable;
-    is_violated.then(|| "no order of the operations explains the last reply: it is too old".into())
+    let history = state
+        .ledger
+        .history
+        .as_ref()
+        .filter(|history| !history.linearizable)?;
+    let Some(read) = history.impossible_read() else {
+        return Some("no order of the operations explains the replies".to_owned());
+    };
+    let value = |write: Option<u8>| write.map_or("no value".to_owned(), |write| format!("v{write}"));
+    let acks = state
+        .ledger
+        .acks
+        .iter()
+        .filter(|ack| read.writes_before.contains(&ack.write));
+    let mut earlier = Vec::from_iter(acks.map(|ack| format!("{} was acknowledged", write_text(ack))));
+    earlier.dedup();
+    earlier.extend(
+        read.reads_before
+            .iter()
+            .map(|got| format!("another read returned {}", value(*got))),
+    );
+    if earlier.is_empty() {
+        return Some(format!(
+            "no order of the operations explains that a read returns {}",
+            value(read.got)
+        ));
+    }
+    Some(format!(
+        "a read returns {}, although {} before it began",
+        value(read.got),
+        earlier.join(" and ")
+    ))
 }

@@ -65,7 +65,7 @@ use crate::world::state::State;
 pub(crate) use forgotten_promises_never_count::lacks_promise;
 pub(crate) use queries::{entry_at, is_recovering};
 pub use queries::{holds_write, is_member};
-pub(crate) use steps::{broken, demands_effect};
+pub(crate) use steps::{broken, demands_effect, reasons_after};
 
 /// What must hold in every state.
 pub struct Property {

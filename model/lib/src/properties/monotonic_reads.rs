@@ -9,6 +9,13 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &System, state: &State) -> Option<String> {
-    let is_violated = state.clients().any(|client| client.non_monotonic);
-    is_violated.then(|| "the client got a reply that is older than an earlier one".into())
+    let client = state.clients().find(|client| client.non_monotonic)?;
+    Some(if client.has_read {
+        "the client has read v0, and then got a reply from an older state".to_owned()
+    } else {
+        format!(
+            "the client has seen {}, and then got a reply from an older state",
+            client.seen
+        )
+    })
 }

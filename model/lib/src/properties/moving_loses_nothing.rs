@@ -1,5 +1,6 @@
 use super::queries::{holds_write, last_committed_members, quorum_acks, write_text};
 use super::{Property, State, System};
+use crate::process::text::listed;
 use katakv_core::{AckLevel, Members, NodeId};
 
 pub(super) const PROPERTY: Property = Property {
@@ -24,7 +25,11 @@ fn why(system: &System, state: &State) -> Option<String> {
         let promised = if ack.level == AckLevel::All { 3 } else { 2 };
         (copies < promised).then(|| {
             let (write, level) = (write_text(ack), ack.level);
-            format!("{write} was acknowledged at level {level}, and is on {copies} of the disks of {members}")
+            let without = listed(members.all().filter(|node| !has_it(node)));
+            format!(
+                "{write} was acknowledged at level {level}, and is on only {copies} of the disks of the \
+                 members {members}: it is not synced on {without}"
+            )
         })
     })
 }

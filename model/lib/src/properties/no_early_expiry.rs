@@ -1,9 +1,11 @@
 use super::oracle::Oracle;
 use super::queries::entries;
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::action::Action;
+use crate::system::step::Step;
 use crate::world::ledger::Ledger;
-use katakv_core::{Effect, Entry, Payload};
+use katakv_core::{Effect, Entry, EntryId, Payload};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "no key expires early",
@@ -11,32 +13,46 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         whole TTL, whatever other clocks show and whatever time its log says.",
     source: "Gray and Cheriton, Leases: An Efficient Fault-Tolerant Mechanism for Distributed File Cache \
         Consistency, 1989: a term counts from when it is granted",
-    violation: "a leader has expired a key before its clock had counted the whole TTL",
-    holds: |system, step| {
-        let (Action::Expire { node }, Some(ttl)) = (step.action, system.scope.ttl) else {
-            return true;
-        };
-        let (state, clock_ms) = (&step.transition.state, step.before.replica(*node).clock_ms());
-        let log = state.replica(*node).node().log();
-        // What counts is what the entry will remove. The entries before it need not be applied yet.
-        let is_over = |expiry: &Entry, time_ms: u64| {
-            let before = Oracle::replay(entries(state, log, expiry.id.index.previous()));
-            before.due(time_ms).all(|(value, version)| {
-                let is_own = version.epoch == expiry.id.epoch;
-                let write = system.write_of(value).filter(|_| is_own);
-                // The client actor's writes all count from 0.
-                let place = |write| Ledger::first_clock(&system.scope, version.epoch) + usize::from(write);
-                let accepted = write.map(|write| state.ledger.accepted_at_ms.get(place(write)).unwrap_or(&0));
-                accepted.is_none_or(|accepted| accepted + u64::from(ttl) <= clock_ms)
-            })
-        };
-        let mut appended = step.effects().flat_map(|effect| match effect {
-            Effect::Persist(record) => record.tail.iter().flat_map(|tail| tail.entries.iter()).collect(),
-            _ => Vec::new(),
-        });
-        appended.all(|entry| match &entry.payload {
-            Payload::Expire { time_ms, .. } => is_over(entry, *time_ms),
-            _ => true,
-        })
-    },
+    why,
+    holds: |system, step| expired_early(system, step).is_none(),
 };
+
+fn why(system: &System, step: &Step<'_>) -> Option<String> {
+    let (at, accepted_ms) = expired_early(system, step)?;
+    let (id, ttl) = (step.action.node(), system.scope.ttl?);
+    Some(format!(
+        "{id} has accepted {at} at the time {accepted_ms} of its clock, with a TTL of {ttl}, and expires it \
+         at the time {}",
+        step.before.replica(id).clock_ms()
+    ))
+}
+
+/// A write that the step expires too early, and what the leader's clock showed when it accepted that write.
+fn expired_early(system: &System, step: &Step<'_>) -> Option<(EntryId, u64)> {
+    let (Action::Expire { node }, Some(ttl)) = (step.action, system.scope.ttl) else {
+        return None;
+    };
+    let (state, clock_ms) = (&step.transition.state, step.before.replica(*node).clock_ms());
+    let log = state.replica(*node).node().log();
+    // What counts is what the entry will remove. The entries before it need not be applied yet.
+    let too_early = |expiry: &Entry, time_ms: u64| {
+        let before = Oracle::replay(entries(state, log, expiry.id.index.previous()));
+        before.due(time_ms).find_map(|(value, version)| {
+            let write = system
+                .write_of(value)
+                .filter(|_| version.epoch == expiry.id.epoch)?;
+            let place = Ledger::first_clock(&system.scope, version.epoch) + usize::from(write);
+            // The client actor's writes all count from 0.
+            let accepted_ms = *state.ledger.accepted_at_ms.get(place).unwrap_or(&0);
+            (clock_ms < accepted_ms + u64::from(ttl)).then_some((*version, accepted_ms))
+        })
+    };
+    let mut appended = step.effects().flat_map(|effect| match effect {
+        Effect::Persist(record) => record.tail.iter().flat_map(|tail| tail.entries.iter()).collect(),
+        _ => Vec::new(),
+    });
+    appended.find_map(|entry| match &entry.payload {
+        Payload::Expire { time_ms, .. } => too_early(entry, *time_ms),
+        _ => None,
+    })
+}

@@ -1,6 +1,7 @@
 use super::exactly_once::write_id;
-use super::queries::entry_at;
+use super::queries::{entry_at, entry_text};
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::step::Step;
 use crate::world::scope::Start;
 use katakv_core::{AckLevel, Effect, EntryId, Reply, RequestId};
@@ -12,13 +13,26 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         leader.",
     source: "RIFL, Lee et al. 2015: a completion record is durable, or lost, together with the operation it \
         is about",
-    violation: "a leader has answered an idempotent write with an entry that is not that write, or is not \
-        committed",
+    why,
     holds: |system, step| {
         system.scope.start != Start::Registered
             || answers(step).all(|(request, at, done)| is_true(step, request, at, done))
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (request, at, _) = answers(step).find(|(request, at, done)| !is_true(step, *request, *at, *done))?;
+    let state = &step.transition.state;
+    let node = state.replica(step.action.node()).node();
+    Some(format!(
+        "{} answers write {} of the client with {at}, although it has {} at that index, and has committed \
+         up to index {}",
+        node.id(),
+        request.0 + 1,
+        entry_text(state, node.log(), at.index),
+        node.commit()
+    ))
+}
 
 /// The step's answers to idempotent writes: the request, its entry, and whether that is said to be applied.
 fn answers(step: &Step<'_>) -> impl Iterator<Item = (RequestId, EntryId, bool)> {

@@ -1,5 +1,7 @@
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::action::Action;
+use crate::system::step::Step;
 use katakv_core::Message;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -7,7 +9,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     description: "A voter becomes a learner only if its disk has lost synced records, or is empty in a directory that is \
         not known as a founder's, or if it is dismissed. A crash is no reason, unless it takes the record of a promotion.",
     source: "each learner brings the group nearer to the loss of its quorum",
-    violation: "a replica has become a learner, although its disk has everything that it had synced",
+    why,
     holds: |_, step| {
         let node = step.action.node();
         !step.becomes_learner()
@@ -18,3 +20,11 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
                 && !step.before.replica(node).disk().hard().membership.is_voter())
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (before, _) = step.replica()?;
+    Some(format!(
+        "{} has become a learner, although its disk has lost nothing that it had synced",
+        before.node().id()
+    ))
+}

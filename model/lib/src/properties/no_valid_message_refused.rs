@@ -11,13 +11,11 @@ pub(super) const PROPERTY: Property = Property {
 fn why(_: &System, state: &State) -> Option<String> {
     state.all().find_map(|replica| {
         let id = replica.node().id();
-        if replica.disk().damaged() {
+        if let Some(error) = replica.disk().damage() {
             return Some(format!(
-                "the disk of {id} holds a record that its own recovery refuses"
+                "the disk of {id} holds a record that its own recovery refuses: {error}"
             ));
         }
-        replica
-            .refused()
-            .then(|| format!("{id} refused a valid message or its own disk, or failed an assertion"))
+        Some(format!("{id} {}", replica.refusal()?))
     })
 }

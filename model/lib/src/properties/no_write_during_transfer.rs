@@ -1,4 +1,6 @@
 use super::steps::StepProperty;
+use crate::system::System;
+use crate::system::step::Step;
 use katakv_core::{Log, Payload};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -6,7 +8,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     description: "A leader appends no write and no expiry while it transfers its leadership: the target must \
         be able to catch up. It may append the promotion of a learner, once for each rebuild.",
     source: "Ongaro's thesis, §3.10, step 1",
-    violation: "a leader has appended an entry while it was transferring its leadership",
+    why,
     holds: |_, step| {
         step.replica().is_none_or(|(before, after)| {
             let (before, after) = (before.node(), after.node());
@@ -17,3 +19,13 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         })
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let leader = step.replica()?.1.node();
+    Some(format!(
+        "{} has appended {} while it transfers its leadership to {}",
+        leader.id(),
+        leader.log().all().last()?,
+        leader.transfer_target()?
+    ))
+}

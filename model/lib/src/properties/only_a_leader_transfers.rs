@@ -1,4 +1,6 @@
 use super::steps::StepProperty;
+use crate::system::System;
+use crate::system::step::Step;
 use crate::world::state::State;
 use katakv_core::Message;
 
@@ -7,7 +9,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     description: "A replica that gets TimeoutNow from the leader of an earlier epoch than its own stays in \
         its epoch.",
     source: "Raft §5.1: a replica ignores messages of earlier terms",
-    violation: "a replica has entered a later epoch because of a TimeoutNow from an earlier one",
+    why,
     holds: |_, step| match step.delivered() {
         Some((_, to, Message::TimeoutNow { epoch })) => {
             let epoch_in = |state: &State| state.replica(to).node().epoch();
@@ -16,3 +18,14 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         _ => true,
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (from, to, message) = step.delivered()?;
+    let (before, after) = step.replica()?;
+    Some(format!(
+        "{to} has gone from epoch {} to epoch {} because of a TimeoutNow that {from} sent in epoch {}",
+        before.node().epoch().0,
+        after.node().epoch().0,
+        message.epoch().0
+    ))
+}

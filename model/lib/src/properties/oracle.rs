@@ -56,7 +56,7 @@ impl Oracle {
             .map(|(key, (value, version))| (key, value, version)))
     }
 
-    pub(crate) fn matches_clock(&self, store: &MemStore) -> bool {
+    fn matches_clock(&self, store: &MemStore) -> bool {
         store.clock_ms() == self.clock_ms
             && (store.deadlines().iter()).eq(self.deadlines.iter().map(|(key, at)| (key, *at)))
     }
@@ -75,6 +75,46 @@ impl Oracle {
         let mut pairs = clients.iter().zip(&self.clients);
         clients.iter().count() == self.clients.len()
             && pairs.all(|((id, client), (name, expected))| id == name && matches(client, expected))
+    }
+
+    /// The time, the deadlines and the client table in words: as they should be, and as `store` has them.
+    pub(crate) fn facts_beside(&self, store: &MemStore) -> [Vec<String>; 2] {
+        let time = |ms| format!("the time {ms}");
+        let deadline = |key, at| format!("the deadline {at} of {key}");
+        let client =
+            |id, last, done| format!("the client {id} (last active at index {last}, done to write {done})");
+        let result = |seq, at, outcome| format!("the result of the client's write {seq} ({at}, {outcome})");
+        let mut expected = vec![time(self.clock_ms)];
+        expected.extend(self.deadlines.iter().map(|(key, at)| deadline(key, *at)));
+        for (id, known) in &self.clients {
+            expected.push(client(id, known.last.index, known.done));
+            let remembered = known.writes.iter().filter(|(seq, _)| **seq > known.done);
+            expected.extend(remembered.map(|(seq, at)| result(seq, *at, self.outcome(*at))));
+        }
+        let mut found = vec![time(store.clock_ms())];
+        found.extend(store.deadlines().iter().map(|(key, at)| deadline(key, at)));
+        for (id, known) in store.clients().iter() {
+            found.push(client(id, known.active, known.done));
+            found.extend(
+                known
+                    .executed
+                    .iter()
+                    .map(|(seq, it)| result(seq, it.at, it.outcome)),
+            );
+        }
+        [expected, found]
+    }
+
+    /// A key with a TTL that `store` lacks before it is due, in words.
+    pub(crate) fn gone_early(&self, store: &MemStore) -> Option<String> {
+        let time = self.clock_ms;
+        let mut deadlines = self.deadlines.iter();
+        let (key, at) = deadlines.find(|(key, at)| **at > time && !store.data().contains_key(*key))?;
+        let (value, version) = self.data.get(key)?;
+        Some(format!(
+            "its store lacks {key}={value} ({version}), which may expire only at the time {at}. The applied \
+             entries have reached the time {time}"
+        ))
     }
 
     /// The keys that are due at `time_ms`: their values, and the entries that wrote them.

@@ -1,13 +1,15 @@
 use super::steps::StepProperty;
+use crate::system::System;
+use crate::system::step::Step;
 use crate::world::replica::Event;
-use katakv_core::{Input, Message};
+use katakv_core::{Input, Log, Message};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a pre-vote predicts the vote",
     description: "A replica that grants a pre-vote would, at that moment, also vote for the candidate in the \
         next epoch.",
     source: "Ongaro's thesis, §9.6: \"if the candidate's log is sufficiently up-to-date\"",
-    violation: "a replica has granted a pre-vote and would not vote in the election that follows",
+    why,
     holds: |system, step| {
         let Some((from, to, Message::PreVote { epoch, last })) = step.delivered() else {
             return true;
@@ -27,3 +29,14 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         after.node().hard().vote == Some(from)
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (from, to, Message::PreVote { last, .. }) = step.delivered()? else {
+        return None;
+    };
+    Some(format!(
+        "{to} has granted a pre-vote to {from}, and would refuse it the vote itself. The log of {from} ends \
+         with {last}, and that of {to} with {}",
+        step.before.replica(to).node().log().last()
+    ))
+}

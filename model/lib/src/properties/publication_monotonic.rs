@@ -1,5 +1,7 @@
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::action::Action;
+use crate::system::step::Step;
 use crate::world::state::State;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -7,8 +9,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     description: "A router never replaces the result of an election by that of an earlier one, unless it was \
         reset in between. No epoch is published with two leaders.",
     source: "fencing by a number that grows with each leader: Burrows 2006, The Chubby lock service, §2.4",
-    violation: "a router has replaced the result of an election by an earlier one, or one epoch was \
-        published with two leaders",
+    why,
     holds: |_, step| {
         let epoch = |state: &State| Some(state.router.as_ref()?.directory.elected()?.epoch);
         // They are sorted, so two results of one epoch are neighbours.
@@ -18,3 +19,26 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         is_unique && (is_reset || epoch(step.before) <= epoch(&step.transition.state))
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let mut pairs = step.transition.state.ledger.published.windows(2);
+    if let Some([one, other]) = pairs.find(|pair| pair[0].epoch == pair[1].epoch) {
+        let (epoch, one, other) = (one.epoch.0, one.leader, other.leader);
+        return Some(format!(
+            "both {one} and {other} are published as the leader of epoch {epoch}"
+        ));
+    }
+    let known = |state: &State| {
+        let result = state
+            .router
+            .as_ref()
+            .and_then(|router| router.directory.elected());
+        result.map_or("none".to_owned(), |it| {
+            format!("{} in epoch {}", it.leader, it.epoch.0)
+        })
+    };
+    let (old, new) = (known(step.before), known(&step.transition.state));
+    Some(format!(
+        "the last election that the router knows has gone back from {old} to {new}"
+    ))
+}

@@ -10,11 +10,10 @@ use std::sync::Arc;
 
 pub(super) const PROPERTY: Property = Property {
     name: "quorum acknowledgements durable",
-    description: "Disks keep what they have synced, except that one at a time may be lost or go back. Then a \
-        write acknowledged at level quorum stays on at least two synced disks, at level all on \
-        three. Every leader of the same or a later epoch holds it. While a replica rebuilds after a lost \
-        disk, one copy fewer is enough for the writes before its promotion entry. So it is while a replica \
-        lacks the write because its disk has gone back.",
+    description: "A write acknowledged at level quorum stays on at least two synced disks, at level all on \
+        three. Every leader of the same or a later epoch holds it. One disk at a time may be lost or go \
+        back. While its replica is still recovering from that, one copy fewer is enough for the writes \
+        before its promotion entry.",
     source: "Raft §5.4.3; the meaning of the levels",
     why,
 };

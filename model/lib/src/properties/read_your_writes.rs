@@ -4,7 +4,7 @@
 use super::oracle::Oracle;
 use super::queries::{entries, has_applied, nodes, session_answer, write_text};
 use super::{Property, State, System};
-use katakv_core::{SessionRead, Store};
+use katakv_core::{Bytes, SessionRead, Store};
 
 pub(super) const PROPERTY: Property = Property {
     name: "read your writes",
@@ -30,8 +30,16 @@ fn why(system: &System, state: &State) -> Option<String> {
             let found = node.store().get(key).map(|found| found.value);
             (found != expected).then(|| {
                 let write = write_text(ack);
-                format!("{id} answers the session of {write} with another value than the last one written")
+                let [found, expected] = [found, expected].map(value_text);
+                format!(
+                    "{id} answers the session of {write} with {found}, although its applied entries give \
+                     {expected}"
+                )
             })
         })
     })
+}
+
+fn value_text(value: Option<Bytes>) -> String {
+    value.map_or("no value".to_owned(), |value| value.to_string())
 }

@@ -1,5 +1,7 @@
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::action::Action;
+use crate::system::step::Step;
 use katakv_core::{Effect, Input, Reply};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -7,8 +9,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     description: "A request that a replica refuses gets exactly one reply and changes nothing. A stale \
         timer, and a compaction with nothing to drop, get no reply and change nothing.",
     source: "bounded queues: a refused request must be neither kept nor executed",
-    violation: "a replica has changed its state for an input that it must refuse or ignore, or has not \
-        replied exactly once",
+    why,
     holds: |_, step| {
         let effects = &step.transition.effects;
         let is_refusal = |effect: &Effect| {
@@ -44,3 +45,22 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
             && effects.len() == requests
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (before, after) = step.replica()?;
+    let replies = step
+        .effects()
+        .filter(|effect| matches!(effect, Effect::Reply { .. }))
+        .count();
+    let harm = if before.digests() != after.digests() {
+        "has changed its state".to_owned()
+    } else if replies < step.effects().count() {
+        "has sent a message, written a record or restarted a timer".to_owned()
+    } else {
+        format!("has given {replies} replies")
+    };
+    Some(format!(
+        "{} {harm} for an input that it must refuse or ignore",
+        after.node().id()
+    ))
+}

@@ -3,9 +3,8 @@
 use super::forgotten_promises_never_count::{has_forgotten, lacks_promise};
 use super::queries::{MemNode, nodes, quorum_acks};
 use super::{Property, State, System};
-use crate::world::replica::Replica;
-use katakv_core::{EntryId, Fate, Log, MemLog, NodeId};
-use std::sync::Arc;
+use crate::process::text::{joined, listed};
+use katakv_core::{EntryId, Fate, Log, MemLog, Members, NodeId};
 
 pub(super) const PROPERTY: Property = Property {
     name: "reported fates are correct",
@@ -33,8 +32,12 @@ fn wrong_fate(system: &System, state: &State, node: &MemNode, id: EntryId) -> Op
         }
         Fate::Truncated if acked(id) => "which was acknowledged at level quorum or all".to_owned(),
         Fate::Truncated => {
-            let candidate = electable_holder(system, state, id)?;
-            format!("but {candidate} holds it and can still win an election")
+            let (candidate, last) = electable_holder(system, state, id)?;
+            let votes = votes_text(system, state, candidate, last);
+            format!(
+                "but {} holds it and can still win an election {votes}",
+                candidate.id()
+            )
         }
         Fate::Unknown if applied.index >= id.index || applied.epoch > id.epoch => {
             "although its own committed log decides it".to_owned()
@@ -66,41 +69,75 @@ fn listed_entries(state: &State) -> impl Iterator<Item = EntryId> {
     in_logs.chain(dropped).chain(acknowledged)
 }
 
-/// A replica that holds the entry and can still win an election.
-fn electable_holder(system: &System, state: &State, id: EntryId) -> Option<NodeId> {
-    let is_electable = |holder: &&Arc<Replica>| {
+/// A replica that holds the entry and can still win an election, and the end of the log with which it can.
+fn electable_holder<'a>(system: &System, state: &'a State, id: EntryId) -> Option<(&'a MemNode, EntryId)> {
+    state.all().find_map(|holder| {
         let logs = [holder.node().log(), holder.disk().log()];
-        let last = logs.into_iter().find(|log| has(log, id)).map(Log::last);
-        last.is_some_and(|last| can_win(system, state, holder.node(), last))
-    };
-    Some(state.all().find(is_electable)?.node().id())
+        let last = logs.into_iter().find(|log| has(log, id))?.last();
+        can_win(system, state, holder.node(), last).then_some((holder.node(), last))
+    })
 }
 
 /// Whether a replica can win an election with a log that ends at `last`: its own disk is not lost, and those of a quorum are
-/// neither lost nor more up to date. A disk that has forgotten a promise is as good as lost.
+/// neither lost nor more up to date.
 pub(super) fn can_win(system: &System, state: &State, candidate: &MemNode, last: EntryId) -> bool {
-    let is_voter = |id: NodeId| {
-        let (node, disk) = (state.replica(id).node(), state.replica(id).disk());
-        // Its disk stands for it here, and may still lack what its memory has got again.
-        if state.ledger.has_lost_disk(id)
-            && (!disk.hard().membership.is_voter() || lacks_promise(state, id, disk.hard(), disk.log()))
-        {
-            return false;
+    let own = candidate.id();
+    candidate.members().counts(own)
+        && is_voter(state, own)
+        && electors(system, candidate).quorum(|id| would_vote(state, id, own, last))
+}
+
+/// By whose votes a replica wins such an election, and which it needs.
+pub(super) fn votes_text(system: &System, state: &State, candidate: &MemNode, last: EntryId) -> String {
+    let electors = electors(system, candidate);
+    let votes = |id: &NodeId| electors.counts(*id) && would_vote(state, *id, candidate.id(), last);
+    // `would_vote` goes by the disk.
+    let name = |id: NodeId| {
+        if id != candidate.id() && state.replica(id).node().log().last() > last {
+            return format!("{id} (after a crash that takes its unsynced entries)");
         }
-        let may_start_over = state.ledger.has_gone_back(id) || state.newcomer.is_some();
-        let starts_over = may_start_over
-            && ((node.is_new() && state.ledger.has_gone_back(id)) || !node.membership().is_voter());
-        // A replica that lacks a promise for no such reason has made a false one, and that is no excuse.
-        let may_forget = state.ledger.has_lost_disk(id) || state.newcomer.is_some();
-        !(state.ledger.is_rebuilding(id) || (may_forget && has_forgotten(state, id)) || starts_over)
+        id.to_string()
     };
-    let (own, members) = (candidate.id(), candidate.members());
-    let electors = system
+    let voters = listed(electors.all().filter(votes).map(name));
+    let old = joined(electors.replicas, " ");
+    match electors.moving {
+        _ if state.newcomer.is_none() => format!("with the votes of {voters}"),
+        _ if electors.is_joint() => {
+            format!(
+                "with the votes of {voters}, a majority of both {old} and {}",
+                electors.finished()
+            )
+        }
+        _ => format!("with the votes of {voters}, a majority of {old}"),
+    }
+}
+
+fn electors(system: &System, candidate: &MemNode) -> Members {
+    system
         .rules
         .rules()
-        .electors(members, candidate.committed_members());
-    let votes = |id| is_voter(id) && (id == own || state.replica(id).disk().log().last() <= last);
-    members.counts(own) && is_voter(own) && electors.quorum(votes)
+        .electors(candidate.members(), candidate.committed_members())
+}
+
+fn would_vote(state: &State, id: NodeId, candidate: NodeId, last: EntryId) -> bool {
+    is_voter(state, id) && (id == candidate || state.replica(id).disk().log().last() <= last)
+}
+
+/// A disk that has forgotten a promise is as good as lost.
+fn is_voter(state: &State, id: NodeId) -> bool {
+    let (node, disk) = (state.replica(id).node(), state.replica(id).disk());
+    // Its disk stands for it here, and may still lack what its memory has got again.
+    if state.ledger.has_lost_disk(id)
+        && (!disk.hard().membership.is_voter() || lacks_promise(state, id, disk.hard(), disk.log()))
+    {
+        return false;
+    }
+    let may_start_over = state.ledger.has_gone_back(id) || state.newcomer.is_some();
+    let starts_over = may_start_over
+        && ((node.is_new() && state.ledger.has_gone_back(id)) || !node.membership().is_voter());
+    // A replica that lacks a promise for no such reason has made a false one, and that is no excuse.
+    let may_forget = state.ledger.has_lost_disk(id) || state.newcomer.is_some();
+    !(state.ledger.is_rebuilding(id) || (may_forget && has_forgotten(state, id)) || starts_over)
 }
 
 fn has(log: &MemLog, id: EntryId) -> bool {

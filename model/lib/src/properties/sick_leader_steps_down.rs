@@ -1,28 +1,56 @@
 use super::steps::StepProperty;
+use crate::system::System;
 use crate::system::action::Action;
-use katakv_core::{Effect, Reply, Role};
+use crate::system::step::Step;
+use katakv_core::{Effect, EntryId, Index, Reply, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a sick leader steps down",
     description: "A leader that is told to step down leads no more after that very step, whatever its disk does. \
         It keeps its epoch and its vote, and tells each write that waits that its outcome is unknown.",
     source: "Huang et al. 2017, Gray Failure; Ongaro's thesis, §6.2",
-    violation: "a leader that had to step down still leads, has forgotten its vote, or has not told a client the truth",
+    why,
     holds: |_, step| {
         let (Action::StepDown { .. }, Some((before, after))) = (step.action, step.replica()) else {
             return true;
         };
-        let Role::Leader(leadership) = before.node().role() else {
-            return true;
-        };
-        let is_told = |waiting| {
-            let mut effects = step.effects();
-            effects.any(|effect| {
-                matches!(effect, Effect::Reply { request, reply: Reply::Unknown { .. } } if *request == waiting)
-            })
-        };
-        after.node().leader().is_none()
-            && after.node().hard() == before.node().hard()
-            && leadership.pending.iter().all(|write| is_told(write.request))
+        !matches!(before.node().role(), Role::Leader(_))
+            || (after.node().leader().is_none()
+                && after.node().hard() == before.node().hard()
+                && untold_write(step).is_none())
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (before, after) = step.replica()?;
+    let (id, epoch) = (before.node().id(), before.node().epoch());
+    let harm = if after.node().leader().is_some() {
+        format!("still leads epoch {}", epoch.0)
+    } else if after.node().hard() != before.node().hard() {
+        "has changed its epoch or its vote".to_owned()
+    } else {
+        let at = EntryId::new(epoch, untold_write(step)?);
+        format!("has not told the client of {at} that the fate of that write is unknown")
+    };
+    Some(format!("{id} had to step down, and {harm}"))
+}
+
+/// The index of a write that has waited, and whose client is not told that its fate is unknown.
+fn untold_write(step: &Step<'_>) -> Option<Index> {
+    let (Role::Leader(leadership), _) = step.roles()? else {
+        return None;
+    };
+    let is_told = |waiting| {
+        let mut effects = step.effects();
+        effects.any(|effect| {
+            matches!(effect, Effect::Reply { request, reply: Reply::Unknown { .. } } if *request == waiting)
+        })
+    };
+    Some(
+        leadership
+            .pending
+            .iter()
+            .find(|write| !is_told(write.request))?
+            .index,
+    )
+}

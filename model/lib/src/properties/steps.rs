@@ -13,6 +13,7 @@ use crate::system::System;
 use crate::system::action::Action;
 use crate::system::step::Step;
 use crate::world::state::State;
+use std::sync::Arc;
 
 /// What must hold of every step.
 pub(super) struct StepProperty {
@@ -20,8 +21,9 @@ pub(super) struct StepProperty {
     pub(super) name: &'static str,
     pub(super) description: &'static str,
     pub(super) source: &'static str,
-    /// What has happened if a step violates it: one sentence, without its full stop.
-    pub(super) violation: &'static str,
+    /// What has happened in a step of which it does not hold: one sentence that names replicas and entries,
+    /// without its full stop.
+    pub(super) why: fn(&System, &Step<'_>) -> Option<String>,
     /// Whether it holds of a step.
     pub(super) holds: fn(&System, &Step<'_>) -> bool,
 }
@@ -54,6 +56,29 @@ pub(crate) fn broken(system: &System, step: &Step<'_>) -> u16 {
         .fold(0, |bits, property| bits << 1 | violated(property))
 }
 
+/// The sentences on what a step has `broken`, after those on earlier steps.
+pub(crate) fn reasons_after(system: &System, step: &Step<'_>, broken: u16) -> Arc<Vec<(usize, String)>> {
+    let mut reasons = step
+        .before
+        .step_violations
+        .as_deref()
+        .cloned()
+        .unwrap_or_default();
+    let places = (0..ALL.len()).filter(|place| (broken & !step.before.ledger.broken) >> place & 1 == 1);
+    reasons.extend(places.filter_map(|place| Some((place, (ALL[place].why)(system, step)?))));
+    Arc::new(reasons)
+}
+
+fn why_broken(state: &State, place: usize) -> Option<String> {
+    (state.ledger.broken >> place & 1 == 1).then(|| {
+        let mut reasons = state.step_violations.iter().flat_map(|reasons| reasons.iter());
+        let reason = reasons.find(|(of, _)| *of == place);
+        reason.map_or("a step on the way here has violated it".to_owned(), |(_, why)| {
+            why.clone()
+        })
+    })
+}
+
 /// Whether a step property is violated if `action` delivers a message and nothing happens.
 pub(crate) fn demands_effect(before: &State, action: &Action) -> bool {
     learner_is_promoted::passed_over(before, action).is_some()
@@ -66,7 +91,7 @@ impl Property {
             name: ALL[PLACE].name,
             description: ALL[PLACE].description,
             source: ALL[PLACE].source,
-            why: |_, state| (state.ledger.broken >> PLACE & 1 == 1).then(|| ALL[PLACE].violation.into()),
+            why: |_, state| why_broken(state, PLACE),
         }
     }
 }

@@ -1,7 +1,7 @@
 use super::oracle::Oracle;
 use super::queries::{entries, nodes};
 use super::{Property, State, System};
-use katakv_core::{EntryId, Log};
+use katakv_core::{EntryId, Log, Outcome};
 
 pub(super) const PROPERTY: Property = Property {
     name: "transaction outcomes are final",
@@ -32,9 +32,17 @@ fn why(_: &System, state: &State) -> Option<String> {
             .find(|at| has_applied(*at) && (!holds(*at) || !oracle.outcome(*at).is_done()));
         let mut reported = ledger.outcomes.iter().filter(|(at, _)| has_applied(*at));
         let other = reported.find(|(at, outcome)| oracle.outcome(*at) != *outcome);
-        let at = undone.or(other.map(|(at, _)| *at))?;
+        let (at, told) = undone.map(|at| (at, Outcome::Done)).or(other.copied())?;
+        let found = if holds(at) {
+            format!(
+                "has applied a log in which its outcome is “{}”",
+                oracle.outcome(at)
+            )
+        } else {
+            "has applied another entry at that index".to_owned()
+        };
         Some(format!(
-            "{} has applied the write {at} with another outcome than its client got",
+            "the client of {at} was told “{told}”, and {} {found}",
             node.id()
         ))
     })

@@ -1,5 +1,7 @@
 use super::queries::is_recovering;
 use super::steps::StepProperty;
+use crate::system::System;
+use crate::system::step::Step;
 use katakv_core::{Effect, Log, Message, PendingWrite, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -7,8 +9,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     description: "When a leader sends TimeoutNow, its whole log is on the target's synced disk, unless that \
         disk has entered a later epoch or has lost records, and every write that waits at the leader is applied.",
     source: "Ongaro's thesis, §3.10, step 2",
-    violation: "a leader has sent TimeoutNow to a replica that lacks some of its log, or while a write \
-        waited that was not applied",
+    why,
     holds: |_, step| {
         let state = &step.transition.state;
         step.effects().all(|effect| {
@@ -33,3 +34,16 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         })
     },
 };
+
+fn why(_: &System, step: &Step<'_>) -> Option<String> {
+    let (to, _) = step.sent(|message| matches!(message, Message::TimeoutNow { .. }))?;
+    let leader = step.replica()?.1.node();
+    Some(format!(
+        "{} has told {to} to campaign. Its own log ends with {} and is applied up to index {}, and the \
+         synced log of {to} ends with {}",
+        leader.id(),
+        leader.log().last(),
+        leader.applied().index,
+        step.transition.state.replica(to).disk().log().last()
+    ))
+}

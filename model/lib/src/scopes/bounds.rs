@@ -39,11 +39,16 @@ pub(super) fn parse(text: &str) -> Result<Map<String, Value>, ScopeError> {
     }
 }
 
+/// A key may be in any case, and have `-` for `_`.
+pub(super) fn plain_key(key: &str) -> String {
+    key.to_lowercase().replace('-', "_")
+}
+
 /// The scope with these bounds, and still with its name.
 pub(super) fn set(mut scope: Scope, bounds: Map<String, Value>) -> Result<Scope, ScopeError> {
     let mut fields = scope.fields();
     for (key, value) in bounds {
-        let key = key.to_lowercase().replace('-', "_");
+        let key = plain_key(&key);
         let Some(before) = fields.get(&key).cloned() else {
             let keys: Vec<&str> = fields.keys().map(String::as_str).collect();
             let listed = "`katakv-model scopes --keys`";
@@ -87,7 +92,14 @@ fn as_in_the_model(value: Value) -> Value {
         Value::Array(values) => values.into_iter().map(as_in_the_model).collect(),
         Value::Object(fields) => {
             let fields = fields.into_iter();
-            fields.map(|(key, value)| (key, as_in_the_model(value))).collect()
+            // `Latest` is a variant, and the other keys are fields.
+            let key_of = |key: String| match plain_key(&key) {
+                plain if plain == "latest" => "Latest".to_owned(),
+                plain => plain,
+            };
+            fields
+                .map(|(key, value)| (key_of(key), as_in_the_model(value)))
+                .collect()
         }
         other => other,
     }

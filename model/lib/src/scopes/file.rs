@@ -27,6 +27,19 @@ struct File {
     bounds: Map<String, Value>,
 }
 
+impl File {
+    fn parse(text: &str) -> Result<File, ScopeError> {
+        let unreadable = |error: toml::de::Error| ScopeError(error.to_string());
+        let mut plain = toml::Table::new();
+        for (key, value) in text.parse::<toml::Table>().map_err(unreadable)? {
+            if plain.insert(bounds::plain_key(&key), value).is_some() {
+                return Err(ScopeError(format!("the key {key:?} is there twice: remove one")));
+            }
+        }
+        plain.try_into().map_err(unreadable)
+    }
+}
+
 pub(super) fn read(path: &Path) -> Result<Scope, ScopeError> {
     let text = text_file::read(path, |_| BYTES_MAX).map_err(|error| ScopeError(error.to_string()))?;
     if text.parse::<toml::Table>().is_ok_and(|keys| keys.is_empty()) {
@@ -54,7 +67,7 @@ pub(super) fn parse(
     text: &str,
     find: impl Fn(&str) -> Result<Scope, ScopeError>,
 ) -> Result<Scope, ScopeError> {
-    let file: File = toml::from_str(text).map_err(|error| ScopeError(error.to_string()))?;
+    let file = File::parse(text)?;
     let parent = file.extends.map_or(Ok(Scope::BASE), |name| find(&name))?;
     let no_set = || ScopeError("`set` is quick, standard, full or deep".to_owned());
     let set = file.set.map(|name| super::set(&name).ok_or_else(no_set));
@@ -92,7 +105,7 @@ fn known_witnesses(names: &[String]) -> Result<&'static [&'static str], ScopeErr
         known
             .iter()
             .copied()
-            .find(|known| known == name)
+            .find(|known| known.eq_ignore_ascii_case(name))
             .ok_or_else(unknown)
     };
     Ok(names.iter().map(find).collect::<Result<Vec<_>, _>>()?.leak())

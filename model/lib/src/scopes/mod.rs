@@ -24,7 +24,8 @@ const FILES: &[(&str, &str)] = &files! {
     "transfers-and-elections" "sick-leader" "quarantine" "quarantine-snapshot" "refusals" "rebuild"
     "rebuild-crash" "rebuild-reads" "rebuild-twice" "rebuild-snapshot" "rebuild-damage" "rebuild-quorum"
     "rebuild-maintenance" "restored" "restored-later" "restored-twice" "restored-crash" "recall" "recall-snapshot"
-    "recall-unanswered" "init" "init-early" "init-twice" "first-start" "first-start-rebuild" "restored-late"
+    "recall-unanswered" "init" "init-early" "init-twice" "first-start" "founders" "first-start-rebuild"
+    "restored-late"
     "retries" "client-evicted" "retried-conflict" "retried-crash" "retried-duplicating"
     "retried-rebuild" "retried-restored" "retried-transfer" "increments" "increments-crash" "retried-snapshot"
     "retried-refusals" "router" "expiry" "clocks" "expiry-crash" "expiry-snapshot"
@@ -46,7 +47,9 @@ static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {
 
 fn among(scopes: &[Scope], name: &str) -> Option<Scope> {
     let mut scopes = scopes.iter().chain([&Scope::BASE]);
-    scopes.find(|scope| scope.name == name).copied()
+    scopes
+        .find(|scope| scope.name.eq_ignore_ascii_case(name))
+        .copied()
 }
 
 /// Every scope that is built in.
@@ -61,7 +64,9 @@ pub fn of(set: ScopeSet) -> Vec<Scope> {
 }
 
 fn set(name: &str) -> Option<ScopeSet> {
-    ScopeSet::ALL.into_iter().find(|set| set.name() == name)
+    ScopeSet::ALL
+        .into_iter()
+        .find(|set| set.name().eq_ignore_ascii_case(name))
 }
 
 /// The scopes with these names, in the order of [`all`]. A name is that of a scope or of a set. Returns the
@@ -95,7 +100,10 @@ pub fn find(name: &str) -> Option<Scope> {
 
 /// The same, or why there is no such scope.
 pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
-    let (root, bounds) = name.split_once(bounds::WITH).unwrap_or((name, ""));
+    let (root, bounds) = match name.to_ascii_lowercase().find(bounds::WITH) {
+        Some(at) => (&name[..at], &name[at + bounds::WITH.len()..]),
+        None => (name, ""),
+    };
     let unknown = || ScopeError(suggest::unknown("scope", root, &names(), "`katakv-model scopes`"));
     with(among(&ALL, root.trim()).ok_or_else(unknown)?, bounds)
 }

@@ -176,6 +176,14 @@ impl fmt::Display for Action {
                 CLIENT => write!(f, "the second client gets {msg}"),
                 _ => write!(f, "{from} answers the second client: {msg}"),
             },
+            Action::Deliver {
+                from: CLIENT, msg, ..
+            } => write!(f, "the client → {node}: {msg}"),
+            Action::Deliver {
+                from,
+                to: CLIENT,
+                msg,
+            } => write!(f, "{from} → the client: {msg}"),
             Action::Deliver { from, msg, .. } => write!(f, "{from} → {node}: {msg}"),
             Action::Timeout { timer, .. } => match timer {
                 Timer::Election => write!(f, "{node} hears no leader"),

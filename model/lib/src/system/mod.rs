@@ -19,6 +19,7 @@ use crate::world::network::{Msg, NetworkKind};
 use crate::world::nodes::MEMBERS;
 use crate::world::replica::DynRules;
 use crate::world::scope::Scope;
+use crate::world::start::Starts;
 use crate::world::state::State;
 use katakv_core::{Bytes, NodeId, Op, Reply, RequestId};
 use observed::{Observed, Watcher};
@@ -44,6 +45,7 @@ pub struct System {
     /// Whether each step is checked against the proved protocol.
     #[doc(hidden)]
     pub checks_refinement: bool,
+    pub(crate) starts: Starts,
     /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know of no founders.
     /// A rollback also ends as early as in the model of that release.
     pub(crate) has_former_nodes: bool,
@@ -51,6 +53,9 @@ pub struct System {
     pub(crate) property_cache: PropertyCache,
     #[doc(hidden)]
     pub watchers: Vec<Box<dyn Watcher>>,
+    /// The steps after which a search begins. Every path that it reports begins with them.
+    #[doc(hidden)]
+    pub prefix: Vec<action::Action>,
     pub(crate) key: Bytes,
     pub(crate) values: Vec<Bytes>,
 }
@@ -66,10 +71,26 @@ impl System {
         }
     }
 
-    /// The same system with the nodes of 0.3.0. A mutant's trace from that release may need them.
+    /// What makes a system that of today, of 0.4.0 and of 0.3.0. A stored trace is of the first in which it is possible.
     #[doc(hidden)]
-    pub fn with_former_nodes(self) -> System {
+    pub const RELEASES: [fn(System) -> System; 3] = [
+        std::convert::identity,
+        System::with_former_starts,
+        System::with_former_nodes,
+    ];
+
+    /// The same system with replicas that start as in the model of 0.4.0.
+    fn with_former_starts(self) -> System {
         System {
+            starts: Starts::former(&self.scope, true),
+            ..self
+        }
+    }
+
+    /// The same system with the nodes of 0.3.0.
+    fn with_former_nodes(self) -> System {
+        System {
+            starts: Starts::former(&self.scope, false),
             has_former_nodes: true,
             ..self
         }
@@ -82,10 +103,17 @@ impl System {
 
     /// Shows a state to the watchers, which have a user's own properties and constraints. Returns whether a search enters it.
     #[doc(hidden)]
-    pub fn judge(&self, state: &mut State, last: Option<&action::Action>) -> bool {
+    pub fn judge(&self, state: &mut State, arrival: step::Arrival<'_>) -> bool {
         self.watchers
             .iter()
-            .all(|watcher| watcher.admits(self, state, last))
+            .all(|watcher| watcher.admits(self, state, arrival))
+    }
+
+    /// Shows the watchers the state in which a search begins.
+    pub(crate) fn judge_origin(&self, state: &mut State, arrival: step::Arrival<'_>) {
+        for watcher in &self.watchers {
+            watcher.begins(self, state, arrival);
+        }
     }
 
     /// The key that every scope writes.

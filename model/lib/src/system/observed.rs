@@ -2,7 +2,7 @@
 
 use super::System;
 use super::action::Action;
-use super::step::{Step, Transition};
+use super::step::{Arrival, Step, Transition};
 use crate::world::state::State;
 use katakv_model_proof::refinement;
 use std::sync::OnceLock;
@@ -16,8 +16,13 @@ pub trait Watcher: Send + Sync {
     /// The search has reached `state`, in which `actions` are possible.
     fn reached(&self, _system: &System, _state: &State, _actions: &[Action]) {}
 
-    /// Whether the search enters `state` after the step `last`. The watcher may [flag](State::flag) the state.
-    fn admits(&self, _system: &System, _state: &mut State, _last: Option<&Action>) -> bool {
+    /// The search begins in `state`. The watcher may [flag](State::flag) the state.
+    fn begins(&self, system: &System, state: &mut State, arrival: Arrival<'_>) {
+        self.admits(system, state, arrival);
+    }
+
+    /// Whether the search enters `state`. The watcher may flag the state.
+    fn admits(&self, _system: &System, _state: &mut State, _arrival: Arrival<'_>) -> bool {
         true
     }
 

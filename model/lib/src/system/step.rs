@@ -18,6 +18,10 @@ pub struct Transition {
     pub effects: Arc<[Effect]>,
 }
 
+/// The step that has led to a state: the state before it, and its action. The first state of a scope has
+/// none.
+pub type Arrival<'a> = Option<(&'a State, &'a Action)>;
+
 /// A transition with the state before it.
 pub struct Step<'a> {
     /// The state before it.
@@ -95,8 +99,15 @@ impl<'a> Step<'a> {
             .any(|effect| matches!(effect, Effect::Reply { reply, .. } if is_it(reply)))
     }
 
+    /// The first message of this kind that the replica sends, and its receiver.
+    pub(crate) fn sent(&self, is_it: impl Fn(&Message) -> bool) -> Option<(NodeId, &Message)> {
+        self.effects().find_map(|effect| match effect {
+            Effect::Send { to, message } if is_it(message) => Some((*to, message)),
+            _ => None,
+        })
+    }
+
     pub(crate) fn sends(&self, is_it: impl Fn(&Message) -> bool) -> bool {
-        self.effects()
-            .any(|effect| matches!(effect, Effect::Send { message, .. } if is_it(message)))
+        self.sent(is_it).is_some()
     }
 }

@@ -12,11 +12,12 @@ use crate::world::ledger::Ledger;
 use crate::world::losses::Loss;
 use crate::world::network::{Network, NetworkKind};
 use crate::world::nodes::MEMBERS;
-use crate::world::replica::{DynRules, Replica, first_start_id};
+use crate::world::replica::{DynRules, Replica};
 use crate::world::router::Router;
 use crate::world::scope::{Scope, Start};
+use crate::world::start::Starts;
 use crate::world::state::State;
-use katakv_core::{Bytes, Config, NodeId, Regroup, Timer};
+use katakv_core::{Bytes, Config, NodeId, Timer};
 use std::sync::Arc;
 
 /// A wrong protocol may never get to where its scope begins.
@@ -38,14 +39,26 @@ impl System {
             wanted_witnesses: witnesses::bits(scope.shows.iter().copied()),
             possible_subjects: subjects::possible(&scope),
             checks_refinement: false,
+            starts: Starts::of(&scope),
             has_former_nodes: false,
             step_cache: StepCache::default(),
             property_cache: PropertyCache::default(),
             watchers: Vec::new(),
+            prefix: Vec::new(),
             key: Bytes::from("k"),
             values: (0..writes)
                 .map(|write| Bytes::from(format!("v{write}").as_str()))
                 .collect(),
+        }
+    }
+
+    /// `scope` under `rules`, in the model of the same release as this system.
+    #[doc(hidden)]
+    pub fn alike(&self, scope: Scope, rules: &'static DynRules) -> System {
+        System {
+            starts: self.starts,
+            has_former_nodes: self.has_former_nodes,
+            ..System::new(scope, rules)
         }
     }
 
@@ -73,14 +86,15 @@ impl System {
         {
             // Repeated messages would keep a move from ending. So each arrives once, and stays in flight.
             let network = NetworkKind::Unordered;
-            let steps = System::new(
-                Scope {
-                    network,
-                    ..self.scope
-                },
-                self.rules,
-            )
-            .prelude();
+            let scope = Scope {
+                network,
+                ..self.scope
+            };
+            let once = System {
+                starts: self.starts,
+                ..System::new(scope, self.rules)
+            };
+            let steps = once.prelude();
             let take = |state, action| self.perform(&state, action).expect("it is possible").state;
             let state = steps.iter().fold(self.empty(), take);
             return (steps, state);
@@ -122,6 +136,7 @@ impl System {
             client: self.scope.client.map(|_| Box::default()),
             second_client: (self.scope.handovers > 0).then(Box::default),
             router: self.scope.router.map(|_| Router::default()),
+            step_violations: None,
             digest: 0,
             property_digest: 0,
             ledger_digest: 0,
@@ -132,30 +147,24 @@ impl System {
 
     /// A replica at its first start.
     pub(crate) fn first_start(&self, id: NodeId) -> Replica {
-        let corruptible = self
-            .scope
-            .losses
-            .1
-            .iter()
-            .any(|loss| ![Loss::Disk, Loss::ALL_RECORDS].contains(loss));
-        let (start_id, limits) = (first_start_id(id), self.scope.limits);
-        let new = |members| Replica::new(Config::new(id, members, limits), corruptible);
-        let replica = match id {
-            _ if self.scope.moves == 0 => new(MEMBERS),
-            _ if MEMBERS.contains(&id) => new(MEMBERS).moving(Regroup::Allow { start_id }),
-            _ => new([MEMBERS[0], MEMBERS[1], id]).moving(Regroup::Join { start_id }),
-        };
-        // Without losses nothing depends on it, so those scopes check the replicas of a cluster that an older program has founded.
-        let is_founder = MEMBERS.contains(&id) && self.scope.losses.0 > 0 && limits.recall_attempts > 0;
-        let replica = if is_founder && !self.has_former_nodes {
-            replica.into_founder()
+        self.unstarted(id).started()
+    }
+
+    /// The same before its first inputs.
+    #[doc(hidden)]
+    pub fn unstarted(&self, id: NodeId) -> Replica {
+        let mut losses = self.scope.losses.1.iter();
+        let corruptible = losses.any(|loss| ![Loss::Disk, Loss::ALL_RECORDS].contains(loss));
+        let members = if MEMBERS.contains(&id) {
+            MEMBERS
         } else {
-            replica
+            [MEMBERS[0], MEMBERS[1], id]
         };
-        match self.scope.names_votes() {
-            true => replica.moving(Regroup::NameVotes),
-            false => replica,
-        }
+        Replica::new(
+            Config::new(id, members, self.scope.limits),
+            corruptible,
+            self.starts,
+        )
     }
 
     /// A sync or a delivery that changes something, if one is possible, and the state after it. On a duplicating

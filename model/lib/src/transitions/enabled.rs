@@ -32,6 +32,13 @@ impl System {
             self.enabled_requests(replica, &state.ledger, actions);
             self.enabled_faults(replica, &state.ledger, actions);
             self.enabled_moves(replica, state, actions);
+            if self.scope.losses.0 > 0 {
+                actions.extend(
+                    replica
+                        .learns_founding()
+                        .map(|wish| Action::Regroup { node, wish }),
+                );
+            }
             self.enabled_losses(replica, &state.ledger, actions);
             if self.may_get_client_request(state, replica) {
                 actions.push(Action::ClientRequest { node });
@@ -64,12 +71,14 @@ impl System {
         }
     }
 
-    /// Whether this replica is a learner that has campaigned. Each of its timeouts sends pre-votes without a new epoch, so only
-    /// `pre_votes` can bound them. The model of earlier releases had no such bound.
-    pub(super) fn spreads_its_epoch(&self, replica: &Replica) -> bool {
+    /// Whether this replica is a learner whose timeouts send pre-votes: it has campaigned, or asks if it is dismissed. They begin
+    /// no epoch, so only `pre_votes` can bound them. The model of 0.3.0 had no such bound.
+    pub(super) fn asks_as_learner(&self, replica: &Replica) -> bool {
         let node = replica.node();
         let has_campaigned = node.hard().vote == Some(node.id());
-        has_campaigned && !(node.membership().is_voter() || node.is_recalling() || self.has_former_nodes)
+        let may_be_dismissed = node.start_id().is_some() && !node.is_vacant();
+        let is_learner = !node.membership().is_voter() && !node.is_recalling();
+        is_learner && (has_campaigned || may_be_dismissed) && !self.has_former_nodes
     }
 
     fn enabled_at_disk_and_timer(&self, replica: &Replica, ledger: &Ledger, actions: &mut Vec<Action>) {
@@ -82,7 +91,7 @@ impl System {
                 ledger.pre_votes < self.scope.pre_votes && !replica.node().is_vacant()
             }
             Timer::Election => {
-                let may_ask = match (self.scope.limits.pre_vote, self.spreads_its_epoch(replica)) {
+                let may_ask = match (self.scope.limits.pre_vote, self.asks_as_learner(replica)) {
                     (true, _) => ledger.pre_votes < self.scope.pre_votes,
                     (false, true) => ledger.pre_votes < self.scope.pre_votes.max(1),
                     (false, false) => true,
@@ -91,7 +100,7 @@ impl System {
             }
             Timer::Heartbeat => ledger.heartbeats < self.scope.heartbeats,
         };
-        // A replica in doubt asks again. That is bounded by the pre-votes, or by the time that it waits.
+        // A recalling replica asks again. That is bounded by the pre-votes, or by the time that it waits.
         let is_bounded = || self.scope.limits.pre_vote || replica.node().waits_out(self.rules.rules());
         if may_fire && (!replica.node().is_recalling() || (self.scope.unanswered && is_bounded())) {
             actions.push(Action::Timeout { node, timer });

@@ -51,7 +51,9 @@ impl System {
                 }
             }
         }
-        if replica.node().serving() && known.registrations <= self.scope.registrations {
+        // The ledger also counts the registration of the start.
+        let budget = self.scope.registrations.saturating_add(1);
+        if replica.node().serving() && known.registrations < budget {
             actions.push(Action::Register { node });
         }
     }

@@ -19,7 +19,7 @@ impl System {
         let mut ask = |wish| actions.push(Action::Regroup { node, wish });
         // A node may hear from any other one that the layout has changed, or never.
         if replica.node().is_new() && state.all().any(|other| other.node().committed_group().is_some()) {
-            ask(Regroup::Begun);
+            replica.learns_of_change().for_each(&mut ask);
         }
         // With four nodes, one of its own peers is always still a member.
         let is_adrift =

@@ -79,8 +79,20 @@ impl System {
     #[doc(hidden)]
     pub fn follow(&self, before: &State, action: &Action) -> Option<Transition> {
         let mut transition = self.perform(before, action)?;
-        self.judge(&mut transition.state, Some(action))
+        self.judge(&mut transition.state, Some((before, action)))
             .then_some(transition)
+    }
+
+    /// The state in which a search begins, as the watchers have judged it: the one after [`System::prefix`].
+    #[doc(hidden)]
+    pub fn outset(&self) -> State {
+        let (mut before, mut state) = (None, self.initial());
+        for action in &self.prefix {
+            let next = self.perform(&state, action).expect("the prefix is possible");
+            before = Some(std::mem::replace(&mut state, next.state));
+        }
+        self.judge_origin(&mut state, before.as_ref().zip(self.prefix.last()));
+        state
     }
 
     /// The client and its router take their step together, as if they ran on one machine.
@@ -153,7 +165,8 @@ impl System {
         };
         self.watchers.iter().for_each(|watcher| watcher.stepped(&step));
         let broken = properties::broken(self, &step);
-        if broken != 0 {
+        if broken | before.ledger.broken != 0 {
+            transition.state.step_violations = Some(properties::reasons_after(self, &step, broken));
             transition.state.ledger_mut().broken |= broken;
         }
         transition.state.update_digest_after(before, self.scope.symmetry);
@@ -173,16 +186,17 @@ impl Action {
 
 fn drop_dead_messages(next: &mut State) {
     let has_moves = next.newcomer.is_some();
-    let mut is_vacant = [false; IDS];
+    let mut answers_appends = [false; IDS];
     let mut durable = [Epoch::ZERO; IDS];
     for replica in next.all() {
-        durable[usize::from(replica.node().id().0)] = replica.disk().hard().epoch;
-        is_vacant[usize::from(replica.node().id().0)] = replica.node().is_vacant();
+        let node = replica.node();
+        durable[usize::from(node.id().0)] = replica.disk().hard().epoch;
+        answers_appends[usize::from(node.id().0)] = node.is_vacant() && node.start_id().is_some();
     }
     next.network.drop_where(|envelope| match &envelope.msg {
-        // A dismissed replica gets an answer in any epoch, and gives one.
+        // A dismissed replica gets an answer in any epoch, and a vacant one gives one.
         Msg::Peer(Message::PreVote { .. } | Message::RequestVote { .. }) if has_moves => false,
-        Msg::Peer(Message::Append { .. }) if has_moves && is_vacant[usize::from(envelope.to.0)] => false,
+        Msg::Peer(Message::Append { .. }) if answers_appends[usize::from(envelope.to.0)] => false,
         Msg::Peer(message) => message.is_stale(durable[usize::from(envelope.to.0)]),
         Msg::Request(_) | Msg::Reply(..) => false,
     });

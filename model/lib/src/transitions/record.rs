@@ -112,7 +112,7 @@ impl System {
                 Timer::Heartbeat => ledger.heartbeats += 1,
                 Timer::Election => {
                     let replica = before.replica(node);
-                    let only_asks = self.only_asks(replica) || self.spreads_its_epoch(replica);
+                    let only_asks = self.only_asks(replica) || self.asks_as_learner(replica);
                     ledger.pre_votes += u8::from(self.scope.limits.pre_vote || only_asks);
                 }
             },

@@ -21,7 +21,7 @@ pub fn describe(node: &MemNode, leadership: &Leadership) -> Vec<String> {
     let mut lines = vec![format!("barrier at {barrier}")];
     lines.extend(node.followers().map(|(peer, progress)| window(peer, progress)));
     for PendingWrite {
-        request,
+        request: _,
         index,
         level,
         outcome,
@@ -29,8 +29,7 @@ pub fn describe(node: &MemNode, leadership: &Leadership) -> Vec<String> {
     {
         let outcome = if outcome.is_none() { " and its outcome" } else { "" };
         lines.push(format!(
-            "request {} at {index} waits for level {level}{outcome}",
-            request.0
+            "the write at index {index} waits for level {level}{outcome}"
         ));
     }
     let Reads {
@@ -49,15 +48,14 @@ pub fn describe(node: &MemNode, leadership: &Leadership) -> Vec<String> {
         ));
     }
     for WaitingRead {
-        request,
+        request: _,
         key,
         index,
         round,
     } in waiting
     {
         lines.push(format!(
-            "read {} of {key} waits for round {round} and index {index}",
-            request.0
+            "a read of {key} waits for round {round} and index {index}"
         ));
     }
     if let Some(Transfer {

@@ -9,10 +9,46 @@ pub mod leadership;
 pub mod records;
 pub mod state_table;
 
+use crate::process::text::joined;
 use crate::system::action::Action;
+use crate::world::client::CLIENT;
+use crate::world::protocol::MemNode;
 use crate::world::state::State;
-use katakv_core::Timer;
+use katakv_core::{Role, Timer};
 use records::record_text;
+
+/// The role and the epoch of a replica, and what keeps it from voting, in words that follow its name.
+pub fn standing(node: &MemNode) -> String {
+    let epoch = node.epoch().0;
+    let mut words = match node.role() {
+        _ if node.is_vacant() => return "has no data, and is no voter".to_owned(),
+        Role::Follower { leader: Some(leader) } => format!("follows {leader} in epoch {epoch}"),
+        Role::Follower { leader: None } => format!("knows no leader in epoch {epoch}"),
+        Role::PreCandidate { .. } => format!("asks for pre-votes in epoch {epoch}"),
+        Role::Candidate { .. } => format!("is a candidate in epoch {epoch}"),
+        Role::Leader(_) if node.serving() => format!("leads epoch {epoch} and serves"),
+        Role::Leader(_) => format!("leads epoch {epoch} and awaits its first commit"),
+    };
+    if !node.membership().is_voter() {
+        words += ", as a learner that may not vote";
+    }
+    if node.is_recalling() {
+        let silent = joined(node.unanswered(), " and ");
+        let peers = if silent.is_empty() { "its peers" } else { &silent };
+        words += &format!(", and waits to hear from {peers} what it had promised");
+    }
+    words
+}
+
+/// Who takes a step: a replica, a client or the router.
+pub fn subject(action: &Action) -> String {
+    match action {
+        Action::NotifyRouter { .. } | Action::ResetRouter => "the router".to_owned(),
+        _ if action.is_at_second_client() => "the second client".to_owned(),
+        _ if action.node() == CLIENT => "the client".to_owned(),
+        _ => action.node().to_string(),
+    }
+}
 
 impl Action {
     /// The action as a sentence, with details that only the state before it has.

@@ -54,6 +54,22 @@ pub fn membership_text(membership: Membership) -> Option<String> {
     }
 }
 
+/// `text` without the ids of rebuilds, which are arbitrary numbers.
+pub fn without_ids(text: &str) -> String {
+    let mut pieces = text.split(" rebuild ");
+    let mut plain = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let rest = piece.trim_start_matches(|letter: char| letter.is_ascii_digit());
+        if rest.len() == piece.len() {
+            plain += " rebuild ";
+        } else if let Some(shorter) = plain.strip_suffix(" of").or(plain.strip_suffix(" since")) {
+            plain.truncate(shorter.len());
+        }
+        plain += rest;
+    }
+    plain
+}
+
 /// The name of a replica or of the client.
 pub fn node_name(node: NodeId) -> String {
     match node {

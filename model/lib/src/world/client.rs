@@ -60,7 +60,8 @@ pub struct Client {
     /// How many session reads got a value.
     pub answered: u8,
     sent_writes: u8,
-    pub(crate) sent_reads: u8,
+    #[doc(hidden)]
+    pub sent_reads: u8,
     /// The request whose reply it waits for.
     awaited: Option<RequestId>,
     /// How often it has sent its token.
@@ -75,7 +76,8 @@ impl Client {
     }
 
     /// How many of its writes it has sent.
-    pub(crate) fn sent_writes(&self) -> usize {
+    #[doc(hidden)]
+    pub fn sent_writes(&self) -> usize {
         self.sent_writes.into()
     }
 

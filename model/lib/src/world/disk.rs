@@ -4,6 +4,7 @@ use crate::world::digest::Digest;
 use katakv_core::{EntryId, HardState, MemLog, NodeId, Payload, Record, Recovery, Snapshot};
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 /// One ordered sequence of records. The synced ones are kept as what recovery makes of them. The others wait,
 /// oldest first, and a crash keeps any prefix of them.
@@ -11,7 +12,8 @@ use std::hash::{Hash, Hasher};
 pub struct Disk {
     synced: Recovery<MemLog>,
     unsynced: VecDeque<Record>,
-    damaged: bool,
+    /// Why recovery would refuse the synced records, if it would.
+    damage: Option<Arc<str>>,
     /// The synced state before each of the last [`DAMAGE_DEPTH`] records, in scopes where synced records may be
     /// damaged or lost.
     earlier: Option<VecDeque<Recovery<MemLog>>>,
@@ -27,7 +29,7 @@ impl Disk {
         Disk {
             synced: Recovery::new(MemLog::default(), quarantine),
             unsynced: VecDeque::new(),
-            damaged: false,
+            damage: None,
             earlier: corruptible.then(VecDeque::new),
         }
     }
@@ -63,7 +65,11 @@ impl Disk {
 
     /// Whether recovery would refuse the synced records. Sound rules never write such records.
     pub fn damaged(&self) -> bool {
-        self.damaged
+        self.damage.is_some()
+    }
+
+    pub(crate) fn damage(&self) -> Option<&str> {
+        self.damage.as_deref()
     }
 
     pub(crate) fn is_corruptible(&self) -> bool {
@@ -97,7 +103,9 @@ impl Disk {
                     earlier.pop_front();
                 }
             }
-            self.damaged |= self.synced.push(record).is_err();
+            if let Err(why) = self.synced.push(record) {
+                self.damage.get_or_insert_with(|| why.to_string().into());
+            }
         }
     }
 
@@ -120,7 +128,7 @@ impl Disk {
             let (hard, log) = synced.state();
             (renamed(hard), log, synced.staged()).hash(&mut digest);
         }
-        (self.damaged, self.quarantined(), self.unsynced.len()).hash(&mut digest);
+        (self.damaged(), self.quarantined(), self.unsynced.len()).hash(&mut digest);
         for record in &self.unsynced {
             (record.hard.map(renamed), &record.tail, &record.base).hash(&mut digest);
         }

@@ -40,6 +40,15 @@ struct Operation {
     reply: Option<RegisterRet<u8>>,
 }
 
+/// A read that no order of the operations explains. Each number is that of a write.
+pub(crate) struct ImpossibleRead {
+    pub(crate) got: Option<u8>,
+    /// The writes that had ended when it began.
+    pub(crate) writes_before: Vec<u8>,
+    /// What the reads have got that had ended by then, if it is something else.
+    pub(crate) reads_before: Vec<Option<u8>>,
+}
+
 impl History {
     pub(crate) fn new() -> History {
         History {
@@ -73,6 +82,34 @@ impl History {
         self.answered += 1;
         let value = write.map_or(0, |write| write + 1);
         self.end(reader, RegisterRet::ReadOk(value));
+    }
+
+    /// The last read without whose reply the history would be linearizable.
+    pub(crate) fn impossible_read(&self) -> Option<ImpossibleRead> {
+        let got = |client: &u64| match self.operations[client].reply {
+            Some(RegisterRet::ReadOk(value)) => Some(value.checked_sub(1)),
+            _ => None,
+        };
+        let is_to_blame = |reader: &&u64| {
+            let mut without = self.clone();
+            without.operations.remove(reader);
+            got(reader).is_some() && without.tester().is_ok_and(|tester| tester.is_consistent())
+        };
+        let reader = self.operations.keys().rfind(is_to_blame)?;
+        let before = &self.operations[reader].after;
+        Some(ImpossibleRead {
+            got: got(reader)?,
+            writes_before: before
+                .iter()
+                .filter(|it| **it < EXPIRIES)
+                .map(|it| *it as u8)
+                .collect(),
+            reads_before: before
+                .iter()
+                .filter_map(got)
+                .filter(|it| Some(*it) != got(reader))
+                .collect(),
+        })
     }
 
     fn begin(&mut self, client: u64, op: RegisterOp<u8>) {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `state` | one state of everything, and the digest that identifies it |
 //! | `replica`, `disk`, `past` | the protocol's node with its disk, timer and clock; what is known of its earlier starts |
+//! | `start` | what a replica is told when it starts |
 //! | `nodes`, `losses` | the ids of the replicas; what a fault takes from one |
 //! | `protocol` | the rules that a replica runs: the sound ones, or a mutant's |
 //! | `network`, `late` | messages in flight; how many restarts each has outlived |
@@ -30,4 +31,5 @@ pub(crate) mod router;
 pub(crate) mod scope;
 mod scope_rules;
 pub(crate) mod scope_set;
+pub(crate) mod start;
 pub(crate) mod state;

@@ -1,5 +1,6 @@
 //! What an observer knows of a replica's earlier starts. Properties read it; the replica does not.
 
+use crate::world::start::Starts;
 use katakv_core::{EntryId, Index, Log, MemLog, Members};
 
 /// It is part of the replica's state.
@@ -13,7 +14,9 @@ pub(crate) struct Past {
     pub(super) has_gone_back: bool,
     /// Whether it has ever restarted, also with another disk. Only kept where disks go back.
     pub(crate) has_crashed: bool,
-    pub(super) names_votes: bool,
+    /// The sum of the numbers of all its losses. Only the start ids of earlier releases depend on it.
+    pub(super) losses_summed: u64,
+    pub(super) starts: Starts,
     /// The last group that it knew to be committed before a restart, until it knows that again.
     pub(super) forgotten: Option<(Index, Members)>,
     /// The entries that a leader has replaced, until the disk has one of a later epoch.

@@ -1,15 +1,16 @@
 //! A replica: the protocol's node, the disk under it, its one timer and its clock.
 
-use crate::process::panic_guard::guard_panic;
+use crate::process::panic_guard::catch_panic;
 use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
 use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::nodes::MEMBERS;
 use crate::world::past::Past;
 use crate::world::protocol::Protocol;
+use crate::world::start::Starts;
 use katakv_core::{
-    Base, Config, Effect, EntryId, Epoch, HardState, Index, Input, MemLog, MemStore, Members, Membership,
-    Message, Node, NodeId, Promise, Record, Recovery, Regroup, Sound, Timer, rebuild, recover, step,
+    Base, Config, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership, Message, Node,
+    NodeId, Promise, Record, Recovery, Sound, Timer, rebuild, recover, step,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
@@ -25,7 +26,8 @@ pub struct Replica {
     timer: Timer,
     /// The store at the last compaction: at least this much is on the store's own disk.
     flushed: MemStore,
-    refused: bool,
+    /// What it has refused, or which assertion has failed, in words that follow its name.
+    refusal: Option<Arc<str>>,
     /// How a step of it has left the proved protocol, if one has.
     departure: Option<Arc<str>>,
     clock_ms: u64,
@@ -56,15 +58,10 @@ pub enum Event {
     Tick,
 }
 
-/// The start id of a replica at its first start.
-pub fn first_start_id(node: NodeId) -> u64 {
-    (u64::from(node.0) + 1) * 1000
-}
-
 impl Replica {
-    /// A replica with an empty disk, at its first start. Synced records may be damaged only if the disk is
+    /// A replica with an empty disk, before the inputs of its first start. Synced records may be damaged only if the disk is
     /// `corruptible`.
-    pub(crate) fn new(config: Config, corruptible: bool) -> Replica {
+    pub(crate) fn new(config: Config, corruptible: bool, starts: Starts) -> Replica {
         let (log, store) = (MemLog::default(), MemStore::default());
         let mut effects = Vec::new();
         let mut node = recover(config, [], log, store, &mut effects).expect("an empty disk can be recovered");
@@ -74,31 +71,32 @@ impl Replica {
             let message = Message::Promised { epoch, promise, last };
             step(&Sound, &mut node, Input::Receive { from, message }, &mut effects);
         }
+        let is_founder = starts.knows_founders() && MEMBERS.contains(&config.id);
         Replica {
             node,
             disk: Disk::new(config.limits.quarantine, corruptible),
             timer: Timer::Election,
             flushed: MemStore::default(),
-            refused: false,
+            refusal: None,
             departure: None,
             clock_ms: 0,
-            past: Past::default(),
+            past: Past {
+                starts,
+                is_founder: is_founder && config.limits.recall_attempts > 0,
+                ..Past::default()
+            },
             digests: [0; 2],
         }
         .with_digests()
     }
 
-    /// The same replica after its first input in a scope with moves, and with the record of that synced.
-    pub(crate) fn moving(&self, first: Regroup) -> Replica {
-        let (replica, _) = self.after(&Sound, &Event::Input(Input::Regroup(first)));
+    /// The same replica after the inputs of its first start, and with their record synced.
+    pub(crate) fn started(self) -> Replica {
+        let inputs = self.first_inputs(&self.node).into_iter().map(Input::Regroup);
+        let take = |replica: Replica, input| replica.after(&Sound, &Event::Input(input)).0;
+        let replica = inputs.fold(self, take);
         let records = replica.disk.unsynced().len() as u32;
-        replica.after(&Sound, &Event::Input(Input::Synced(records))).0
-    }
-
-    /// The same replica in a directory that a bootstrap has named as a founder.
-    pub(crate) fn into_founder(mut self) -> Replica {
-        self.past.is_founder = true;
-        self.with_digests()
+        take(replica, Input::Synced(records))
     }
 
     /// The protocol's state.
@@ -129,7 +127,12 @@ impl Replica {
     /// Whether it has refused a peer's message or its own disk, or an assertion has failed. All peers are
     /// well-behaved, so each of these is a finding.
     pub fn refused(&self) -> bool {
-        self.refused
+        self.refusal.is_some()
+    }
+
+    /// The same in words that follow its name.
+    pub(crate) fn refusal(&self) -> Option<&str> {
+        self.refusal.as_deref()
     }
 
     /// How a step of it has left the proved protocol, if one has and its system checks that.
@@ -152,22 +155,6 @@ impl Replica {
     pub(crate) fn has_committed(&self) -> Option<(Index, Members)> {
         let known = self.node.committed_group().map(|group| (group.at, group.members));
         known.max(self.past.forgotten)
-    }
-
-    /// What it is told after a restart, besides its start id. In place of a random number it gets one that no replica has used.
-    #[doc(hidden)]
-    pub fn first_inputs(&self) -> impl Iterator<Item = Input> + use<> {
-        let first = match self.node.start_id() {
-            Some(_) => Some(first_start_id(self.node.id())),
-            None => (self.node.config().limits.recall_attempts > 0).then_some((self.past.loss + 1) * 1000),
-        };
-        let seed = first.map(|first| Regroup::Seed(first + self.past.lives.len() as u64));
-        let is_empty_founder = self.past.is_founder && self.node.hard() == HardState::default();
-        let wishes = seed
-            .into_iter()
-            .chain(self.past.names_votes.then_some(Regroup::NameVotes))
-            .chain(is_empty_founder.then_some(Regroup::Founder));
-        wishes.map(Input::Regroup)
     }
 
     pub(crate) fn view(&self) -> View {
@@ -242,20 +229,19 @@ impl Replica {
 
     fn handle(&mut self, rules: &DynRules, input: &Input, effects: &mut Vec<Effect>) {
         match input {
-            Input::Receive { from, message } if self.node.validate(*from, message).is_err() => {
-                self.refused = true;
+            Input::Receive { from, message } if let Err(why) = self.node.validate(*from, message) => {
+                self.refuse(format!("refuses “{message}” from {from} as invalid: {why}"));
                 return;
             }
             Input::Synced(count) => self.disk.sync(*count as usize),
             Input::Compact { .. } => self.flushed = self.node.store().clone(),
-            Input::Regroup(Regroup::NameVotes) => self.past.names_votes = true,
             _ => {}
         }
         // A failed assertion of the protocol is a finding like any other: it gets a path, not a backtrace.
         let before = self.node.clone();
-        if guard_panic(|| rules.step(&mut self.node, input.clone(), effects)).is_none() {
+        if let Err(why) = catch_panic(|| rules.step(&mut self.node, input.clone(), effects)) {
             self.node = before;
-            self.refused = true;
+            self.refuse(format!("fails an assertion of the protocol: {why}"));
         } else if let Membership::Learner { rebuild_id } = self.node.membership() {
             // The id itself does not show it, if it is the last one again.
             let empties = |effect: &Effect| {
@@ -272,6 +258,11 @@ impl Replica {
         }
     }
 
+    /// The first reason stays: a later failure may only follow from it.
+    fn refuse(&mut self, why: String) {
+        self.refusal.get_or_insert_with(|| why.into());
+    }
+
     fn crash(&mut self, rules: &DynRules, keep: u8, store: StoreAfterCrash, effects: &mut Vec<Effect>) {
         let store = match store {
             StoreAfterCrash::Kept => self.node.store().clone(),
@@ -279,7 +270,7 @@ impl Replica {
         };
         let mut found = self.disk.crash(usize::from(keep));
         rules.edit_recovery(&mut found);
-        self.restart(rules, found, store, self.node.start_id(), effects);
+        self.restart(rules, found, store, effects);
     }
 
     /// It starts with what it finds, and connects to its peers.
@@ -288,7 +279,6 @@ impl Replica {
         rules: &DynRules,
         found: Recovery<MemLog>,
         store: MemStore,
-        start_id: Option<u64>,
         effects: &mut Vec<Effect>,
     ) {
         self.past.has_crashed = self.disk.is_corruptible();
@@ -296,13 +286,10 @@ impl Replica {
         match found.finish(*self.node.config(), store, effects) {
             Ok(node) => self.node = node,
             // It would stay down. The finding is reported, so its old state is as good as any.
-            Err(_) => self.refused = true,
+            Err(why) => self.refuse(format!("cannot restart from its own disk: {why}")),
         }
-        if let Some(start_id) = start_id {
-            self.node.allow_moves(start_id);
-        }
-        for input in self.first_inputs() {
-            step(rules.rules(), &mut self.node, input, effects);
+        for input in self.first_inputs(&self.node) {
+            step(rules.rules(), &mut self.node, Input::Regroup(input), effects);
         }
         let asks = self.node.config().limits.recall_attempts > 0;
         for peer in self.node.peers().filter(|_| asks) {
@@ -336,9 +323,9 @@ impl Replica {
             self.flushed = MemStore::default();
         }
         self.past.loss = rebuild_id;
+        self.past.losses_summed += rebuild_id;
         self.past.has_gone_back = matches!(loss, Loss::Latest(_));
-        let start_id = self.node.start_id().map(|start_id| start_id + 100 * rebuild_id);
-        self.restart(rules, found, self.flushed.clone(), start_id, effects);
+        self.restart(rules, found, self.flushed.clone(), effects);
     }
 
     /// Computes two digests that do not contain any replica's id: one with the peers in their order, one with
@@ -354,13 +341,13 @@ impl Replica {
                 _ => NodeId(2),
             }
         };
-        let findings = u8::from(self.refused) | u8::from(self.departure.is_some()) << 1;
+        let findings = u8::from(self.refused()) | u8::from(self.departure.is_some()) << 1;
         let without_names = digest(&(
             (self.node.log(), self.node.store(), &self.flushed),
             (self.timer, findings, self.clock_ms, &self.past),
         ));
         let mut names = self.node.without_data();
-        if names.start_id().is_some() {
+        if self.past.starts.has_moves {
             // Entries name replicas, so a scope with moves renames nothing.
             let whole = (&names, self.disk.digest_renamed(|id| id), without_names);
             self.digests = [digest(&whole), digest(&(true, whole))];

@@ -286,13 +286,6 @@ impl Scope {
         (NEWCOMER.0..NEWCOMER.0 + count).map(NodeId)
     }
 
-    /// Whether votes name the log that they are for. Elsewhere that is implied: a candidate asks twice in one epoch only after
-    /// a lost disk, and three fixed peers promote it only in an epoch that they all are in.
-    #[doc(hidden)]
-    pub fn names_votes(&self) -> bool {
-        self.moves > 0 && self.losses.0 > 0
-    }
-
     /// The bounds: every field that differs from [`Scope::BASE`].
     pub fn bounds(&self) -> String {
         let (base, changed) = (Scope::BASE.fields(), self.fields().into_iter());

@@ -41,6 +41,9 @@ pub struct State {
     pub(crate) second_client: Option<Box<Client>>,
     /// The router, in scopes that have one.
     pub router: Option<Router>,
+    /// Why each step property of [`Ledger::broken`] is violated, by its place. The digest leaves these words
+    /// out.
+    pub(crate) step_violations: Option<Arc<Vec<(usize, String)>>>,
     pub(crate) digest: u64,
     /// Of what properties read: everything but the network, the router and what is spent of budgets.
     #[doc(hidden)]
@@ -61,7 +64,7 @@ impl State {
         match node {
             NEWCOMER => self.newcomer.as_ref(),
             NodeId(later) if node > NEWCOMER => self.further.get(usize::from(later - NEWCOMER.0 - 1)),
-            founder => self.replicas.get(usize::from(founder.0)),
+            initial => self.replicas.get(usize::from(initial.0)),
         }
     }
 
@@ -82,7 +85,7 @@ impl State {
         match replica.node().id() {
             NEWCOMER => self.newcomer = Some(replica),
             later if later > NEWCOMER => self.further[usize::from(later.0 - NEWCOMER.0 - 1)] = replica,
-            founder => self.replicas[usize::from(founder.0)] = replica,
+            initial => self.replicas[usize::from(initial.0)] = replica,
         }
     }
 

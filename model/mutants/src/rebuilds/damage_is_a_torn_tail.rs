@@ -9,7 +9,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "damage-is-a-torn-tail",
     description: "a replica truncates its records at a damaged one, although others follow, and goes on with the rest",
     source: "Alagappan et al. 2018, Protocol-Aware Recovery for Consensus-Based Storage, §3.3: LogCabin and ZooKeeper truncate",
-    scope: "rebuild-damage",
+    scope: "rebuild-damage with writes=1",
     rules: &DamageIsATornTail,
     killed_by: Killer::Properties(&["a learner never campaigns", "leader completeness"]),
 };

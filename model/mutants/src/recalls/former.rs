@@ -103,15 +103,21 @@ impl Former {
 
 pub(crate) const RULES_OF_0_2_0: Mutant = Mutant {
     name: "rules-of-0-2-0",
-    description: "replicas decide as in KataKV 0.2.0 whether they may count",
+    description: "replicas restart by the rules of KataKV 0.2.0, where two rebuilds can get the same id",
     rules: &Former::OF_0_2_0,
     killed_by: Killer::Properties(&["no id of a life is used twice", "quorum acknowledgements durable"]),
     ..LATER_EPOCH_EXCUSES
 };
 
+/// These rules also break `a whole disk needs no rebuild`, but only after five epochs. This search finds that in a few minutes:
+///
+/// ```sh
+/// katakv-model check epochs --mutant rules-of-0-3-0 --only 'n2.role == "follower" && (crashes == 0 || n2.epoch == 5)' \
+///     --with crashes=1,recall_attempts=1,start=Leading,writes=1,network=Ordered,symmetry=false
+/// ```
 pub(crate) const RULES_OF_0_3_0: Mutant = Mutant {
     name: "rules-of-0-3-0",
-    description: "replicas decide as in KataKV 0.3.0 whether they may count",
+    description: "replicas restart by the rules of KataKV 0.3.0, where a message from before a restart counts",
     rules: &Former::OF_0_3_0,
     ..OVERTAKEN_MESSAGE_COUNTS
 };

@@ -6,7 +6,7 @@ struct VotesNotRemembered;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "votes-not-remembered",
-    description: "peers remember what a replica has acknowledged, and not how it has voted",
+    description: "a restarted replica checks that it still has the entries that it has acknowledged, but not its votes",
     source: "a leader knows what its followers have acknowledged; a vote is in no log",
     scope: "restored-later",
     rules: &VotesNotRemembered,

@@ -1,5 +1,5 @@
-//! The request names the end of a log that is not synced. A replica votes for it. The candidate crashes,
-//! loses this end, and campaigns again in the same epoch. The vote, which is still in the network, elects it.
+//! The candidate is elected by its two peers before its new epoch is on its disk. It crashes, campaigns in the same epoch
+//! again, and leads it a second time, with another log. A follower then acknowledges an entry of the first leadership.
 
 use crate::{Killer, Mutant};
 use katakv_core::{Message, Rules, Sound};
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "found by this model",
     scope: "main",
     rules: &EarlyVoteRequest,
-    killed_by: Killer::Properties(&["leader completeness"]),
+    killed_by: Killer::Properties(&["no valid message is refused"]),
 };
 
 impl Rules for EarlyVoteRequest {

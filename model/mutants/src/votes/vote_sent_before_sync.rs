@@ -16,6 +16,6 @@ pub(crate) const MUTANT: Mutant = Mutant {
 
 impl Rules for VoteSentBeforeSync {
     fn waits_for_sync(&self, message: &Message) -> bool {
-        Sound.waits_for_sync(message) && !matches!(message, Message::Vote { .. })
+        Sound.waits_for_sync(message) && !matches!(message, Message::Vote { .. } | Message::VoteFor { .. })
     }
 }

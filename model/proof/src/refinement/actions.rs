@@ -1,9 +1,10 @@
 //! Which actions a step is. This file only proposes them: the protocol says whether they are allowed.
 
 use super::claims::{Claims, offered_by};
-use super::evaluate::{Evaluator, Value, call_text};
+use super::evaluate::{Evaluator, Value};
 use super::groups::Group;
 use super::view::{Cause, View, vote};
+use super::words;
 use katakv_core::{Effect, EntryId, Index, Input, Message, NodeId};
 
 pub(super) type Followed = Result<(), String>;
@@ -83,8 +84,8 @@ impl<'a> Step<'a> {
         match self.node.knows(fact, arguments) {
             true => Ok(()),
             false => Err(format!(
-                "{does}, and does not know `{}`",
-                call_text(fact, arguments.iter().copied())
+                "{does}, and does not know that {}",
+                words::fact(fact, arguments)
             )),
         }
     }
@@ -352,8 +353,9 @@ impl<'a> Step<'a> {
         }
         match self.node.own().find(|(name, value)| after.own(name) != *value) {
             Some((name, value)) => Err(format!(
-                "has {name} = {}, and its actions lead to {value}",
-                after.own(name)
+                "ends in a state in which {}. After the same actions of the proved protocol, {}",
+                words::own(name, after.own(name)),
+                words::own(name, value)
             )),
             None => Ok(()),
         }

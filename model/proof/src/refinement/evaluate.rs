@@ -6,6 +6,7 @@
 use super::claims::Claims;
 use super::groups::{Group, Nodes};
 use super::view::has;
+use super::words;
 use crate::PROTOCOL;
 use crate::syntax::{Action, Formula, Kind, Operator, Sort, Term, Variable};
 use katakv_core::{EntryId, Epoch, EpochHistory, NodeId};
@@ -55,14 +56,6 @@ impl fmt::Display for Value {
             Value::Round(epoch, number) => write!(f, "round {number} of {epoch}"),
         }
     }
-}
-
-/// `name(a, b)`.
-pub(super) fn call_text(name: &str, arguments: impl Iterator<Item = Value>) -> String {
-    format!(
-        "{name}({})",
-        Vec::from_iter(arguments.map(|value| value.to_string())).join(", ")
-    )
 }
 
 /// The values of variables, and of what the node has, by the place of the symbol.
@@ -141,14 +134,16 @@ impl<'a> Evaluator<'a> {
             .iter()
             .find(|need| !self.holds(need, &need.free, &mut frame))
         {
-            let own = self
-                .own()
-                .filter(|(name, _)| need.text.contains(&format!("a.{name}")));
-            let own = String::from_iter(own.map(|(name, value)| format!("; a.{name} = {value}")));
+            let value = |term: &Term| self.value(term, &frame);
+            let clauses = need.term.clauses();
+            let unmet = clauses
+                .iter()
+                .find(|clause| value(clause) != Some(Value::Bool(true)));
             return Err(format!(
-                "takes the action {}, which needs `{}`{own}",
-                call_text(name, values()),
-                need.text
+                "{}. The proved protocol allows that (`{name}`) only if {} knows that {}",
+                words::action(name, &Vec::from_iter(values())),
+                self.claims.replica.id,
+                words::term(unmet.unwrap_or(&need.term), &value)
             ));
         }
         for update in action

@@ -5,7 +5,7 @@ use katakv_core::{Entry, EntryId, Members, NodeId, Payload, REPLICAS};
 /// Some members of a group.
 pub(super) type Nodes = [Option<NodeId>; REPLICAS + 1];
 
-/// An entry with members, or the root with the founders.
+/// An entry with members, or the root with the initial members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Group {
     pub(super) entry: EntryId,

@@ -18,6 +18,7 @@
 //! | `actions.rs` | which actions a step is |
 //! | `disk.rs`, `replies.rs` | the same for its records and lives, and for its replies to clients |
 //! | `outside.rs` | the steps that the proof does not cover |
+//! | `words.rs` | actions and conditions in plain words |
 
 mod actions;
 mod claims;
@@ -29,6 +30,7 @@ mod replies;
 #[cfg(test)]
 mod tests;
 mod view;
+mod words;
 
 pub use view::{Cause, View};
 

@@ -47,7 +47,7 @@ pub struct View {
     pub(super) is_promoted_by_store: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Leadership {
     /// Each follower, how far it has the log, and the last round that it has confirmed.
     pub(super) followers: Vec<(NodeId, Index, u64)>,

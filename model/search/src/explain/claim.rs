@@ -51,6 +51,10 @@ impl Explainer {
                          {TIMERS_MAX} timers fire."
                     )
                 });
+                if is_stuck {
+                    let attempt = recoverability::attempt_text(self.system(), &explained.states[end]);
+                    explained.remarks.extend(attempt);
+                }
             }
             Test::Recovers => {}
             Test::Eventually(property) => {
@@ -70,11 +74,8 @@ impl Explainer {
         run: FairRun,
     ) -> Result<Option<Followed<'a>>, Trouble> {
         let (faulty, fair) = explained.claimed.trace.steps.split_at(run.faulty_steps);
-        let steps = iter::once(None).chain(faulty.iter().cloned().map(Some));
-        let points = steps
-            .zip(&explained.states)
-            .map(|(last, state)| Point::faulty(state.clone(), last));
-        property.follow(&self.runs, points, run, fair)
+        let points = Point::along(&explained.states, faulty);
+        property.follow(&self.runs, points.into_iter(), run, fair)
     }
 
     /// For a trace of an older release, or one without its claim: the earliest end of the faults after which it is a counterexample.
@@ -121,10 +122,7 @@ impl Explainer {
         let steps = &explained.claimed.trace.steps;
         match run.cycle_from {
             Some(first) => {
-                let moment = Moment {
-                    state: &followed.end().state,
-                    ..self.moment(explained, steps.len())
-                };
+                let moment = followed.end().moment(self.system());
                 let why = because(&*property.eventually, &moment);
                 let cycle = cycle(first, &explained.states[first - 1..], &steps[first - 1..]);
                 explained.failures[steps.len()] =

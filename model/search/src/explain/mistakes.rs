@@ -10,7 +10,7 @@
 use super::{Explained, Explainer, Test};
 use crate::liveness::{Followed, Liveness, Point, Runs};
 use crate::mix::schedule::outline;
-use crate::own::{Condition, EVALUATION_TIMEOUT, Moment};
+use crate::own::Condition;
 use crate::recoverability;
 use katakv_model_lib::properties::{self, Property};
 use katakv_model_lib::{Action, State, System, Transition};
@@ -81,7 +81,7 @@ impl Explainer {
         }
     }
 
-    fn harm<'a>(&'a self, explained: &Explained) -> Option<Harm<'a>> {
+    pub(super) fn harm<'a>(&'a self, explained: &Explained) -> Option<Harm<'a>> {
         let end = self.moment(explained, explained.claimed.trace.steps.len());
         match (&self.test, explained.failure()) {
             (Test::Always(property), Some(_)) => return Some(Harm::Is(&**property, false)),
@@ -167,7 +167,7 @@ impl Trial<'_> {
         }
     }
 
-    fn system(&self, place: usize, wrong: &Wrong) -> &System {
+    pub(super) fn system(&self, place: usize, wrong: &Wrong) -> &System {
         let runs = if wrong.contains(&place) {
             self.mutant
         } else {
@@ -228,27 +228,23 @@ impl Trial<'_> {
         }
     }
 
-    fn does_harm(&self, wrong: &Wrong) -> bool {
+    pub(super) fn does_harm(&self, wrong: &Wrong) -> bool {
         let steps = match self.harm {
             Harm::Misses(_, run) => run.faulty_steps,
             _ => self.steps.len(),
         };
         let first = Point::faulty(self.system(0, wrong).initial(), None);
         let path = self.take_again(steps, wrong).into_iter();
-        let path = path.map(|taken| Point::faulty(taken.transition.state, Some(taken.action)));
+        let path =
+            path.map(|taken| Point::faulty(taken.transition.state, Some((&taken.before, &taken.action))));
         let points = Vec::from_iter([first].into_iter().chain(path));
         let system = self.system(self.afterwards(), wrong);
         match self.harm {
             Harm::Violates(property) => points.iter().any(|point| !property.holds(system, &point.state)),
             Harm::Is(condition, value) => points.iter().any(|point| {
-                let moment = Moment {
-                    system,
-                    state: &point.state,
-                    last: point.last.as_ref(),
-                    away: None,
-                    time: EVALUATION_TIMEOUT,
-                };
-                condition.is_true(&moment).is_ok_and(|is_true| is_true == value)
+                condition
+                    .is_true(&point.moment(system))
+                    .is_ok_and(|is_true| is_true == value)
             }),
             Harm::Stuck => recoverability::without_repair(system, &points[points.len() - 1].state).is_some(),
             Harm::Misses(property, run) => self.misses(property, run, points, wrong).unwrap_or(false),

@@ -7,19 +7,32 @@
 //! | `claim` | whether the claim is violated, and by which values |
 //! | `mistakes` | which of a mutant's departures from the sound protocol the violation needs |
 //! | `telling` | what such a step does, what it should have done, and where that shows |
+//! | `decisions` | which call of `Rules` went otherwise in it |
+//! | `answers` | a mistake that is in no step: a wrong answer to a question |
+//! | `lacked` | for a mutant without a counterexample: the path to the witness that it lacks |
+//! | `future` | the steps of a counterexample under the sound rules |
+//! | `contrast` | two outcomes of a step as sentences |
 
+mod answers;
 mod claim;
+mod contrast;
+mod decisions;
+mod future;
+mod lacked;
 mod mistakes;
 mod telling;
 
+pub use future::SoundFuture;
+pub use lacked::lacked_path;
+
 use crate::liveness::{BuiltIn, Liveness, Runs};
-use crate::own::{Condition, EVALUATION_TIMEOUT, Language, Moment, Shown, Trouble};
+use crate::own::{Condition, Language, Moment, Shown, Trouble};
 use crate::recoverability;
 use katakv_core::{NodeId, Sound};
 use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::{Action, State, System};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
-use katakv_model_trace::{Claim, Claimed, Question, ReplayError, Trace, comment};
+use katakv_model_trace::{Claim, Claimed, Question, ReplayError, Trace};
 use std::sync::Arc;
 
 /// Explains a trace, and other paths through its scope.
@@ -71,7 +84,7 @@ pub struct Mistake {
     pub step: usize,
     /// Whether the mistake is in that step itself.
     pub is_in_step: bool,
-    /// Where it is, what happens, and what should have happened.
+    /// Where it is, what is decided, what happens, and where that shows: a line for each.
     pub text: String,
 }
 
@@ -122,11 +135,15 @@ impl Explainer {
         if let Some((question, catching)) = guessed {
             (claimed.claim.question, test) = (Some(question), catching);
         }
+        let conditions = match &test {
+            Test::Eventually(property) => property.conditions(),
+            _ => Vec::new(),
+        };
         // Replicas keep their names here, whatever an expression says about them.
         let runs = |rules| {
-            let mut named = System::new(system.scope.without_symmetry(), rules);
+            let mut named = system.alike(system.scope.without_symmetry(), rules);
             named.checks_refinement = system.checks_refinement;
-            Runs::new(named, false, Vec::new())
+            Runs::new(named, false, conditions.clone())
         };
         Explainer {
             claimed,
@@ -186,12 +203,12 @@ impl Explainer {
 
     /// What an expression sees after so many steps.
     fn moment<'a>(&'a self, explained: &'a Explained, steps: usize) -> Moment<'a> {
+        let arrival = explained.states[..steps]
+            .last()
+            .zip(explained.claimed.trace.steps[..steps].last());
         Moment {
-            system: self.system(),
-            state: &explained.states[steps],
-            last: explained.claimed.trace.steps[..steps].last(),
             away: explained.away_after(steps),
-            time: EVALUATION_TIMEOUT,
+            ..Moment::new(self.system(), &explained.states[steps], arrival)
         }
     }
 
@@ -237,17 +254,10 @@ impl Explained {
 
     /// The trace as it is printed. Every command reads it again.
     pub fn text(&self) -> String {
-        let text = self.claimed.with_violations(&self.values);
-        let mut text = text.expect("the steps have been replayed");
-        let mistakes = self.mistakes.iter().map(|mistake| mistake.text.as_str());
-        let remarks = self.remarks.iter().map(String::as_str);
-        text.extend(
-            self.failure()
-                .into_iter()
-                .chain(remarks)
-                .chain(mistakes)
-                .map(comment),
-        );
-        text
+        let mut remarks = Vec::from_iter(self.failure());
+        remarks.extend(self.remarks.iter().map(String::as_str));
+        remarks.extend(self.mistakes.iter().map(|mistake| mistake.text.as_str()));
+        let text = self.claimed.printed(&self.values, &remarks);
+        text.expect("the steps have been replayed")
     }
 }

@@ -1,55 +1,42 @@
-//! What a step with a mistake does, what the sound protocol does in its place, and where the difference shows.
+//! What a step with a mistake decides and does, what the sound protocol does in its place, and where the
+//! difference shows.
 
-use super::Mistake;
+use super::contrast::{self, Subjects};
 use super::mistakes::{Harm, Taken, Trial, Wrong, attempt, enabled};
+use super::{Mistake, answers, decisions};
 use crate::liveness::Point;
-use katakv_core::{AckLevel, Effect, EntryId, Epoch, Index, Log, NodeId, SessionRead, Store};
-use katakv_model_lib::words::records::node_name;
-use katakv_model_lib::{Action, Envelope, MemNode, State, System};
+use crate::mix::schedule::outline;
+use crate::own::Moment;
+use katakv_core::{Effect, Input};
+use katakv_model_lib::process::text::listed;
+use katakv_model_lib::words::records::without_ids;
+use katakv_model_lib::words::subject;
+use katakv_model_lib::{Action, Envelope, Msg, State, System, Transition};
 use katakv_model_trace::difference::{Difference, Phrases};
-
-/// In so many topics a difference is told. The later ones mostly follow from the first.
-const TOPICS: usize = 2;
+use std::collections::BTreeSet;
 
 /// A mistake that comes after the path is looked for in so many steps of a fair run.
 const LATER_STEPS_MAX: usize = 200;
 
-/// `a, b and c`.
-fn listed(phrases: &[String]) -> String {
-    match phrases {
-        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
-        _ => phrases.concat(),
-    }
-}
-
-fn subject(node: NodeId, state: &State) -> String {
-    state
-        .find(node)
-        .map_or_else(|| format!("the {}", node_name(node)), |_| node.to_string())
-}
-
-/// The two sides as sentences, to follow a colon. Each has its subject.
-fn contrast([wrong_one, right_one]: [&str; 2], difference: &Difference) -> Option<String> {
-    match difference.sides(TOPICS).each_ref().map(|side| listed(side)) {
-        _ if difference.is_empty() => None,
-        [wrong, right] if right.is_empty() => Some(format!("{wrong_one} {wrong}. {right_one} does not.")),
-        [wrong, right] if wrong.is_empty() => {
-            Some(format!("{wrong_one} omits something. {right_one} also {right}."))
-        }
-        [wrong, right] => Some(format!("{wrong_one} {wrong}. {right_one} {right}.")),
-    }
-}
-
 const SOUND: &str = "The sound protocol";
 
-/// A message that can still arrive in the state `wrong`, and not in `right`.
-fn late_message(wrong: &State, right: &State) -> Option<String> {
-    let is_refused = |late: &&Envelope| right.network.envelopes().all(|kept| kept != *late);
-    let Envelope { from, to, msg, .. } = wrong.network.envelopes().find(is_refused)?.clone();
-    let delivery = Action::Deliver { from, to, msg };
-    Some(format!(
-        "{to} stays open to “{delivery}”, which belongs to an earlier start. {SOUND} refuses that message from now on."
-    ))
+/// A state after a step, and the effects of that step.
+type After<'a> = (&'a State, &'a [Effect]);
+
+/// A delivery without effect has no transition.
+fn after<'a>(before: &'a State, transition: Option<&'a Transition>) -> After<'a> {
+    transition.map_or((before, &[]), |it| (&it.state, &it.effects))
+}
+
+fn delivery(envelope: &Envelope) -> Action {
+    let Envelope { from, to, msg, .. } = envelope.clone();
+    Action::Deliver { from, to, msg }
+}
+
+/// Whether a message like that of `delivery` can arrive in `state`, but has no effect.
+pub(super) fn ignores(system: &System, state: &State, delivery: &Action) -> bool {
+    let is_ignored = |it: &Action| outline(it) == outline(delivery) && attempt(system, state, it).is_none();
+    enabled(system, state).iter().any(is_ignored)
 }
 
 impl Trial<'_> {
@@ -58,10 +45,19 @@ impl Trial<'_> {
         let step = place.min(self.steps.len());
         let text = match place {
             0 => self.before_the_start(),
-            _ if place == self.afterwards() => self.answers().or_else(|| self.later()),
+            _ if place == self.afterwards() => self.in_an_answer().or_else(|| self.later()),
             _ => {
                 let told = self.in_step(&self.states[place - 1], &self.steps[place - 1]);
-                let shows = String::from_iter(self.shows(place, needed));
+                // Several mistakes may show in the same way. The last of them says so.
+                let next = needed
+                    .range(place + 1..)
+                    .next()
+                    .filter(|next| **next <= self.steps.len());
+                let later = next.and_then(|next| self.shows(*next, needed));
+                let shows = self
+                    .shows(place, needed)
+                    .filter(|shows| later.as_ref() != Some(shows));
+                let shows = String::from_iter(shows.map(|shows| format!("\n{shows}")));
                 Some(format!("The mistake is in step {place}: {told}{shows}"))
             }
         };
@@ -75,63 +71,163 @@ impl Trial<'_> {
         }
     }
 
-    fn in_step(&self, before: &State, action: &Action) -> String {
-        let (node, subject) = (action.node(), subject(action.node(), before));
-        let wrong = self.mutant.faulty.perform(before, action);
-        let is_barred = attempt(&self.mutant.faulty, before, action).is_some()
-            && !enabled(&self.sound.faulty, before).contains(action);
-        if is_barred {
-            return format!("{subject} allows this step. {SOUND} does not.");
+    /// The wrong decision in a step, if it is one of the core's, and on a second line what comes of it.
+    pub(super) fn in_step(&self, before: &State, action: &Action) -> String {
+        let (mutant, sound) = (&self.mutant.faulty, &self.sound.faulty);
+        let is_allowed = |system: &System| enabled(system, before).contains(action);
+        let (decision, (subject, effect)) = if is_allowed(mutant) && !is_allowed(sound) {
+            let subject = subject(action);
+            let what = if matches!(action, Action::Timeout { .. }) {
+                "timeout"
+            } else {
+                "request"
+            };
+            let effect = format!("{subject} accepts this {what}. {SOUND} does not.");
+            (decisions::decisive(mutant, is_allowed), (subject, Some(effect)))
+        } else {
+            let outcome = |system: &System| system.perform(before, action).map(|it| (it.state, it.effects));
+            (decisions::decisive(mutant, outcome), self.effect(before, action))
+        };
+        let cause = decision
+            .map(|decision| decision.told(&subject))
+            .or_else(|| self.misread(before, action));
+        match (cause, effect) {
+            (Some(decision), Some(effect)) => format!("{decision}\nSo {effect}"),
+            (Some(told), None) | (None, Some(told)) => told,
+            (None, None) => format!("{subject} ends in another state than under the sound protocol."),
         }
-        let sides = [wrong, self.sound.faulty.perform(before, action)];
-        // A delivery without effect is left out.
-        let [wrong, right] = sides.each_ref().map(|side| {
-            side.as_ref()
-                .map_or((before, &[][..]), |it| (&it.state, &it.effects))
-        });
-        let in_memory =
-            |(state, effects): (_, &[Effect])| Phrases::default().effects(effects).state(state, node);
-        let on_disk = |state| Phrases::default().disk(state, node);
-        let differences = [
-            in_memory(wrong).against(in_memory(right)),
-            on_disk(wrong.0).against(on_disk(right.0)),
-            Difference::of_fields([&wrong.1, &right.1]),
-            Difference::of_fields([
-                &wrong.0.find(node).map(|it| it.node()),
-                &right.0.find(node).map(|it| it.node()),
-            ]),
-        ];
-        let told = differences
-            .iter()
-            .find_map(|difference| contrast([&subject, SOUND], difference));
-        let told = told.or_else(|| late_message(wrong.0, right.0));
-        told.unwrap_or_else(|| format!("{subject} ends in another state than under the sound protocol."))
     }
 
-    /// The first later step that goes otherwise without the mistake at `place`.
+    /// How a mutant changes the message of a step before its replica takes it, if it does.
+    fn misread(&self, before: &State, action: &Action) -> Option<String> {
+        let Action::Deliver {
+            from,
+            to,
+            msg: Msg::Peer(message),
+        } = action
+        else {
+            return None;
+        };
+        let (from, sent) = (*from, message.clone());
+        let mut input = Input::Receive { from, message: sent };
+        self.mutant
+            .faulty
+            .rules
+            .edit_input(before.find(*to)?.node(), &mut input);
+        match input {
+            Input::Receive { message: taken, .. } if taken != *message => Some(without_ids(&format!(
+                "{to} treats the message as if it were “{taken}”."
+            ))),
+            Input::Synced(0) => Some(format!("{to} ignores the message.")),
+            _ => None,
+        }
+    }
+
+    /// Whom a step leaves otherwise than under the sound protocol, and how, if that can be said.
+    fn effect(&self, before: &State, action: &Action) -> (String, Option<String>) {
+        let (node, subject) = (action.node(), subject(action));
+        let sides = [self.mutant, self.sound].map(|runs| runs.faulty.perform(before, action));
+        let [wrong, right] = sides.each_ref().map(|side| after(before, side.as_ref()));
+        let in_memory = |(state, effects): After<'_>| Phrases::default().effects(effects).state(state, node);
+        let on_disk = |(state, _): After<'_>| Phrases::default().disk(state, node);
+        let differences = [
+            in_memory(wrong).against(in_memory(right)),
+            on_disk(wrong).against(on_disk(right)),
+        ];
+        let subjects = Subjects {
+            wrong: &subject,
+            right: SOUND,
+        };
+        let told = differences
+            .iter()
+            .find_map(|difference| contrast::sentences(&subjects, difference));
+        // A message that a replica refuses because of a restart is dropped at once.
+        let is_refused = |late: &&Envelope| right.0.network.envelopes().all(|kept| kept != *late);
+        match wrong.0.network.envelopes().find(is_refused) {
+            Some(late) if wrong.1 == right.1 && told.is_none() => {
+                let (to, late) = (late.to, without_ids(&late.to_string()));
+                let told =
+                    format!("{to} stays open to the late message “{late}”. {SOUND} refuses it from now on.");
+                (to.to_string(), Some(told))
+            }
+            _ => (subject, told),
+        }
+    }
+
+    /// The first later step that goes otherwise without the mistake at `place`. A crash that takes records
+    /// of the mistaken replica comes before all others: only there does a missing sync do harm.
     fn shows(&self, place: usize, needed: &Wrong) -> Option<String> {
-        if matches!(self.harm, Harm::Misses(_, run) if run.cycle_from <= Some(place)) {
-            return Some(" Each round of the cycle repeats this.".to_owned());
+        if matches!(self.harm, Harm::Misses(_, run) if run.cycle_from.is_some_and(|first| first <= place)) {
+            let mut earlier = self.states.iter().zip(&self.steps[..place - 1]);
+            let has_erred = earlier.any(|(before, action)| self.departs(before, action));
+            let also = if has_erred {
+                " The mutant has also erred in earlier steps."
+            } else {
+                ""
+            };
+            return Some(format!("Each round of the cycle repeats this.{also}"));
         }
         let mut without = needed.clone();
         without.remove(&place);
         let [wrong, right] = [needed, &without].map(|wrong| self.take_again(self.steps.len(), wrong));
-        let mut later = wrong
-            .iter()
-            .filter(|taken| taken.place > Some(place) && !matches!(taken.action, Action::Sync { .. }));
-        later.find_map(|taken| {
-            let (number, sentence) = (taken.place?, taken.action.describe(&taken.before));
-            let Some(other) = right.iter().find(|other| other.place == taken.place) else {
-                return Some(format!(
-                    " Without the mistake, step {number} (“{sentence}”) does not happen."
-                ));
+        let is_later =
+            |taken: &&Taken| taken.place > Some(place) && !matches!(taken.action, Action::Sync { .. });
+        let mistaken = self.steps[place - 1].node();
+        let loses_records = |action: &Action| match action {
+            Action::Crash { node, keep, of, .. } => *node == mistaken && keep < of,
+            _ => false,
+        };
+        let mut later = Vec::from_iter(wrong.iter().filter(is_later));
+        later.sort_by_key(|taken| !loses_records(&taken.action));
+        later.into_iter().find_map(|taken| {
+            let number = taken.place?;
+            let Some(at) = right.iter().position(|other| other.place == taken.place) else {
+                let so_far = right
+                    .iter()
+                    .rposition(|other| other.place.is_some_and(|other| other < number));
+                return self.left_out(taken, &right[..so_far.map_or(0, |last| last + 1)], &without);
             };
-            let subject = subject(taken.action.node(), &taken.before);
-            let told = contrast(
-                [&subject, &format!("Without the mistake {subject}")],
-                &news(taken, other),
-            )?;
-            Some(format!(" That shows in step {number} (“{sentence}”): {told}"))
+            let other = &right[at];
+            let so_far = wrong.iter().position(|other| other.place == taken.place)?;
+            let condition = condition(&wrong[..so_far], &right[..=at], &taken.action, place);
+            shown(taken, &condition, &other.before, Some(&other.transition))
+        })
+    }
+
+    /// Why the step `taken` is not on the path without the mistake, which has come as far as `so_far`.
+    pub(super) fn left_out(&self, taken: &Taken, so_far: &[Taken], without: &Wrong) -> Option<String> {
+        let number = taken.place?;
+        let first = self.system(0, without).initial();
+        let state = so_far.last().map_or(&first, |last| &last.transition.state);
+        let Action::Deliver { from, to, .. } = taken.action else {
+            return Some(format!("Without the mistake, step {number} is not possible."));
+        };
+        let is_like = |action: &Action| outline(action) == outline(&taken.action);
+        if ignores(self.system(number, without), state, &taken.action) {
+            let condition = "Without the mistake, the message arrives all the same, and";
+            return shown(taken, condition, state, None);
+        }
+        if state.network.envelopes().map(delivery).any(|it| is_like(&it)) {
+            return Some(format!(
+                "Without the mistake, the message of step {number} is behind others at that point."
+            ));
+        }
+        let sent = so_far.iter().filter(|it| sends(it, &taken.action)).count()
+            + first
+                .network
+                .envelopes()
+                .filter(|it| delivery(it) == taken.action)
+                .count();
+        let delivered = so_far.iter().filter(|it| it.action == taken.action).count();
+        let is_between_replicas = state.find(from).and(state.find(to)).is_some();
+        Some(match (is_between_replicas, sent > delivered) {
+            (true, true) => format!(
+                "Without the mistake, the message of step {number} is sent, but {to} no longer accepts it."
+            ),
+            (true, false) => {
+                format!("Without the mistake, {from} has not sent the message of step {number}.")
+            }
+            (false, _) => format!("Without the mistake, the message of step {number} is not in flight."),
         })
     }
 
@@ -159,14 +255,11 @@ impl Trial<'_> {
         let mut point = self.sound.end_faults(&end, away);
         for _ in 0..LATER_STEPS_MAX {
             let next = self.sound.steps(&point);
-            if let Some(action) = next
-                .iter()
-                .filter_map(Point::step)
-                .find(|it| self.departs(&point.state, it))
-            {
+            let mut actions = next.iter().filter_map(Point::step);
+            if let Some(action) = actions.find(|it| self.departs(&point.state, it)) {
                 let told = self.in_step(&point.state, action);
                 return Some(format!(
-                    "The mistake comes after these steps, at “{action}”: {told}"
+                    "The mistake comes after these steps. In one run from here it is at “{action}”: {told}"
                 ));
             }
             point = next.into_iter().next()?;
@@ -174,123 +267,79 @@ impl Trial<'_> {
         None
     }
 
-    /// An answer in the last state that differs from the sound one. One that the violation names comes first.
-    fn answers(&self) -> Option<String> {
-        let (state, system) = (&self.states[self.steps.len()], &self.mutant.faulty);
+    fn in_an_answer(&self) -> Option<String> {
+        let (steps, mutant) = (self.steps.len(), &self.mutant.faulty);
+        let state = &self.states[steps];
         let violation = match self.harm {
-            Harm::Violates(property) => (property.why)(system, state).unwrap_or_default(),
-            _ => String::new(),
+            Harm::Violates(property) => (property.why)(mutant, state),
+            Harm::Misses(property, run) => property.eventually.why(&Moment {
+                away: run.away,
+                ..Moment::new(mutant, state, None)
+            }),
+            _ => None,
         };
-        let different = state.all().flat_map(|replica| {
-            let [wrong, right] =
-                [system, &self.sound.faulty].map(|system| answers(system, state, replica.node()));
-            let pairs = wrong
-                .into_iter()
-                .zip(right)
-                .filter(|(wrong, right)| wrong != right);
-            pairs.map(|(wrong, right)| (replica.node().id().to_string(), wrong, right.answer))
-        });
-        let unnamed = |(node, wrong, _): &(String, Answer, _)| {
-            let is_named = wrong
-                .about
-                .is_none_or(|entry| violation.contains(&entry.to_string()));
-            (!is_named, violation.find(node).unwrap_or(usize::MAX))
-        };
-        let (node, wrong, right) = different.min_by_key(unnamed)?;
-        let (steps, Answer { does, answer, .. }) = (self.steps.len(), wrong);
-        Some(format!(
-            "The mistake is in the state after step {steps}: {node} {does} “{answer}”. \
-             {SOUND} says “{right}”."
-        ))
+        let told = answers::wrong_one(mutant, &self.sound.faulty, state, &violation.unwrap_or_default())?;
+        Some(format!("The mistake is in an answer, in the last state: {told}"))
     }
+}
+
+/// Whether a replica sends the message of `delivery` in the step `taken`.
+fn sends(taken: &Taken, delivery: &Action) -> bool {
+    let Action::Deliver {
+        from,
+        to,
+        msg: Msg::Peer(message),
+    } = delivery.clone()
+    else {
+        return false;
+    };
+    taken.action.node() == from && taken.transition.effects.contains(&Effect::Send { to, message })
+}
+
+/// The beginning of a sentence on the last step of `right`, the path without the mistake at `place`. It says
+/// what else that path needs. `action` is the step that the path `wrong` has there.
+fn condition(wrong: &[Taken], right: &[Taken], action: &Action, place: usize) -> String {
+    let syncs = |path: &[Taken]| {
+        let added = path.iter().filter(|it| it.place.is_none());
+        BTreeSet::from_iter(added.map(|it| it.action.node()))
+    };
+    let syncing = listed(syncs(right).difference(&syncs(wrong)));
+    let mut words = "Without the mistake,".to_owned();
+    if !syncing.is_empty() {
+        words += &format!(" {syncing} must sync first, and");
+    }
+    // A message of the mistaken step itself has just been told.
+    if let Some(other @ Action::Deliver { msg, .. }) = right.last().map(|last| &last.action)
+        && other != action
+        && !right.iter().any(|it| it.place == Some(place) && sends(it, other))
+    {
+        words += &without_ids(&format!(" the message is “{msg}”, and"));
+    }
+    words
+}
+
+/// How the step `wrong` differs from the same one without the mistake, which leads from `before` by
+/// `transition`.
+fn shown(wrong: &Taken, condition: &str, before: &State, transition: Option<&Transition>) -> Option<String> {
+    let (number, subject) = (wrong.place?, subject(&wrong.action));
+    let subjects = Subjects {
+        wrong: &subject,
+        right: &format!("{condition} {subject}"),
+    };
+    let told = contrast::sentences(&subjects, &news(wrong, before, after(before, transition)))?;
+    Some(format!("That shows in step {number}: {told}"))
 }
 
 /// How two takings of one step differ, apart from what was different before them, and from their records.
-fn news(wrong: &Taken, right: &Taken) -> Difference {
+fn news(wrong: &Taken, before: &State, right: After<'_>) -> Difference {
     let node = wrong.action.node();
-    let [before, after] = [false, true].map(|is_after| {
-        let [wrong, right] = [wrong, right].map(
-            |Taken {
-                 before, transition, ..
-             }| {
-                if !is_after {
-                    return Phrases::default().state(before, node);
-                }
-                let said = transition
-                    .effects
-                    .iter()
-                    .filter(|it| matches!(it, Effect::Send { .. } | Effect::Reply { .. }));
-                Phrases::default().effects(said).state(&transition.state, node)
-            },
-        );
-        wrong.against(right)
-    });
-    after.since(&before)
-}
-
-/// What a replica would say if it were asked, or would decide. Properties read these in every state, so they are no steps.
-#[derive(PartialEq)]
-struct Answer {
-    /// The words before the answer.
-    does: String,
-    about: Option<EntryId>,
-    answer: String,
-}
-
-fn answers(system: &System, state: &State, node: &MemNode) -> Vec<Answer> {
-    let (rules, mut answers) = (system.rules, Vec::new());
-    let mut add = |does, about, answer| answers.push(Answer { does, about, answer });
-    for ack in &state.ledger.acks {
-        let answer = match (
-            rules.session_read(node.log(), node.applied(), ack.at),
-            node.store().get(system.key()),
-        ) {
-            (SessionRead::Answer, Some(found)) => found.value.to_string(),
-            (SessionRead::Answer, None) => "no value".to_owned(),
-            (SessionRead::NotCaughtUp, _) => "not caught up".to_owned(),
-            (SessionRead::Lost(range), _) => format!("LOST {range}"),
-        };
-        add(
-            format!("answers a read by the session that wrote {} with", ack.at),
-            Some(ack.at),
-            answer,
-        );
-    }
-    // Every entry that there is, or that could come next.
-    let nodes = || state.all().map(|replica| replica.node());
-    let epochs = 1 + nodes().map(|node| node.epoch().0).max().unwrap_or_default();
-    let indexes = 1 + nodes()
-        .map(|node| node.log().last().index.0)
-        .max()
-        .unwrap_or_default();
-    for at in (1..=epochs)
-        .flat_map(|epoch| (1..=indexes).map(move |index| EntryId::new(Epoch(epoch), Index(index))))
-    {
-        let fate = rules.fate(node.log(), node.applied(), at);
-        add(
-            format!("reports the fate of {at} as"),
-            Some(at),
-            format!("{fate:?}").to_lowercase(),
-        );
-        for level in [AckLevel::Leader, AckLevel::Quorum, AckLevel::All] {
-            let status = rules.level_status(node, at, level).to_string();
-            add(
-                format!("is asked whether {at} has reached level {level}, and answers"),
-                Some(at),
-                status,
-            );
-        }
-    }
-    add(
-        "answers a stale read with".to_owned(),
-        None,
-        rules.stale_read(node, system.key()).to_string(),
-    );
-    let electors = rules.rules().electors(node.members(), node.committed_members());
-    add(
-        "can be elected by a quorum of".to_owned(),
-        None,
-        electors.to_string(),
-    );
-    answers
+    let had = |state| Phrases::default().state(state, node);
+    let has = |(state, effects): After<'_>| {
+        let said = effects
+            .iter()
+            .filter(|it| matches!(it, Effect::Send { .. } | Effect::Reply { .. }));
+        Phrases::default().effects(said).state(state, node)
+    };
+    let now = has(after(&wrong.before, Some(&wrong.transition))).against(has(right));
+    now.since(&had(&wrong.before).against(had(before)))
 }

@@ -1,8 +1,10 @@
 //! What KataKV promises to happen. Each promise is a goal that becomes true again whenever it is false.
 
 use crate::own::{Condition, Moment, Trouble};
-use katakv_core::SessionRead;
-use katakv_model_lib::{MemNode, Scope, properties, scopes};
+use katakv_core::{EntryId, Log, SessionRead};
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::words::standing;
+use katakv_model_lib::{Ack, MemNode, Scope, properties, scopes};
 use katakv_model_mutants::Mutant;
 
 /// A built-in liveness property.
@@ -15,6 +17,8 @@ pub struct BuiltIn {
     scope: &'static str,
     pub(super) one_stays_away: bool,
     goal: fn(&Moment<'_>) -> bool,
+    /// What is missing where the goal is false.
+    missing: fn(&Moment<'_>) -> Option<String>,
 }
 
 /// Every one of them.
@@ -27,6 +31,12 @@ pub static BUILT_IN: [BuiltIn; 4] = [
         goal: |at| {
             running(at)
                 .any(|leader| leader.serving() && running(at).all(|other| other.epoch() <= leader.epoch()))
+        },
+        missing: |at| {
+            Some(joined(
+                running(at).map(|node| format!("{} {}", node.id(), standing(node))),
+                "; ",
+            ))
         },
     },
     BuiltIn {
@@ -41,18 +51,15 @@ pub static BUILT_IN: [BuiltIn; 4] = [
                     .all(|other| other.node().commit() <= node.applied().index)
             })
         },
+        missing: unapplied_entry,
     },
     BuiltIn {
         name: "a session's read is answered",
         description: "Whichever replica stays away, each of the others answers every session, with a value or with LOST.",
         scope: "production with client=none,crashes=0,disks=Immediate,levels=[Leader,Quorum],pre_votes=3,writes=1",
         one_stays_away: true,
-        goal: |at| {
-            let answers = |node: &MemNode, token| {
-                at.system.rules.session_read(node.log(), node.applied(), token) != SessionRead::NotCaughtUp
-            };
-            running(at).all(|node| at.state.ledger.acks.iter().all(|ack| answers(node, ack.at)))
-        },
+        goal: |at| running(at).all(|node| at.state.ledger.acks.iter().all(|ack| answers(at, node, ack))),
+        missing: unanswered_session,
     },
     BuiltIn {
         name: "a move ends",
@@ -60,6 +67,7 @@ pub static BUILT_IN: [BuiltIn; 4] = [
         scope: "move-production with client=none,leaving=[0,2],pre_votes=0,stage=none",
         one_stays_away: false,
         goal: |at| running(at).all(|node| node.members().moving.is_none()),
+        missing: unfinished_move,
     },
 ];
 
@@ -67,6 +75,59 @@ pub static BUILT_IN: [BuiltIn; 4] = [
 fn running<'a>(at: &'a Moment<'_>) -> impl Iterator<Item = &'a MemNode> {
     let nodes = at.state.all().map(|replica| replica.node());
     nodes.filter(|node| Some(node.id()) != at.away && properties::is_member(at.state, node.id()))
+}
+
+fn answers(at: &Moment<'_>, node: &MemNode, ack: &Ack) -> bool {
+    at.system.rules.session_read(node.log(), node.applied(), ack.at) != SessionRead::NotCaughtUp
+}
+
+fn unapplied_entry(at: &Moment<'_>) -> Option<String> {
+    let ahead = at
+        .state
+        .all()
+        .map(|replica| replica.node())
+        .max_by_key(|node| node.commit())?;
+    let behind = running(at).find(|node| node.applied().index < ahead.commit())?;
+    let index = behind.applied().index.next();
+    let id = EntryId::new(ahead.log().epoch_at(index)?, index);
+    let entry = ahead
+        .log()
+        .entry(index)
+        .map_or(id.to_string(), ToString::to_string);
+    let has_it = behind.log().epoch_at(index) == Some(id.epoch);
+    let verb = if has_it { "applies" } else { "gets" };
+    Some(format!(
+        "{} never {verb} {entry}, which {} has committed",
+        behind.id(),
+        ahead.id()
+    ))
+}
+
+fn unanswered_session(at: &Moment<'_>) -> Option<String> {
+    running(at).find_map(|node| {
+        let ack = at.state.ledger.acks.iter().find(|ack| !answers(at, node, ack))?;
+        Some(format!(
+            "{} has applied {}, and tells the session that wrote v{} ({}) that it is not caught up",
+            node.id(),
+            node.applied(),
+            ack.write,
+            ack.at
+        ))
+    })
+}
+
+fn unfinished_move(at: &Moment<'_>) -> Option<String> {
+    let (node, moving) = running(at).find_map(|node| Some((node.id(), node.members().moving?)))?;
+    let last = at.state.find(moving.to)?.node().log().last();
+    let log = if last == EntryId::ZERO {
+        "is empty".to_owned()
+    } else {
+        format!("ends with {last}")
+    };
+    let (from, to) = (moving.from, moving.to);
+    Some(format!(
+        "at {node}, the move from {from} to {to} stays unfinished, and the log of {to} {log}"
+    ))
 }
 
 impl BuiltIn {
@@ -96,5 +157,9 @@ impl Condition for (&BuiltIn, bool) {
 
     fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble> {
         Ok((self.0.goal)(moment) == self.1)
+    }
+
+    fn why(&self, moment: &Moment<'_>) -> Option<String> {
+        (self.0.missing)(moment).filter(|_| !(self.0.goal)(moment))
     }
 }

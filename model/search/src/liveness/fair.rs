@@ -9,11 +9,13 @@
 //!
 //! So a cycle in which a timer fires is fair: it leaves out no message, no disk and no timer.
 
-use crate::own::Condition;
+use crate::own::{Condition, Moment};
 use katakv_core::{Effect, Log, Message, NodeId, Timer};
 use katakv_model_lib::process::text::joined;
+use katakv_model_lib::system::step::Arrival;
 use katakv_model_lib::world::digest::{digest, mix};
 use katakv_model_lib::{Action, Envelope, Msg, Scope, State, System};
+use katakv_model_trace::Trace;
 use std::iter;
 use std::sync::Arc;
 
@@ -24,9 +26,11 @@ const EPOCHS_BEYOND: u64 = 12;
 #[derive(Clone)]
 pub(crate) struct Point {
     pub(crate) state: State,
-    /// The last step so far. The end of the faults is none, and leaves this as it is.
+    /// The last step of the run. The end of the faults is not a step, so it does not change this field.
     pub(crate) last: Option<Action>,
-    /// Whether that step has led here.
+    /// The state before that step, if a condition can see it.
+    before: Option<Box<State>>,
+    /// Whether `last` has led directly to this point.
     is_step: bool,
     part: Part,
 }
@@ -45,12 +49,33 @@ pub(crate) enum Part {
 
 impl Point {
     /// A point before the faults end.
-    pub(crate) fn faulty(state: State, last: Option<Action>) -> Point {
+    pub(crate) fn faulty(state: State, arrival: Arrival<'_>) -> Point {
+        let (before, last) = arrival.unzip();
         Point {
             state,
             is_step: last.is_some(),
-            last,
+            last: last.cloned(),
+            before: before.cloned().map(Box::new),
             part: Part::Faults,
+        }
+    }
+
+    /// The points along a path before the faults end. `states` are the first one, and one after each step.
+    pub(crate) fn along(states: &[State], steps: &[Action]) -> Vec<Point> {
+        let arrivals = iter::once(None).chain(states.iter().zip(steps).map(Some));
+        let points = states.iter().zip(arrivals);
+        points
+            .map(|(state, arrival)| Point::faulty(state.clone(), arrival))
+            .collect()
+    }
+
+    /// What a condition sees here.
+    pub(crate) fn moment<'a>(&'a self, system: &'a System) -> Moment<'a> {
+        Moment {
+            last: self.last.as_ref(),
+            before: self.before.as_deref().unwrap_or(&self.state),
+            away: self.away(),
+            ..Moment::new(system, &self.state, None)
         }
     }
 
@@ -112,6 +137,8 @@ pub(crate) struct Runs {
     one_stays_away: bool,
     /// What these see of the last step still counts when the faults end, so it tells points apart until then.
     conditions: Vec<Arc<dyn Condition>>,
+    /// Whether one of them sees the state before the last step.
+    keeps_before: bool,
 }
 
 impl Runs {
@@ -121,17 +148,31 @@ impl Runs {
             ..faulty.scope.with_no_op_deliveries()
         };
         Runs {
-            fair: System::new(scope, faulty.rules),
+            fair: faulty.alike(scope, faulty.rules),
             faulty,
             one_stays_away,
+            keeps_before: conditions.iter().any(|condition| condition.sees_before()),
             conditions,
         }
     }
 
-    pub(super) fn start(&self) -> Point {
-        let mut state = self.faulty.initial();
-        self.faulty.judge(&mut state, None);
-        Point::faulty(state, None)
+    /// The points along the prefix of the system. A search begins at the last one.
+    pub(super) fn start(&self) -> Vec<Point> {
+        let prefix = Trace::new(self.faulty.scope.name, None, self.faulty.prefix.clone());
+        let mut states = prefix.replay(&self.faulty).expect("the prefix is possible");
+        states[prefix.steps.len()] = self.faulty.outset();
+        Point::along(&states, &prefix.steps)
+    }
+
+    /// The point in `part` to which `action` leads from `before`.
+    fn point(&self, before: &State, action: Action, state: State, part: Part) -> Point {
+        Point {
+            state,
+            last: Some(action),
+            before: self.keeps_before.then(|| Box::new(before.clone())),
+            is_step: true,
+            part,
+        }
     }
 
     /// Identifies a point, up to renaming if the scope says so.
@@ -140,6 +181,8 @@ impl Runs {
             state, last, part, ..
         } = point;
         let seen = self.conditions.iter().map(|it| it.sees_of(last.as_ref()));
+        let before = point.before.as_ref().filter(|_| self.keeps_before);
+        let seen = seen.chain(before.map(|before| before.digest()));
         let with_last = || digest(&(state.digest(), part, seen.fold(0, |all, one| mix([all, one]))));
         let (away, fired) = match *part {
             Part::Faults | Part::Ended => return with_last(),
@@ -169,7 +212,7 @@ impl Runs {
                 self.faulty.enabled(state, &mut actions);
                 let steps = actions.into_iter().filter_map(|action| {
                     let next = self.faulty.follow(state, &action)?.state;
-                    Some(Point::faulty(next, Some(action)))
+                    Some(self.point(state, action, next, Part::Faults))
                 });
                 iter::once(self.calm(point, Part::Ended)).chain(steps).collect()
             }
@@ -181,13 +224,8 @@ impl Runs {
             Part::Fair { away, fired } => {
                 let actions = self.fair_actions(state, away, fired).into_iter();
                 let steps = actions.filter_map(|(action, fired)| {
-                    let next = Point {
-                        state: self.fair.perform(state, &action)?.state,
-                        last: Some(action),
-                        is_step: true,
-                        part: Part::Fair { away, fired },
-                    };
-                    Some(self.tidy(next))
+                    let next = self.fair.perform(state, &action)?.state;
+                    Some(self.tidy(self.point(state, action, next, Part::Fair { away, fired })))
                 });
                 steps.collect()
             }

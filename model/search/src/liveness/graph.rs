@@ -67,6 +67,13 @@ impl Graph {
         choices
     }
 
+    /// How far the last point that is expanded is from the first one.
+    pub(super) fn depth(&self) -> usize {
+        self.expanded()
+            .checked_sub(1)
+            .map_or(0, |last| self.choices(last).len())
+    }
+
     /// A cycle with a timeout: the nearest of its points at which a timer fires, and the keys from there back to it.
     pub(super) fn cycle(&mut self) -> Option<(usize, Vec<u64>)> {
         let mut visits = vec![Visit::Never; self.expanded.len()];

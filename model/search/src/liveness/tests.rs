@@ -130,7 +130,7 @@ struct Naive {
 impl Naive {
     fn new(scope: Scope, one_stays_away: bool) -> Naive {
         let runs = Runs::new(System::new(scope.without_symmetry(), &Sound), false, Vec::new());
-        let (mut moments, mut next) = (vec![(runs.start(), None)], Vec::new());
+        let (mut moments, mut next) = (vec![(runs.start().remove(0), None)], Vec::new());
         let mut places = HashMap::new();
         while let Some((point, last)) = moments.get(next.len()).cloned() {
             let steps = runs.steps(&point).into_iter();
@@ -162,11 +162,8 @@ impl Naive {
     fn is_true(&self, condition: &Drawn) -> Vec<bool> {
         let holds = |(point, last): &(Point, Option<Action>)| {
             condition.holds(&Moment {
-                system: &self.runs.faulty,
-                state: &point.state,
                 last: last.as_ref(),
-                away: point.away(),
-                time: Duration::MAX,
+                ..point.moment(&self.runs.faulty)
             })
         };
         self.moments.iter().map(holds).collect()

@@ -6,6 +6,7 @@ use crate::recoverability;
 use crate::shrink::fewer_steps;
 use katakv_model_lib::process::interrupt;
 use katakv_model_lib::properties;
+use katakv_model_lib::system::step::Arrival;
 use katakv_model_lib::{Action, Scope, State, System, scopes};
 use katakv_model_trace::{Claimed, Question, Trace};
 use serde_json::Value;
@@ -44,13 +45,15 @@ impl Finding {
     pub fn shrink_own(&mut self, property: &Arc<dyn Condition>) {
         let own = Own {
             always: vec![Arc::clone(property)],
-            only: Vec::new(),
+            ..Own::default()
         };
         self.shrink_while(|system, steps| {
-            let is_violated =
-                |state: &State, last: Option<&Action>| own.violated_in(system, state, last) == Ok(Some(0));
-            let (taken, state) = follow(system, steps, |state, last| !is_violated(state, last));
-            is_violated(&state, taken.last()).then_some(taken)
+            let mut is_violated = false;
+            let (taken, _) = follow(system, steps, |state, arrival| {
+                is_violated = own.violated_in(system, state, arrival) == Ok(Some(0));
+                !is_violated
+            });
+            is_violated.then_some(taken)
         });
     }
 
@@ -112,10 +115,11 @@ fn smaller(value: &Value, base: &Value) -> Vec<Value> {
 fn follow(
     system: &System,
     steps: &[Action],
-    goes_on: impl Fn(&State, Option<&Action>) -> bool,
+    mut goes_on: impl FnMut(&State, Arrival<'_>) -> bool,
 ) -> (Vec<Action>, State) {
     let (mut state, mut taken, mut steps) = (system.initial(), Vec::new(), steps.iter());
-    while goes_on(&state, taken.last())
+    let mut before = None;
+    while goes_on(&state, before.as_ref().zip(taken.last()))
         && !interrupt::requested()
         && let Some(wanted) = steps.next()
     {
@@ -126,7 +130,7 @@ fn follow(
             same.or_else(|| enabled.iter().find(|action| outline(action) == outline(wanted)))
             && let Some(transition) = system.perform(&state, action)
         {
-            state = transition.state;
+            before = Some(std::mem::replace(&mut state, transition.state));
             taken.push(action.clone());
         }
     }

@@ -67,14 +67,13 @@ impl PathEnd for End {
 
 /// Walks until a property is violated, the replicas are stuck, or `goes_on` is false of the number of steps.
 pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> bool) -> Walked {
-    let mut start = End {
-        state: system.initial(),
+    let start = End {
+        state: system.outset(),
         step: None,
         depth: 0,
         features: Features::default(),
         outlived: None,
     };
-    system.judge(&mut start.state, None);
     let mut walked = Walked {
         fails: properties::observe(system, &start.state) != 0,
         ..Walked::default()

@@ -1,14 +1,15 @@
 //! Which bounds of a scope no path has used up.
 
 use katakv_model_lib::system::observed::Watcher;
-use katakv_model_lib::{Action, Scope, State, System};
+use katakv_model_lib::system::step::Arrival;
+use katakv_model_lib::{Scope, State, System};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 const BOUNDS: usize = 18;
 
 /// Each key, its bound, and how much of it `state` has used.
-fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] {
+pub(super) fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] {
     let (ledger, idempotent) = (&state.ledger, &state.ledger.idempotent_writes);
     let epoch = state
         .all()
@@ -62,7 +63,7 @@ fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] {
 pub(crate) struct Spent(Arc<[AtomicU8; BOUNDS]>);
 
 impl Watcher for Spent {
-    fn admits(&self, system: &System, state: &mut State, _: Option<&Action>) -> bool {
+    fn admits(&self, system: &System, state: &mut State, _: Arrival<'_>) -> bool {
         for (most, (.., used)) in self.0.iter().zip(bounds(&system.scope, state)) {
             // Threads share these, so it writes only what is new.
             let _ = most.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |most| {

@@ -1,10 +1,14 @@
 //! Something that is true or false at a moment of a run. `katakv-model` makes conditions from expressions.
 
 use katakv_core::NodeId;
+use katakv_model_lib::system::step::Arrival;
 use katakv_model_lib::{Action, Scope, State, System};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// How long one evaluation may take where the search has no limit, and how long a shorter path is looked for.
+pub(crate) const EVALUATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a condition sees.
 pub struct Moment<'a> {
@@ -14,10 +18,27 @@ pub struct Moment<'a> {
     pub state: &'a State,
     /// The step that has led there.
     pub last: Option<&'a Action>,
+    /// The state before that step. The first state is its own.
+    pub before: &'a State,
     /// The node that stays away for good, in a search for liveness.
     pub away: Option<NodeId>,
     /// How long the evaluation may take.
     pub time: Duration,
+}
+
+impl<'a> Moment<'a> {
+    /// A moment at which no node stays away.
+    pub(crate) fn new(system: &'a System, state: &'a State, arrival: Arrival<'a>) -> Moment<'a> {
+        let (before, last) = arrival.unzip();
+        Moment {
+            system,
+            state,
+            last,
+            before: before.unwrap_or(state),
+            away: None,
+            time: EVALUATION_TIMEOUT,
+        }
+    }
 }
 
 /// Why a condition is neither true nor false.
@@ -53,6 +74,11 @@ pub trait Condition: Send + Sync {
     /// A digest of what it can see of the last step.
     fn sees_of(&self, _last: Option<&Action>) -> u64 {
         0
+    }
+
+    /// Whether it can see the state before the last step.
+    fn sees_before(&self) -> bool {
+        false
     }
 
     /// Switches off the reductions that would hide something from it.

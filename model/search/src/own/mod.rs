@@ -5,21 +5,22 @@
 
 mod bounds;
 mod condition;
+pub mod onward;
 
 pub(crate) use bounds::Spent;
+pub(crate) use condition::EVALUATION_TIMEOUT;
 pub use condition::{Condition, Language, Moment, Shown, Trouble};
 
 use crate::scope_report::Verdict;
 use crate::{shortest, shrink};
 use katakv_model_lib::system::observed::Watcher;
+use katakv_model_lib::system::step::Arrival;
 use katakv_model_lib::{Action, Scope, State, System};
 use katakv_model_trace::{Claimed, Trace};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
-
-/// How long one evaluation may take where the search has no limit, and how long a shorter path is looked for.
-pub(crate) const EVALUATION_TIMEOUT: Duration = Duration::from_secs(10);
+use std::time::Duration;
+use web_time::Instant;
 
 /// Among so many states, a shortest counterexample is looked for.
 const SHORTEST_AMONG: usize = 300_000;
@@ -31,12 +32,15 @@ pub struct Own {
     pub always: Vec<Arc<dyn Condition>>,
     /// The search enters only states in which all of these are true.
     pub only: Vec<Arc<dyn Condition>>,
+    /// The search begins after these steps.
+    pub from: Vec<Action>,
 }
 
 /// Nothing of one's own.
 pub static NONE: Own = Own {
     always: Vec::new(),
     only: Vec::new(),
+    from: Vec::new(),
 };
 
 /// What is known of one property in one scope.
@@ -73,7 +77,7 @@ impl Outcome {
 
 /// The first form of [`Outcome::path_text`]. Whoever can evaluate the claim replaces it by one that says why.
 pub(crate) fn path_text(path: Option<&Claimed>) -> String {
-    let text = path.and_then(|path| path.with_violations(&[]).ok());
+    let text = path.and_then(|path| path.printed(&[], &[]).ok());
     text.unwrap_or_default()
 }
 
@@ -82,16 +86,21 @@ impl Own {
     pub fn constraints(&self) -> Own {
         Own {
             always: Vec::new(),
-            only: self.only.clone(),
+            ..self.clone()
         }
     }
 
     /// The constraints as the end of a sentence about states.
     pub fn restriction(&self) -> String {
         let texts = Vec::from_iter(self.only.iter().map(|only| format!("`{}`", only.text())));
-        match texts.is_empty() {
-            true => String::new(),
-            false => format!(", only on paths where {}", texts.join(" and ")),
+        let (steps, only) = (self.from.len(), texts.join(" and "));
+        match (steps, texts.len()) {
+            (0, 0) => String::new(),
+            (0, _) => format!(", only on paths where {only}"),
+            (_, 0) => format!(", only on paths that begin with the {steps} steps of the trace"),
+            _ => format!(
+                ", only on paths that begin with the {steps} steps of the trace, and where {only} after them"
+            ),
         }
     }
 
@@ -103,13 +112,25 @@ impl Own {
         if !self.only.is_empty() {
             (scope.shows, scope.recoverability) = (&[], false);
         }
+        if !self.from.is_empty() {
+            scope.shows = &[];
+        }
         scope
     }
 
     /// Lets every search of `system` evaluate the conditions, for so long if there is a `time`.
     pub fn watch(&self, mut system: System, time: Option<Duration>) -> System {
+        system.scope = self.fit(system.scope);
+        if !self.from.is_empty() {
+            let prefix = onward::taken(&system, &self.from);
+            // A search that begins elsewhere vouches for nothing.
+            system
+                .observed
+                .has_gaps
+                .fetch_or(prefix.is_err(), Ordering::Relaxed);
+            system.prefix = prefix.unwrap_or_default();
+        }
         if self.always.len() + self.only.len() > 0 {
-            system.scope = self.fit(system.scope);
             system.watchers.push(Box::new(Watching {
                 own: self.clone(),
                 started: Instant::now(),
@@ -119,7 +140,7 @@ impl Own {
         system
     }
 
-    /// The first of `always` that is false in `state`, after the step `last`.
+    /// The first of `always` that is false in `state`.
     ///
     /// # Errors
     /// A sentence, if a condition cannot be evaluated there, or a constraint is false.
@@ -127,17 +148,18 @@ impl Own {
         &self,
         system: &System,
         state: &State,
-        last: Option<&Action>,
+        arrival: Arrival<'_>,
     ) -> Result<Option<usize>, String> {
-        let mut state = state.clone();
-        state.update_digest(self.fit(system.scope).symmetry);
-        let moment = Moment {
-            system,
-            state: &state,
-            last,
-            away: None,
-            time: EVALUATION_TIMEOUT,
+        let symmetry = self.fit(system.scope).symmetry;
+        let as_searched = |state: &State| {
+            let mut state = state.clone();
+            state.update_digest(symmetry);
+            state
         };
+        let state = as_searched(state);
+        let (before, last) = arrival.unzip();
+        let before = before.map(as_searched);
+        let moment = Moment::new(system, &state, before.as_ref().zip(last));
         match first_false(&self.only, &moment).map_err(|trouble| trouble.to_string())? {
             Some(only) => Err(format!(
                 "`--only` leaves no state: `{}` is false",
@@ -150,7 +172,12 @@ impl Own {
     /// The same at the end of a path that a search of `system` has taken. The error has the path.
     pub fn violated(&self, system: &System, path: &Trace) -> Result<Option<usize>, String> {
         let states = path.replay(system).map_err(|error| error.to_string())?;
-        let violated = self.violated_in(system, &states[path.steps.len()], path.steps.last());
+        let (end, earlier) = states.split_last().expect("there is the initial state");
+        let mut own = self.clone();
+        if !self.from.is_empty() && path.steps == system.prefix {
+            own.only.clear();
+        }
+        let violated = own.violated_in(system, end, earlier.last().zip(path.steps.last()));
         violated.map_err(|why| with_path(&why, path))
     }
 
@@ -161,13 +188,15 @@ impl Own {
             return shortest;
         }
         let system = self.watch(system, Some(EVALUATION_TIMEOUT));
-        shrink::fewer_steps(steps, |steps| until_flagged(&system, steps))
+        let onward = steps[system.prefix.len()..].to_vec();
+        let onward = shrink::fewer_steps(onward, |steps| until_flagged(&system, steps));
+        [system.prefix, onward].concat()
     }
 }
 
-/// Those of `steps` that are possible, up to the first flagged state.
+/// Those of `steps` that are possible after the prefix of `system`, up to the first flagged state.
 fn until_flagged(system: &System, steps: Vec<Action>) -> Option<Vec<Action>> {
-    let (mut state, mut taken, mut steps) = (system.initial(), Vec::new(), steps.into_iter());
+    let (mut state, mut taken, mut steps) = (system.outset(), Vec::new(), steps.into_iter());
     while !state.is_flagged() {
         let (action, mut enabled) = (steps.next()?, Vec::new());
         system.enabled(&state, &mut enabled);
@@ -212,20 +241,39 @@ struct Watching {
 }
 
 impl Watcher for Watching {
-    fn admits(&self, system: &System, state: &mut State, last: Option<&Action>) -> bool {
+    /// The constraints are not about the steps of a prefix.
+    fn begins(&self, system: &System, state: &mut State, arrival: Arrival<'_>) {
+        let only = if arrival.is_some() {
+            &[]
+        } else {
+            &self.own.only[..]
+        };
+        self.judge(only, system, state, arrival);
+    }
+
+    fn admits(&self, system: &System, state: &mut State, arrival: Arrival<'_>) -> bool {
+        self.judge(&self.own.only, system, state, arrival)
+    }
+}
+
+impl Watching {
+    fn judge(
+        &self,
+        only: &[Arc<dyn Condition>],
+        system: &System,
+        state: &mut State,
+        arrival: Arrival<'_>,
+    ) -> bool {
         let time = self.time.map_or(EVALUATION_TIMEOUT, |time| {
             time.saturating_sub(self.started.elapsed())
         });
         let moment = Moment {
-            system,
-            state,
-            last,
-            away: None,
             time,
+            ..Moment::new(system, state, arrival)
         };
-        let violated = match first_false(&self.own.only, &moment) {
+        let violated = match first_false(only, &moment) {
             Ok(None) => first_false(&self.own.always, &moment),
-            Ok(Some(_)) if last.is_some() => return false,
+            Ok(Some(_)) if arrival.is_some() => return false,
             // A constraint that excludes the first state is an error.
             other => other,
         };
@@ -262,7 +310,7 @@ mod tests {
     fn a_shrunk_path_has_only_possible_steps_and_ends_at_the_violation() {
         let own = Own {
             always: vec![Arc::new(NoSync)],
-            only: Vec::new(),
+            ..Own::default()
         };
         let (system, node) = (own.watch(System::new(Scope::BASE, &Sound), None), NodeId(0));
         let steps = [

@@ -27,7 +27,10 @@ mod repair;
 pub(crate) use drains::Drains;
 
 use crate::shortest;
-use katakv_model_lib::{Action, NetworkKind, State, System};
+use katakv_core::Log;
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::words::standing;
+use katakv_model_lib::{Action, MemNode, NetworkKind, State, System};
 use katakv_model_trace::Trace;
 use repair::{Repair, drained};
 use std::ops::ControlFlow;
@@ -110,6 +113,33 @@ pub(crate) fn without_repair(system: &System, state: &State) -> Option<Vec<Actio
         _ => drained(system, state.clone()),
     };
     (!Repair::new(system).happens_by_chance(&state)).then_some(steps)
+}
+
+/// Where an attempt to recover from `state` leaves each replica, in a sentence.
+pub(crate) fn attempt_text(system: &System, state: &State) -> Option<String> {
+    let end = Repair::new(system).after_each_timer(state)?;
+    let nodes = end
+        .all()
+        .map(|replica| replica.node())
+        .filter(|node| !node.is_vacant());
+    let text = |node: &MemNode| {
+        let moving = node
+            .members()
+            .moving
+            .map(|_| format!(" and the members “{}”", node.members()));
+        let (id, last) = (node.id(), node.log().last());
+        format!(
+            "{id} {}, with a log up to {last}{}",
+            standing(node),
+            moving.unwrap_or_default()
+        )
+    };
+    Some(format!(
+        "To recover, all members must be voters that have applied the log of one leader, and no move may be \
+         unfinished.\n\
+         One attempt ends like this: {}.",
+        joined(nodes.map(text), "; ")
+    ))
 }
 
 #[cfg(test)]

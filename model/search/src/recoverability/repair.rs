@@ -59,6 +59,21 @@ impl Repair<'_> {
         })
     }
 
+    /// The state after everything has arrived, and then the timers have fired one after the other.
+    pub(super) fn after_each_timer(&self, state: &State) -> Option<State> {
+        let mut state = self.at_rest(state).or_else(|| self.drain(state.clone()))?;
+        for node in Vec::from_iter(state.all().map(|replica| replica.node().id())) {
+            let timer = state.replica(node).timer();
+            // A follower that has a leader keeps it.
+            let leader = state.replica(node).node().leader();
+            let is_led = leader.is_some_and(|leader| state.replica(leader).timer() == Timer::Heartbeat);
+            if timer == Timer::Heartbeat || !is_led {
+                state = self.fire(&state, &Action::Timeout { node, timer })?;
+            }
+        }
+        Some(state)
+    }
+
     /// Where a repair begins, unless a message or a sync has to come first.
     fn at_rest(&self, state: &State) -> Option<State> {
         if state.network.kind() != NetworkKind::Duplicating {

@@ -44,7 +44,14 @@ impl Kind {
 /// Ends a label that stops in the middle of a record. The details have the rest.
 pub(super) const GOES_ON: &str = " …";
 
+const REFUSES: &str = "refuses";
+
 impl Change {
+    /// Whether the replica crashes or loses its disk.
+    pub(super) fn is_crash(&self) -> bool {
+        self.kind == Kind::Fault && self.label != REFUSES
+    }
+
     /// The change in full.
     pub(super) fn text(&self) -> String {
         let verb = match self.kind {
@@ -131,21 +138,21 @@ fn faults(changes: &mut Changes, action: &Action, before: &Replica, after: &Repl
     let mut fault = |label, details| changes.add(Kind::Fault, label, details);
     match action {
         Action::Crash { store, .. } => {
-            fault("crash", " and restart");
+            fault("crash", if after.refused() { "" } else { " and restart" });
             if *store == StoreAfterCrash::Lost {
                 fault("store lost", ": it is as old as its own disk has it");
             }
         }
         Action::Lose { loss, .. } => match loss {
-            Loss::Disk => fault("disk lost", ": it rebuilds as a learner"),
-            Loss::Record => fault("disk damaged", ": it rebuilds as a learner"),
+            Loss::Disk => fault("disk lost", ": it has to rebuild as a learner"),
+            Loss::Record => fault("disk damaged", ": it has to rebuild as a learner"),
             &Loss::ALL_RECORDS => fault("disk lost", ": it starts as a new replica"),
             Loss::Latest(_) => fault("disk went back", " to an earlier state, and restart"),
         },
         _ => {}
     }
     if after.refused() && !before.refused() {
-        fault("refuses", " its input, or fails an assertion");
+        fault(REFUSES, " its input or its disk, or fails an assertion");
     }
 }
 

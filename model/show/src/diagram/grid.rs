@@ -1,7 +1,7 @@
 //! The cluster at a glance, as in figure 8 of the Raft paper: a row for each replica, and a cell for each entry of its log.
 
 use super::text::escape;
-use katakv_core::{Entry, EntryId, Index, Log, NodeId, Op, Payload, Progress, Role};
+use katakv_core::{Entry, EntryId, Epoch, Index, Log, NodeId, Op, Payload, Progress, Role};
 use katakv_model_lib::{MemNode, Replica, State};
 
 pub(crate) const STYLE: &str = include_str!("grid.css");
@@ -48,9 +48,12 @@ impl Grid<'_> {
         let (node, id) = (replica.node(), replica.node().id());
         let window = leader.and_then(|leader| leader.followers().find(|(peer, _)| *peer == id));
         let window = window.map(|(_, progress)| progress);
-        let cells = String::from_iter(
-            (1..=length).map(|index| self.cell(replica, Index(index), length <= WITH_CONTENT_MAX, window)),
-        );
+        let cells = String::from_iter((1..=length).map(|index| {
+            let sent = leader
+                .zip(window)
+                .and_then(|(leader, window)| sent_epoch(leader, window, Index(index)));
+            self.cell(replica, Index(index), length <= WITH_CONTENT_MAX, sent)
+        }));
         let window = String::from_iter(window.map(|it| {
             let probing = if it.probing { ", probing" } else { "" };
             format!("matched {}, next {}{probing}", it.matched, it.next)
@@ -60,9 +63,15 @@ impl Grid<'_> {
             ("named", self.names(&id.to_string())),
             ("away", self.away == Some(id)),
         ]);
+        // The model keeps the memory that a replica had before it failed.
+        let failed = if replica.refused() {
+            "<b>has failed</b>; its last state: "
+        } else {
+            ""
+        };
         let vote = node.hard().vote.map_or("–".to_owned(), |vote| vote.to_string());
         format!(
-            "<tr class=\"{marks}\"><th>{id}</th><td>{}</td><td>{}</td><td>{vote}</td>\
+            "<tr class=\"{marks}\"><th>{id}</th><td>{failed}{}</td><td>{}</td><td>{vote}</td>\
              {cells}<td class=\"window\">{window}</td></tr>",
             self.role(node),
             node.epoch().0
@@ -71,7 +80,7 @@ impl Grid<'_> {
 
     fn role(&self, node: &MemNode) -> String {
         let role = match node.role() {
-            _ if node.is_vacant() => "no member".to_owned(),
+            _ if node.is_vacant() => "no data".to_owned(),
             Role::Follower { leader: Some(leader) } => format!("follows {leader}"),
             Role::Follower { leader: None } => "follower".to_owned(),
             Role::PreCandidate { .. } => "pre-candidate".to_owned(),
@@ -90,20 +99,13 @@ impl Grid<'_> {
         )
     }
 
-    fn cell(&self, replica: &Replica, index: Index, has_room: bool, window: Option<&Progress>) -> String {
+    fn cell(&self, replica: &Replica, index: Index, has_room: bool, sent: Option<Epoch>) -> String {
         let (node, log) = (replica.node(), replica.node().log());
-        // A leader that probes has sent nothing before `next`.
-        let is_sent = window.is_some_and(|it| {
-            let first = if it.probing { it.next } else { it.matched.next() };
-            first <= index && Some(&index) <= it.in_flight.back()
-        });
+        let other = sent.filter(|_| sent != log.epoch_at(index));
+        let other =
+            String::from_iter(other.map(|epoch| format!("<i class=\"entry absent sent\">{epoch}</i>")));
         let Some(epoch) = log.epoch_at(index) else {
-            let sent = if is_sent {
-                "<i class=\"entry absent sent\"></i>"
-            } else {
-                ""
-            };
-            return format!("<td>{sent}</td>");
+            return format!("<td>{other}</td>");
         };
         let (id, entry) = (EntryId::new(epoch, index), log.entry(index));
         let marks = classes([
@@ -111,7 +113,7 @@ impl Grid<'_> {
             ("committed", index <= node.commit()),
             ("applied", index <= node.applied().index),
             ("compacted", entry.is_none()),
-            ("sent", is_sent),
+            ("sent", sent == Some(epoch)),
             ("named", self.names(&id.to_string())),
         ]);
         let whole = escape(&entry.map_or(id.to_string(), Entry::to_string));
@@ -119,7 +121,7 @@ impl Grid<'_> {
             entry.filter(|_| has_room).map(|entry| content(&entry.payload)),
         ));
         format!(
-            "<td><i class=\"entry epoch{} {marks}\" title=\"{whole}\">{epoch} {short}</i></td>",
+            "<td><i class=\"entry epoch{} {marks}\" title=\"{whole}\">{epoch} {short}</i>{other}</td>",
             epoch.0 % 5
         )
     }
@@ -130,6 +132,18 @@ impl Grid<'_> {
         let mut words = self.violations.iter().flat_map(|why| why.split(is_border));
         words.any(|word| word.trim_end_matches(':') == name)
     }
+}
+
+/// The epoch of the entry at `index`, if the leader has sent it and waits for the acknowledgement.
+fn sent_epoch(leader: &MemNode, window: &Progress, index: Index) -> Option<Epoch> {
+    // A leader that probes has sent nothing before `next`.
+    let first = if window.probing {
+        window.next
+    } else {
+        window.matched.next()
+    };
+    let is_sent = first <= index && Some(&index) <= window.in_flight.back();
+    leader.log().epoch_at(index).filter(|_| is_sent)
 }
 
 fn classes<const N: usize>(all: [(&str, bool); N]) -> String {

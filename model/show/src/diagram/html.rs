@@ -2,7 +2,7 @@
 
 use super::svg::{heads, picture, width};
 use super::text::escape;
-use super::trace_steps::{Origin, TraceSteps};
+use super::trace_steps::{TakenBy, TraceSteps};
 use serde_json::json;
 
 /// The page as one HTML file that loads nothing else.
@@ -20,7 +20,7 @@ pub fn page(trace_steps: &TraceSteps) -> String {
         })
     });
     // The reader has come for what a node has done wrong, and that is in the last step.
-    let opens_at_end = trace_steps.divergence.is_some() || trace_steps.origin == Origin::Opaque;
+    let opens_at_end = trace_steps.divergence.is_some() || trace_steps.taken_by == TakenBy::Opaque;
     let data = json!({
         "opens_at_end": opens_at_end,
         "rows": trace_steps.rows,
@@ -29,15 +29,15 @@ pub fn page(trace_steps: &TraceSteps) -> String {
     });
     // Nothing is escaped in a script element, and `</script>` would end it.
     let data = data.to_string().replace('<', "\\u003c");
-    let (network, hides_clients) = match trace_steps.origin {
-        Origin::Proof => ("Facts that hold before the action", " hidden"),
-        Origin::Protocol | Origin::Opaque => ("Messages in flight", ""),
+    let (network, hides_clients) = match trace_steps.taken_by {
+        TakenBy::Proof => ("Facts that hold before the action", " hidden"),
+        TakenBy::Protocol | TakenBy::Opaque => ("Messages in flight", ""),
     };
     format!(
         include_str!("page.html"),
         title = escape(&trace_steps.title),
         css = include_str!("page.css").replace("PICTURE", &format!("{}px", width(trace_steps)))
-            + super::GRID_STYLE,
+            + super::grid::STYLE,
         heads = heads(trace_steps),
         picture = picture(trace_steps),
         members = trace_steps

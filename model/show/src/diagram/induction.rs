@@ -1,7 +1,7 @@
 //! A counterexample of the proof, prepared for drawing like a trace: a row for each node's state, and one for the action.
 
 use super::changes::{Change, Kind};
-use super::trace_steps::{BandRole, DrawnStep, Origin, Told, TraceSteps};
+use super::trace_steps::{BandRole, DrawnStep, TakenBy, Told, TraceSteps};
 use katakv_model_lib::MEMBERS;
 use katakv_model_lib::words::state_table::StateTable;
 use katakv_model_proof::Counterexample;
@@ -92,7 +92,7 @@ impl TraceSteps {
             sent_messages: Vec::new(),
             has_client: false,
             repeats_from: None,
-            origin: Origin::Proof,
+            taken_by: TakenBy::Proof,
         }
     }
 }

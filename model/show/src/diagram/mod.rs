@@ -7,7 +7,7 @@
 //! a property is violated, the row says why, in red. Faults and the mistakes of a mutant are amber.
 //!
 //! `recorded` prepares the steps of real nodes in the same way, `opaque` those of any program, and
-//! `induction` a counterexample of the proof.
+//! `induction` a counterexample of the proof. `futures` puts two runs side by side.
 //!
 //! ```text
 //! Trace -> trace_steps -> svg   the picture            -> html   the page
@@ -17,6 +17,7 @@
 //! ```
 
 mod changes;
+mod futures;
 mod grid;
 mod html;
 mod induction;
@@ -27,12 +28,14 @@ mod svg;
 mod text;
 mod trace_steps;
 
-pub(crate) use grid::{Grid, STYLE as GRID_STYLE};
+pub(crate) use futures::side_by_side;
+pub(crate) use grid::Grid;
 pub use html::page;
 pub use opaque::{Caption, OpaqueStep, of_opaque};
 pub use recorded::{RecordedStep, effect_text};
-pub(crate) use svg::compact;
+pub(crate) use sent_messages::delivery_text;
 pub use svg::{Point, Svg, picture};
+pub(crate) use svg::{Sight, compact};
 pub(crate) use text::escape;
 pub use text::wrap;
 pub use trace_steps::{Divergence, TraceSteps};

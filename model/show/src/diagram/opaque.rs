@@ -3,10 +3,10 @@
 
 use super::changes::{Change, GOES_ON, Kind};
 use super::sent_messages::SentMessage;
-use super::trace_steps::{BandRole, DrawnStep, Origin, Told, TraceSteps, sends};
-use katakv_core::{NodeId, REPLICAS};
+use super::trace_steps::{BandRole, DrawnStep, TakenBy, Told, TraceSteps, sends};
+use katakv_core::NodeId;
 use katakv_model_lib::words::state_table::StateTable;
-use katakv_model_lib::{CLIENT, MEMBERS};
+use katakv_model_lib::world::nodes::NODES;
 
 /// How many letters of a record stand beside its disk.
 const RECORD_LETTERS_MAX: usize = 30;
@@ -20,7 +20,7 @@ pub struct Caption {
     pub text: String,
 }
 
-/// One step of one of three replicas, or the start.
+/// One step of a replica, or the start. There are at most six replicas, whose ids count from 0.
 #[derive(Clone, Default)]
 pub struct OpaqueStep {
     /// Where it happens. The start is at no replica.
@@ -44,7 +44,7 @@ pub struct OpaqueStep {
     /// The records that the replica hands over.
     pub appended: Vec<String>,
     /// After the step: the epoch in which each replica says that it leads.
-    pub leads: [Option<u64>; REPLICAS],
+    pub leads: Vec<Option<u64>>,
     /// After the step: a cell for each row of the table and each replica.
     pub cells: Vec<Vec<String>>,
     /// After the step: the messages in flight.
@@ -57,18 +57,29 @@ pub struct OpaqueStep {
     pub violation: Option<String>,
 }
 
+/// Lanes have the ids of the model, which gives 3 to its client.
+pub(super) fn lane_of(replica: NodeId) -> NodeId {
+    NODES[usize::from(replica.0)]
+}
+
 /// Prepares `opaque`, which begins with the start. `rows` name the cells of each step.
 pub fn of_opaque(title: &str, about: &str, rows: &[&'static str], opaque: &[&OpaqueStep]) -> TraceSteps {
     let sent_messages = messages(opaque);
+    // A replica may join later.
+    let replicas = opaque.last().map_or(0, |step| step.leads.len());
+    let padded = |row: &Vec<String>| [row.clone(), vec![String::new(); replicas - row.len()]].concat();
     let drawn = |(number, step): (usize, &&OpaqueStep)| DrawnStep {
-        node: step.node,
+        node: step.node.map(lane_of),
         description: step.description.clone(),
-        sends: sends(sent_messages.iter().filter(|sent| sent.sent == number)),
-        changes: changes(opaque[number.saturating_sub(1)], step),
-        band_roles: Vec::from(
-            step.leads
-                .map(|leads| leads.map_or(BandRole::Follower, |epoch| BandRole::Leader { epoch })),
+        sends: sends(
+            TakenBy::Opaque,
+            sent_messages.iter().filter(|sent| sent.sent == number),
         ),
+        changes: changes(opaque[number.saturating_sub(1)], step),
+        band_roles: Vec::from_iter((0..replicas).map(|replica| match step.leads.get(replica) {
+            Some(&Some(epoch)) => BandRole::Leader { epoch },
+            _ => BandRole::Follower,
+        })),
         violations: Vec::from_iter(step.violation.clone()),
         told: Told {
             values: Vec::from_iter(step.replies.iter().map(|reply| format!("reply: {}", reply.text))),
@@ -76,7 +87,7 @@ pub fn of_opaque(title: &str, about: &str, rows: &[&'static str], opaque: &[&Opa
             ..Told::default()
         },
         state_table: StateTable {
-            rows: step.cells.clone(),
+            rows: step.cells.iter().map(padded).collect(),
             network: step.network.clone(),
             clients: step.clients.clone(),
         },
@@ -85,13 +96,13 @@ pub fn of_opaque(title: &str, about: &str, rows: &[&'static str], opaque: &[&Opa
         title: title.to_owned(),
         about: about.to_owned(),
         divergence: None,
-        members: MEMBERS.into(),
+        members: (0..).map(NodeId).take(replicas).collect(),
         rows: rows.into(),
         steps: opaque.iter().enumerate().map(drawn).collect(),
         has_client: sent_messages.iter().any(SentMessage::is_clients),
         sent_messages,
         repeats_from: None,
-        origin: Origin::Opaque,
+        taken_by: TakenBy::Opaque,
     }
 }
 
@@ -104,11 +115,11 @@ fn messages(opaque: &[&OpaqueStep]) -> Vec<SentMessage> {
             delivered.delivered.push(number);
         }
         for (ends, caption) in &step.sends {
-            of_replicas.push(SentMessage::opaque(number, *ends, caption));
+            of_replicas.push(SentMessage::opaque(number, ends.map(Some), caption));
         }
         let Some(node) = step.node else { continue };
-        let request = step.request.iter().map(|request| ([CLIENT, node], request));
-        let replies = step.replies.iter().map(|reply| ([node, CLIENT], reply));
+        let request = step.request.iter().map(|request| ([None, Some(node)], request));
+        let replies = step.replies.iter().map(|reply| ([Some(node), None], reply));
         for (ends, caption) in request.chain(replies) {
             let mut sent = SentMessage::opaque(number, ends, caption);
             sent.delivered.push(number);
@@ -153,4 +164,34 @@ fn changes(before: &OpaqueStep, step: &OpaqueStep) -> Vec<Change> {
         }
     }
     changes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::diagram::{Sight, compact, picture};
+
+    #[test]
+    fn a_fourth_replica_has_a_lane_and_its_message_can_be_delivered() {
+        let start = OpaqueStep {
+            leads: vec![None; 3],
+            ..OpaqueStep::default()
+        };
+        let caption = Caption {
+            label: "hi".to_owned(),
+            text: "hello".to_owned(),
+        };
+        let step = OpaqueStep {
+            node: Some(NodeId(0)),
+            sends: vec![([0, 3].map(NodeId), caption)],
+            leads: vec![None; 4],
+            ..OpaqueStep::default()
+        };
+        let steps = of_opaque("", "", &[], &[&start, &step]);
+        let next = ["n0 crashes", "n0 → n3: hello"].map(str::to_owned);
+        let [small, heads] = compact(&steps, &Sight::at_end(&steps, &next));
+        assert!(small.contains("data-choice=\"1\">to n3: hi"), "{small}");
+        assert!(heads.contains(">n3<") && !heads.contains("clients"), "{heads}");
+        assert!(picture(&steps).contains("hi to n3"));
+    }
 }

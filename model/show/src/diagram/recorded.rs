@@ -3,7 +3,7 @@
 use super::changes;
 use super::sent_messages::SentMessages;
 use super::text::shortened;
-use super::trace_steps::{BandRole, DrawnStep, Origin, Told, TraceSteps, sends};
+use super::trace_steps::{BandRole, DrawnStep, TakenBy, Told, TraceSteps, sends};
 use katakv_core::{Effect, Input, NodeId, REPLICAS};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::words::records::record_text;
@@ -113,7 +113,10 @@ impl TraceSteps {
         }
         let sent_messages = messages.all;
         for (number, step) in steps.iter_mut().enumerate() {
-            step.sends = sends(sent_messages.iter().filter(|sent| sent.sent == number));
+            step.sends = sends(
+                TakenBy::Protocol,
+                sent_messages.iter().filter(|sent| sent.sent == number),
+            );
         }
         if let Some(last) = steps.last_mut() {
             last.violations.extend(wrong);
@@ -125,7 +128,7 @@ impl TraceSteps {
                 .to_owned(),
             divergence: None,
             repeats_from: None,
-            origin: Origin::Protocol,
+            taken_by: TakenBy::Protocol,
             members: members.into(),
             rows: NODE_ROWS.map(|(name, _)| name).into(),
             has_client: sent_messages.iter().any(|sent| sent.is_clients()),

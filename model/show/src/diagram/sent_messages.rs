@@ -1,6 +1,6 @@
 //! What became of each message: the step that sent it, and the steps that delivered it.
 
-use super::opaque::Caption;
+use super::opaque::{Caption, lane_of};
 use super::recorded::{RecordedStep, short};
 use katakv_core::{Effect, Input, Message, NodeId};
 use katakv_model_lib::process::text::joined;
@@ -26,12 +26,13 @@ pub(super) struct SentMessage {
 }
 
 impl SentMessage {
-    /// One that is not of our protocol, and not delivered yet.
-    pub(super) fn opaque(sent: usize, [from, to]: [NodeId; 2], caption: &Caption) -> SentMessage {
+    /// One that is not of our protocol, and not delivered yet. An end is a replica, or else the clients.
+    pub(super) fn opaque(sent: usize, ends: [Option<NodeId>; 2], caption: &Caption) -> SentMessage {
+        let [from, to] = ends.map(|end| end.map_or(CLIENT, lane_of));
         SentMessage {
             from,
             to,
-            names: [from, to].map(node_name),
+            names: ends.map(|end| end.map_or(node_name(CLIENT), |node| node.to_string())),
             messages: Vec::new(),
             caption: Some(caption.clone()),
             sent,
@@ -65,6 +66,24 @@ impl SentMessage {
         format!("{from} → {to}: {text}")
     }
 
+    /// The message without its ends, however long it is.
+    pub(super) fn content(&self) -> String {
+        match &self.caption {
+            Some(caption) => caption.text.clone(),
+            None => joined(&self.messages, " and "),
+        }
+    }
+
+    /// What [`delivery_text`] makes of the step that delivers the message.
+    pub(super) fn delivery(&self) -> String {
+        format!("{} → {}: {}", self.names[0], self.names[1], self.content())
+    }
+
+    /// The label, and `fate` if no step delivers the message.
+    pub(super) fn label_with(&self, fate: &str) -> String {
+        self.label() + if self.delivered.is_empty() { fate } else { "" }
+    }
+
     /// The message in a few letters.
     pub(super) fn label(&self) -> String {
         match &self.caption {
@@ -80,6 +99,14 @@ impl SentMessage {
     fn is(&self, from: NodeId, to: NodeId, message: &Msg) -> bool {
         (self.from, self.to, &self.messages[..]) == (from, to, std::slice::from_ref(message))
     }
+}
+
+/// The text by which a picture finds the message that `action` delivers.
+pub(crate) fn delivery_text(action: &Action) -> Option<String> {
+    let Action::Deliver { from, to, msg } = action else {
+        return None;
+    };
+    Some(format!("{} → {}: {msg}", node_name(*from), node_name(*to)))
 }
 
 /// Of an append its entries, of other messages what stands before the details.

@@ -1,7 +1,7 @@
 //! A trace, prepared for drawing: each step with its description, its changes and its messages, and the
 //! reasons why properties are violated.
 
-use super::changes::{self, Change};
+use super::changes::{self, Change, Kind};
 use super::grid::Grid;
 use super::sent_messages::{SentMessage, SentMessages};
 use katakv_core::{NodeId, Role, SessionRead, Store};
@@ -12,7 +12,7 @@ use katakv_model_lib::{Ack, CLIENT, MemNode, State, System, properties};
 use katakv_model_mutants as mutants;
 use katakv_model_search::explain::{Explained, Explainer};
 use katakv_model_search::liveness;
-use katakv_model_trace::{Claimed, FairRun, ReplayError, Trace};
+use katakv_model_trace::{Claimed, FairRun, ReplayError, Trace, step_text};
 use serde::Serialize;
 
 /// A trace, prepared for drawing.
@@ -34,18 +34,29 @@ pub struct TraceSteps {
     pub(super) has_client: bool,
     /// The step to which the last one leads back, if the trace ends in a cycle.
     pub(super) repeats_from: Option<usize>,
-    pub(super) origin: Origin,
+    pub(super) taken_by: TakenBy,
 }
 
 /// What has taken the steps.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Origin {
+pub(super) enum TakenBy {
     /// The model, or our own nodes.
     Protocol,
     /// The proof, which has facts in place of a network and clients.
     Proof,
     /// A program whose state is unknown.
     Opaque,
+}
+
+impl TakenBy {
+    /// The words for a message that no step delivers. The run of a foreign program is over. A path of the
+    /// model, or a part of a recording, may go on and deliver the message.
+    pub(super) fn undelivered(self) -> &'static str {
+        match self {
+            TakenBy::Opaque => "never delivered",
+            TakenBy::Protocol | TakenBy::Proof => "not delivered",
+        }
+    }
 }
 
 /// How a real node differs from the model at the end of a trace.
@@ -72,6 +83,12 @@ pub(super) struct DrawnStep {
     pub(super) told: Told,
     /// The whole state after it.
     pub(super) state_table: StateTable,
+}
+
+impl DrawnStep {
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        self.changes.iter().any(|change| change.kind == kind)
+    }
 }
 
 /// What only a step of the model has.
@@ -142,14 +159,17 @@ impl TraceSteps {
                 };
                 sent_messages.take(number, system, &taken);
                 step.node = Some(action.node());
-                step.description = action.describe(before);
+                step.description = step_text(action, before, &transition.state);
                 step.changes.extend(changes::of(&taken));
             }
             step
         }));
         let sent_messages = sent_messages.all;
         for (number, step) in steps.iter_mut().enumerate() {
-            step.sends = sends(sent_messages.iter().filter(|sent| sent.sent == number));
+            step.sends = sends(
+                TakenBy::Protocol,
+                sent_messages.iter().filter(|sent| sent.sent == number),
+            );
         }
         steps[trace.steps.len()].told.remarks = explained.remarks.clone();
         let (title, mut about) = match trace.mutant.as_deref().and_then(mutants::find) {
@@ -170,7 +190,7 @@ impl TraceSteps {
         );
         TraceSteps {
             repeats_from: claim.run.and_then(|run| run.cycle_from),
-            origin: Origin::Protocol,
+            taken_by: TakenBy::Protocol,
             title,
             about,
             divergence: None,
@@ -186,16 +206,15 @@ impl TraceSteps {
         }
     }
 
-    /// A title for the last state, and the tables before the last step and after it.
-    pub(crate) fn last_step(&self) -> (String, [&StateTable; 2]) {
-        let last = self.steps.len() - 1;
-        let title = match last {
+    /// A title for the state after a step, and the tables before that step and after it.
+    pub(crate) fn around(&self, number: usize) -> (String, [&StateTable; 2]) {
+        let title = match number {
             0 => "The start".to_owned(),
-            _ => format!("After step {last}: {}", self.steps[last].description),
+            _ => format!("After step {number}: {}", self.steps[number].description),
         };
         (
             title,
-            [last.saturating_sub(1), last].map(|number| &self.steps[number].state_table),
+            [number.saturating_sub(1), number].map(|number| &self.steps[number].state_table),
         )
     }
 }
@@ -320,16 +339,22 @@ fn initial_text(state: &State) -> String {
     }
 }
 
-/// The messages of a step, those with the same text in one line: `to n1 and n2: Append e1:2`.
-pub(super) fn sends<'a>(sent: impl Iterator<Item = &'a SentMessage>) -> Vec<String> {
+/// The messages of a step, in a trace that has ended.
+pub(super) fn sends<'a>(taken_by: TakenBy, sent: impl Iterator<Item = &'a SentMessage>) -> Vec<String> {
+    by_receivers(sent.filter(|sent| !sent.is_at_once()), |sent| {
+        sent.label_with(&format!(", {}", taken_by.undelivered()))
+    })
+}
+
+/// Messages, those with the same text in one line: `to n1 and n2: Append e1:2`.
+pub(super) fn by_receivers<'a>(
+    sent: impl Iterator<Item = &'a SentMessage>,
+    text_of: impl Fn(&SentMessage) -> String,
+) -> Vec<String> {
     let mut lines: Vec<(String, Vec<String>)> = Vec::new();
-    for sent in sent.filter(|sent| !sent.is_at_once()) {
-        let fate = if sent.delivered.is_empty() {
-            ", never delivered"
-        } else {
-            ""
-        };
-        let (text, to) = (format!("{}{fate}", sent.label()), sent.names[1].clone());
+    for sent in sent {
+        let text = text_of(sent);
+        let to = sent.names[1].clone();
         match lines.iter_mut().find(|(known, _)| *known == text) {
             Some((_, receivers)) => receivers.push(to),
             None => lines.push((text, vec![to])),

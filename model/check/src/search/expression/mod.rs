@@ -19,14 +19,15 @@ use cel::parser::Parser;
 use cel::{Context, IdedExpr, Value};
 use katakv_model_lib::process::{interrupt, panic_guard::guard_panic, suggest};
 use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::{Action, Scope};
+use katakv_model_lib::{Action, Scope, State};
 use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 use std::thread;
-use std::time::{Duration, Instant};
-use typing::Kind;
+use std::time::Duration;
+use typing::{Kind, Sight};
+use web_time::Instant;
 
 const BYTES_MAX: usize = 1_000;
 const DEPTH_MAX: u16 = 32;
@@ -65,7 +66,7 @@ pub struct Expression {
     probed: IdedExpr,
     depth: usize,
     variables: Vec<String>,
-    tells_replicas_apart: bool,
+    sight: Sight,
     /// Whether it may see more of the last step than its kind.
     sees_whole_step: bool,
     pub(super) is_negated: bool,
@@ -106,7 +107,7 @@ impl Expression {
                 }
             })?;
         let types = variables::types(scopes);
-        let tells_replicas_apart = typing::check(&parsed, types.clone(), kind)?;
+        let sight = typing::check(&parsed, types.clone(), kind)?;
         let variables = types
             .into_iter()
             .map(|(name, _)| name)
@@ -121,7 +122,7 @@ impl Expression {
             sees_whole_step: text.replace("last.kind", "").contains("last"),
             depth,
             variables,
-            tells_replicas_apart,
+            sight,
             is_negated: false,
             probes: probes
                 .into_iter()
@@ -142,13 +143,25 @@ impl Expression {
             system,
             state,
             last,
+            before,
             away,
             ..
         }: &Moment<'_>,
     ) -> u64 {
+        let sees_messages = self.text.contains("messages");
+        let of_state = |state: &State| {
+            let in_flight = sees_messages.then(|| {
+                // The digest of a flagged state says nothing about it.
+                let whole = state
+                    .is_flagged()
+                    .then(|| Vec::from_iter(state.network.envelopes().map(ToString::to_string)));
+                digest(&(state.digest(), whole))
+            });
+            (state.property_digest(), state.ledger.spent(), in_flight)
+        };
         digest(&(
-            (system.scope.name, state.property_digest(), state.ledger.spent()),
-            self.sees("messages").then(|| state.digest()),
+            (system.scope.name, of_state(state)),
+            self.sees_before().then(|| of_state(before)),
             self.sees_of(*last),
             away.map(|away| state.canonical_renaming(system.scope.symmetry).name(away)),
         ))
@@ -175,8 +188,9 @@ impl Expression {
             .collect()
     }
 
+    /// Two nodes of one state differ in their ids. A node and its earlier self may differ in any field.
     fn mentions(&self, field: &str) -> bool {
-        self.text.contains(field)
+        self.text.contains(field) || (self.sight.compares_nodes && self.sees_before())
     }
 
     fn context<'v>(&self, values: Vec<serde_json::Value>) -> Context<'v, 'v> {
@@ -250,9 +264,15 @@ impl Condition for Expression {
         digest(&(variables::step_kind(last), whole))
     }
 
+    fn sees_before(&self) -> bool {
+        self.sees(variables::BEFORE)
+    }
+
+    /// With `before`, two states must have the same names, and a delivery that changes nothing is a step like
+    /// any other.
     fn fit(&self, scope: &mut Scope) {
-        scope.symmetry &= !self.tells_replicas_apart;
-        if ["message", "deliver"].iter().any(|word| self.text.contains(word)) {
+        scope.symmetry &= !self.sight.tells_apart && !self.sees_before();
+        if self.sees_before() || ["message", "deliver"].iter().any(|word| self.text.contains(word)) {
             // The name changes with these, since a trace needs them.
             let bounds = "drop_dead_messages=false,skip_no_op_deliveries=false";
             *scope = katakv_model_lib::scopes::with(*scope, bounds).unwrap_or(*scope);
@@ -270,6 +290,10 @@ impl Condition for Expression {
 
 /// CEL takes much stack for each level, and the threads of a search have little. `None` if `work` fails.
 fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
+    // A browser has no threads. The page's module is linked with a large stack.
+    if cfg!(target_family = "wasm") {
+        return guard_panic(work);
+    }
     thread::scope(|threads| {
         thread::Builder::new()
             .stack_size(256 << 20)

@@ -1,6 +1,8 @@
 //! The parts of a parsed expression: as text, and with probes that tell which of them an evaluation reaches.
 
-use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators as op};
+use cel::common::ast::{
+    CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators as op,
+};
 use std::mem;
 
 /// A variable that no user can name. It is true until the time of the evaluation is over.
@@ -23,7 +25,10 @@ pub(super) fn text(part: &IdedExpr) -> String {
         Expr::Literal(LiteralValue::Null) => "null".to_owned(),
         Expr::Select(select) => format!("{}.{}", operand(&select.operand), select.field),
         Expr::List(items) => format!("[{}]", list(&items.elements)),
-        Expr::Comprehension(each) => format!("{}.…({}, …)", operand(&each.iter_range), each.iter_var),
+        Expr::Comprehension(each) => {
+            let name = if is_filter(each) { "filter" } else { "…" };
+            format!("{}.{name}({}, …)", operand(&each.iter_range), each.iter_var)
+        }
         Expr::Call(CallExpr {
             func_name,
             target,
@@ -42,6 +47,15 @@ pub(super) fn text(part: &IdedExpr) -> String {
         },
         _ => "…".to_owned(),
     }
+}
+
+/// The parser has turned `filter` into a fold whose step is `condition ? result + [item] : result`.
+fn is_filter(each: &ComprehensionExpr) -> bool {
+    let Expr::Call(step) = &each.loop_step.expr else {
+        return false;
+    };
+    let adds_item = |branch: &IdedExpr| text(branch).ends_with(&format!(" + [{}]", each.iter_var));
+    step.func_name == op::CONDITIONAL && step.args.get(1).is_some_and(adds_item)
 }
 
 /// Makes every loop ask for [`HAS_TIME`]. Makes each part that can be skipped ask for the variable `@N` first, where N is the

@@ -36,6 +36,16 @@ impl Type {
         matches!(self, Text(_) | Quoted(_) | Word(..))
     }
 
+    /// Whether it is a node or a state, or has one in it.
+    pub(super) fn has_node(&self) -> bool {
+        match self {
+            Record(what, _) => ["node", "state"].contains(what),
+            List(item, _) | Map(_, item) => item.has_node(),
+            Tuple(items) => items.iter().any(Type::has_node),
+            _ => false,
+        }
+    }
+
     /// About how many plain values and letters it consists of.
     pub(super) fn size(&self) -> usize {
         match self {

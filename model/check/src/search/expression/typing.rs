@@ -22,19 +22,27 @@ pub(super) enum Kind {
     Any,
 }
 
-/// Returns whether `expression` can tell replicas apart: by their ids, or by their order in a list.
+/// What an expression can see besides the fields that it names.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Sight {
+    /// Whether it can tell replicas apart: by their ids, or by their order in a list.
+    pub(super) tells_apart: bool,
+    /// Whether it compares whole nodes, and so all their fields.
+    pub(super) compares_nodes: bool,
+}
+
 pub(super) fn check(
     expression: &IdedExpr,
     variables: Vec<(String, Type)>,
     kind: Kind,
-) -> Result<bool, String> {
+) -> Result<Sight, String> {
     let mut typing = Typing {
         variables,
-        tells_apart: false,
+        sight: Sight::default(),
         wrong_part: None,
     };
     match typing.of(expression) {
-        Ok(found) if found == Bool || kind == Kind::Any => Ok(typing.tells_apart),
+        Ok(found) if found == Bool || kind == Kind::Any => Ok(typing.sight),
         Ok(other) => Err(format!(
             "`{}` is {other}, so it is neither true nor false",
             text(expression)
@@ -46,7 +54,7 @@ pub(super) fn check(
 struct Typing {
     /// Those of loops come last.
     variables: Vec<(String, Type)>,
-    tells_apart: bool,
+    sight: Sight,
     /// The smallest part with an error, of those that the user has written.
     wrong_part: Option<String>,
 }
@@ -65,7 +73,7 @@ impl Typing {
         {
             self.wrong_part = Some(text(part));
         }
-        self.tells_apart |= matches!(found, Ok(Word(ID, _)));
+        self.sight.tells_apart |= matches!(found, Ok(Word(ID, _)));
         found
     }
 
@@ -77,7 +85,7 @@ impl Typing {
             }
             Expr::Literal(LiteralValue::String(text)) => Ok(Quoted(vec![text.inner().to_owned()])),
             Expr::Ident(name) => {
-                self.tells_apart |= name.ends_with(|letter: char| letter.is_ascii_digit());
+                self.sight.tells_apart |= name.ends_with(|letter: char| letter.is_ascii_digit());
                 named("variable", name, &self.variables)
             }
             Expr::Select(select) => self
@@ -150,13 +158,15 @@ impl Typing {
             .collect::<Result<Vec<_>, _>>()?;
         let is_ordered =
             |of: &Type| matches!(of, Bool | Number | Text(_) | Quoted(_) | Word(ID | "value", _));
-        self.tells_apart |= matches!(
+        self.sight.tells_apart |= matches!(
             (name, &operands[..]),
             (
                 op::INDEX | op::EQUALS | op::NOT_EQUALS | op::IN,
                 [List(..) | Map(..) | Tuple(_) | Record(..), _]
             )
         );
+        self.sight.compares_nodes |=
+            matches!(name, op::EQUALS | op::NOT_EQUALS | op::IN) && operands.iter().any(Type::has_node);
         match (name, &operands[..]) {
             (op::LOGICAL_AND | op::LOGICAL_OR, [Bool, Bool]) | (op::LOGICAL_NOT, [Bool]) => Ok(Bool),
             (op::CONDITIONAL, [Bool, one, other]) => one.or(other),

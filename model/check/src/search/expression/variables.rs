@@ -11,6 +11,17 @@ use serde_json::{Value, json};
 /// What the word for a node is called.
 pub(super) const ID: &str = "node id";
 
+/// The state before the last step.
+pub(super) const BEFORE: &str = "before";
+
+/// The variables of the nodes, in the order of [`NODES`].
+const NODE_NAMES: [&str; NODES.len()] = ["n0", "n1", "n2", "n4", "n5", "n6"];
+
+/// The other variables of a state.
+const OTHER_NAMES: [&str; 7] = [
+    "nodes", "members", "acks", "messages", "writes", "crashes", "losses",
+];
+
 /// A list of words, and a function that gives the word of a value.
 macro_rules! kinds {
     ($words:ident, $of:ident, $type:ty: $($word:literal = $pattern:pat,)*) => {
@@ -173,15 +184,15 @@ pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
         ("members", node.clone().list(NODES.len())),
         ("acks", ack.list(8)),
         ("messages", message(&[]).list(16)),
-        ("last", last),
         ("writes", Number),
         ("crashes", Number),
         ("losses", Number),
     ];
-    ids(counts().min())
-        .map(|id| (id, node.clone()))
-        .chain(others.map(|(name, of)| (name.to_owned(), of)))
-        .collect()
+    let nodes = NODE_NAMES.into_iter().take(counts().min().unwrap_or(usize::MAX));
+    let state = Vec::from_iter(nodes.map(|name| (name, node.clone())).chain(others));
+    let of_step = [("last", last), (BEFORE, Record("state", state.clone()))];
+    let all = state.into_iter().chain(of_step);
+    all.map(|(name, of)| (name.to_owned(), of)).collect()
 }
 
 /// The value of a variable. It is null for a node that the scope does not have. A node has its id, and the fields that are wanted.
@@ -203,6 +214,19 @@ pub(super) fn value(name: &str, at: &Moment<'_>, is_wanted: &impl Fn(&str) -> bo
         node
     };
     match name {
+        BEFORE => {
+            let earlier = Moment {
+                state: at.before,
+                ..*at
+            };
+            let names = NODE_NAMES
+                .into_iter()
+                .chain(OTHER_NAMES)
+                .filter(|name| is_wanted(name));
+            names
+                .map(|name| (name, value(name, &earlier, is_wanted)))
+                .collect()
+        }
         "nodes" => ids.map(node).collect(),
         "members" => ids
             .filter(|id| properties::is_member(at.state, *id))

@@ -103,8 +103,11 @@ fn with_value(part: &IdedExpr, context: &Context<'_, '_>, prefixes: &Prefixes) -
     let name = named(part, prefixes);
     let mut value = context
         .resolve(part)
-        .map(|value| written(&value))
+        .map(|value| short(&value))
         .unwrap_or_default();
+    if let Some(counted) = counted(part, context) {
+        return format!("{name} {value} ({counted})");
+    }
     if value == name {
         return value;
     }
@@ -115,6 +118,54 @@ fn with_value(part: &IdedExpr, context: &Context<'_, '_>, prefixes: &Prefixes) -
         Expr::Call(_) if name.contains(' ') => format!("({name}) {value}"),
         _ => format!("{name} {value}"),
     }
+}
+
+/// A value in an explanation, where a node is its id.
+fn short(value: &Value) -> String {
+    match value {
+        Value::List(items) => format!("[{}]", joined(items.iter().map(short), ", ")),
+        other => id(other).unwrap_or_else(|| written(other)),
+    }
+}
+
+/// If `part` is the size of a filtered list that is not empty: the items that the filter has let through.
+fn counted(part: &IdedExpr, context: &Context<'_, '_>) -> Option<String> {
+    let Expr::Call(call) = &part.expr else { return None };
+    let list = call.target.as_deref().or(call.args.first())?;
+    if call.func_name != "size" || !matches!(list.expr, Expr::Comprehension(_)) {
+        return None;
+    }
+    match context.resolve(list).ok()? {
+        Value::List(items) if !items.is_empty() => Some(
+            joined(items.iter().take(ITEMS_MAX).map(label), ", ")
+                + if items.len() > ITEMS_MAX { ", …" } else { "" },
+        ),
+        _ => None,
+    }
+}
+
+/// An item of a list in a few words: a node, a follower, a message, or a write or an entry.
+fn label(item: &Value) -> String {
+    let field = |name: &str| match item {
+        Value::Map(fields) => fields
+            .map
+            .get(&Key::from(name))
+            .map(|value| written(value).replace('"', "")),
+        _ => None,
+    };
+    let message = || {
+        Some(format!(
+            "{} from {} to {}",
+            field("kind")?,
+            field("from")?,
+            field("to")?
+        ))
+    };
+    let entry = || Some(format!("e{}:{}", field("epoch")?, field("index")?));
+    field("id")
+        .or_else(message)
+        .or_else(entry)
+        .unwrap_or_else(|| written(item))
 }
 
 /// The parser has turned `all` and `exists` into folds with `&&` and `||`.

@@ -57,26 +57,27 @@ impl Witness {
     }
 }
 
+/// The witnesses of each file, with their theme on the start page of the Explorer.
+pub const THEMES: &[(&str, &[Witness])] = &[
+    ("Elections", elections::WITNESSES),
+    ("Replication", logs::WITNESSES),
+    ("Durability", acknowledgements::WITNESSES),
+    ("Reads and sessions", sessions::WITNESSES),
+    ("Reads and sessions", clients::WITNESSES),
+    ("Reads and sessions", reads::WITNESSES),
+    ("Compaction and snapshots", compaction::WITNESSES),
+    ("Transactions and retries", transactions::WITNESSES),
+    ("Transactions and retries", retries::WITNESSES),
+    ("Leadership", transfers::WITNESSES),
+    ("The fate of a write", lost::WITNESSES),
+    ("Lost and old disks", rebuilds::WITNESSES),
+    ("Expiry", expiry::WITNESSES),
+    ("Moves", moves::WITNESSES),
+];
+
 /// Every witness, in the order of their bits.
-static ALL: LazyLock<Vec<&'static Witness>> = LazyLock::new(|| {
-    let parts = [
-        elections::WITNESSES,
-        logs::WITNESSES,
-        acknowledgements::WITNESSES,
-        sessions::WITNESSES,
-        clients::WITNESSES,
-        reads::WITNESSES,
-        compaction::WITNESSES,
-        transactions::WITNESSES,
-        retries::WITNESSES,
-        transfers::WITNESSES,
-        lost::WITNESSES,
-        rebuilds::WITNESSES,
-        expiry::WITNESSES,
-        moves::WITNESSES,
-    ];
-    parts.into_iter().flatten().collect()
-});
+static ALL: LazyLock<Vec<&'static Witness>> =
+    LazyLock::new(|| THEMES.iter().flat_map(|(_, witnesses)| *witnesses).collect());
 
 /// Every witness.
 pub fn all() -> impl Iterator<Item = &'static Witness> {

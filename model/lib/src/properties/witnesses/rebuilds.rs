@@ -105,7 +105,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a message from before a disk loss arrives late",
         "a learner is never counted",
         |step| {
-            matches!(step.delivered(), Some((from, _, Message::Vote { .. } | Message::Appended { .. }))
+            matches!(step.delivered(), Some((from, _, Message::VoteFor { .. } | Message::Appended { .. }))
                 if step.before.ledger.is_rebuilding(from))
         },
     ),

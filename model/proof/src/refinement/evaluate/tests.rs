@@ -20,12 +20,12 @@ fn the_axioms_are_true_of_logs_epochs_rounds_and_groups() {
         .flat_map(|log| (0..5).map(|index| super::super::view::entry_at(log, Index(index))));
     let entries = Vec::from_iter(entries.map(Value::from));
     // A move and its stages, and on another branch one that skips them.
-    let founders = Members::new(MEMBERS);
+    let initial = Members::new(MEMBERS);
     let (from, to) = (NodeId(2), NodeId(3));
-    let moving = |is_joint| founders.with_move(Some(Move { from, to, is_joint }));
+    let moving = |is_joint| initial.with_move(Some(Move { from, to, is_joint }));
     let moved = moving(true).finished();
     let groups = [
-        (0, 0, founders),
+        (0, 0, initial),
         (1, 1, moving(false)),
         (1, 3, moving(true)),
         (3, 4, moved),

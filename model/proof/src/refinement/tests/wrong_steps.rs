@@ -3,6 +3,8 @@
 //! A search would notice most of these later, by a property or in another step. So it does not show that each check is there.
 //! Here a replica takes a sound step, which refines the protocol. One thing about the step is then changed.
 
+mod fields;
+
 use super::*;
 use crate::refinement::view::Leadership;
 use katakv_core::{AckLevel, Bytes, Fate, Op, Outcome, Request, RequestBody};
@@ -237,7 +239,7 @@ fn offered_and_led() {
     fails(
         idle(unsynced_follower()),
         |it| it.sends(PEER, heartbeat(3, id(3, 4), 0)),
-        "settled",
+        "or an earlier one",
     );
 }
 
@@ -418,7 +420,7 @@ fn what_is_recorded_and_what_is_kept() {
     fails(
         idle(unsynced_follower()),
         |it| it.after.disk.epoch = Epoch(3),
-        "disk_epoch",
+        "its synced epoch",
     );
     fails(
         idle(leader()),

@@ -5,7 +5,6 @@ use super::shapes::Svg;
 use crate::diagram::sent_messages::SentMessage;
 use crate::diagram::text::{escape, shortened};
 use katakv_model_lib::CLIENT;
-use katakv_model_lib::words::records::node_name;
 
 /// The letters on an arrow: there is less room between the clients and the first replica.
 fn label(sent: &SentMessage, suffix: &str) -> String {
@@ -45,7 +44,7 @@ impl Svg {
         }
     }
 
-    /// The messages of a step that are never delivered, and its replies to clients.
+    /// The messages of a step that no step delivers, and its replies to clients.
     pub(super) fn stubs<'a>(&mut self, layout: &Layout, sent: impl Iterator<Item = &'a SentMessage>) {
         for (place, sent) in sent.filter(|sent| sent.is_stub()).enumerate() {
             let from = layout.lane(sent.from);
@@ -58,7 +57,7 @@ impl Svg {
                 let (side, end) = direction(sent, "", " end");
                 self.line("message stub", (from, y), (from + 30 * side, y));
                 self.dot("open", (from + 34 * side, y));
-                let text = format!("{} to {}", label(sent, ""), node_name(sent.to));
+                let text = format!("{} to {}", label(sent, ""), sent.names[1]);
                 self.label(&format!("label faint{end}"), (from + 42 * side, y + 4), &text);
             }
             self.put(format_args!("</g>"));

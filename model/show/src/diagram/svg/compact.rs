@@ -3,18 +3,56 @@
 use super::layout::LINE;
 use super::shapes::Svg;
 use crate::diagram::changes::{Change, Kind};
-use crate::diagram::text::{escape, wrap};
-use crate::diagram::trace_steps::{DrawnStep, TraceSteps};
+use crate::diagram::sent_messages::SentMessage;
+use crate::diagram::text::{escape, shortened, wrap};
+use crate::diagram::trace_steps::{TakenBy, TraceSteps, by_receivers};
 use katakv_core::NodeId;
 use katakv_model_lib::CLIENT;
 
-const WIDTH: i32 = 1010;
+const WIDTH_MIN: i32 = 600;
 /// Room for the numbers of the steps, and from one lane to the next.
 const NUMBERS: i32 = 44;
 const LANE: i32 = 42;
 /// The width of a letter in wide fonts.
 const LETTER: i32 = 7;
 const HEADS: i32 = 18;
+
+/// From where a path is seen.
+pub(crate) struct Sight<'a> {
+    /// The number of the selected step. Later ones are pale.
+    pub(crate) now: usize,
+    /// The steps that can follow that one. See [`SentMessage::delivery`].
+    pub(crate) next: &'a [String],
+    /// In pixels.
+    pub(crate) width: i32,
+}
+
+impl Sight<'_> {
+    /// The width that fits a laptop.
+    pub(crate) const WIDTH: i32 = 1010;
+
+    pub(crate) fn at_end<'a>(trace_steps: &TraceSteps, next: &'a [String]) -> Sight<'a> {
+        Sight {
+            now: trace_steps.steps.len() - 1,
+            next,
+            width: Sight::WIDTH,
+        }
+    }
+
+    /// The place of the next step that delivers `sent`, if that is in flight. Of equal messages, an
+    /// earlier one may have been lost, so only the latest counts.
+    fn choice(&self, trace_steps: &TraceSteps, sent: &SentMessage) -> Option<usize> {
+        let is_open =
+            |it: &SentMessage| it.sent <= self.now && it.delivered.iter().all(|step| *step > self.now);
+        let delivery = is_open(sent).then(|| sent.delivery())?;
+        let choice = self.next.iter().position(|next| *next == delivery)?;
+        let mut later = trace_steps
+            .sent_messages
+            .iter()
+            .filter(|it| it.sent > sent.sent && is_open(it));
+        later.all(|it| it.delivery() != delivery).then_some(choice)
+    }
+}
 
 /// The lanes, from the left.
 struct Lanes(Vec<NodeId>);
@@ -30,67 +68,102 @@ impl Lanes {
         NUMBERS + LANE / 2 + LANE * place as i32
     }
 
-    /// Where the text begins.
+    /// The x coordinate at which the lanes end and the text of a step begins.
     fn end(&self) -> i32 {
         NUMBERS + LANE * self.0.len() as i32 + 6
     }
 }
 
-fn is_mistaken(step: &DrawnStep) -> bool {
-    step.changes.iter().any(|change| change.kind == Kind::Mistake)
-}
-
-/// The lines of a step's text, each with its class.
-fn lines(step: &DrawnStep, letters: usize) -> Vec<(&'static str, String)> {
+/// The markup of the lines of a step, each with its class.
+fn lines(
+    trace_steps: &TraceSteps,
+    number: usize,
+    sight: &Sight<'_>,
+    letters: usize,
+) -> Vec<(&'static str, String)> {
+    let step = &trace_steps.steps[number];
     let change = |change: &Change| match change.kind {
         Kind::Appended => Some(format!("appended: {}", change.label)),
         Kind::Synced | Kind::Lost => Some(change.text()),
         Kind::Memory | Kind::Role | Kind::Fault => Some(change.label.clone()),
         Kind::Mistake => None,
     };
-    let changes = step
-        .changes
-        .iter()
-        .filter_map(change)
-        .chain(step.sends.iter().cloned());
-    let (class, tag) = if is_mistaken(step) {
-        ("fault", " ← the mistake")
+    let sent = || {
+        trace_steps
+            .sent_messages
+            .iter()
+            .filter(|sent| sent.sent == number)
+    };
+    let mut notes = Vec::from_iter(step.changes.iter().filter_map(change));
+    let settled = sent().filter(|sent| !sent.is_at_once() && sight.choice(trace_steps, sent).is_none());
+    notes.extend(by_receivers(settled, |sent| sent.label_with(", not delivered")));
+    // The replies of a foreign program are among the values of its step.
+    let replies = sent().filter(|sent| sent.is_reply_at_once() && trace_steps.taken_by != TakenBy::Opaque);
+    let tag = if step.has(Kind::Mistake) {
+        " ← the mistake"
     } else {
-        ("description", "")
+        ""
+    };
+    let class = if step.has(Kind::Mistake) || step.has(Kind::Fault) {
+        "fault"
+    } else {
+        "description"
     };
     let parts = [
         (class, format!("{}{tag}", step.description)),
-        ("notes", Vec::from_iter(changes).join(" · ")),
-        ("description", step.told.values.join(" · ")),
+        ("reply", by_receivers(replies, SentMessage::content).join(" · ")),
+        ("notes", notes.join(" · ")),
+        ("value", step.told.values.join(" · ")),
         ("role", step.told.marks.join(" ")),
     ];
-    let wrapped =
-        |(class, text): (_, String)| wrap(&text, letters).into_iter().map(move |line| (class, line));
-    parts.into_iter().flat_map(wrapped).collect()
+    let mut lines = Vec::new();
+    for (class, text) in parts {
+        lines.extend(wrap(&text, letters).iter().map(|line| (class, escape(line))));
+    }
+    let links = Vec::from_iter(sent().filter_map(|sent| {
+        let words = shortened(
+            &format!("to {}: {}", sent.names[1], sent.label()),
+            letters / 2 - 7,
+        );
+        Some(format!(
+            "<tspan data-choice=\"{}\">{}</tspan>",
+            sight.choice(trace_steps, sent)?,
+            escape(&words)
+        ))
+    }));
+    lines.extend(
+        links
+            .chunks(2)
+            .map(|links| ("notes", format!("in flight {}", links.join(" · ")))),
+    );
+    lines
 }
 
 /// The picture, and the names of its lanes as a picture of their own.
-pub(crate) fn compact(trace_steps: &TraceSteps) -> [String; 2] {
+pub(crate) fn compact(trace_steps: &TraceSteps, sight: &Sight<'_>) -> [String; 2] {
     let lanes = Lanes::of(trace_steps);
-    let letters = ((WIDTH - lanes.end() - 12) / LETTER) as usize;
-    let texts = Vec::from_iter(trace_steps.steps.iter().map(|step| lines(step, letters)));
+    let width = sight.width.max(WIDTH_MIN);
+    let letters = ((width - lanes.end() - 12) / LETTER) as usize;
+    let numbers = 0..trace_steps.steps.len();
+    let texts = Vec::from_iter(numbers.map(|number| lines(trace_steps, number, sight, letters)));
     let mut tops = vec![0];
     for text in &texts {
         tops.push(tops[tops.len() - 1] + LINE * text.len() as i32 + 4);
     }
     let bottom = tops[texts.len()];
-    let mut svg = Svg::file(WIDTH, bottom + 2, &trace_steps.title);
+    let mut svg = Svg::file(width, bottom + 2, &trace_steps.title);
     for (number, step) in trace_steps.steps.iter().enumerate() {
-        let tint = match (step.violations.len(), is_mistaken(step)) {
+        let tint = match (step.violations.len(), step.has(Kind::Mistake)) {
             (1.., _) => " broken",
             (0, true) => " mistaken",
+            (0, false) if number == sight.now => " now",
             (0, false) => "",
         };
         let height = tops[number + 1] - tops[number];
         svg.rect(
-            &format!("class=\"row{tint}\""),
+            &format!("class=\"row{tint}\" data-step=\"{number}\""),
             (2, tops[number]),
-            WIDTH - 4,
+            width - 4,
             height,
         );
     }
@@ -100,40 +173,51 @@ pub(crate) fn compact(trace_steps: &TraceSteps) -> [String; 2] {
     for (place, lane) in trace_steps.lanes().enumerate() {
         svg.band(trace_steps, place, lanes.x(lane), &tops, 0);
     }
-    svg.messages(trace_steps, &lanes, &tops);
+    svg.messages(trace_steps, &lanes, &tops, sight);
     for (number, (step, text)) in trace_steps.steps.iter().zip(&texts).enumerate() {
         let y = tops[number] + 14;
         svg.label("number end", (NUMBERS - 4, y), &number.to_string());
-        step.node
-            .iter()
-            .for_each(|node| svg.dot("here", (lanes.x(*node), y - 4)));
+        match step.node.map(|node| lanes.x(node)) {
+            Some(x) if step.changes.iter().any(Change::is_crash) => svg.put(format_args!(
+                "<path class=\"crash\" d=\"M{x} {y}m4 -14l-11 12h6l-3 10l11 -13h-6z\"/>"
+            )),
+            Some(x) => svg.dot("here", (x, y - 4)),
+            None => {}
+        }
         for (line, (class, words)) in (0..).zip(text) {
-            svg.label(class, (lanes.end(), y + LINE * line), words);
+            let x = lanes.end();
+            let y = y + LINE * line;
+            svg.put(format_args!(
+                "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{words}</text>"
+            ));
         }
     }
     if let Some(first) = trace_steps.repeats_from {
-        svg.cycle(WIDTH - 4, tops[first], bottom);
+        svg.cycle(width - 4, tops[first], bottom);
     }
+    let later = tops[sight.now + 1];
+    svg.rect("class=\"later\"", (0, later), width, bottom - later);
     let mut heads = Svg::default();
-    heads.begin(WIDTH, HEADS, "aria-hidden=\"true\"");
-    for lane in &lanes.0 {
-        let name = if *lane == CLIENT {
-            "clients".to_owned()
-        } else {
-            lane.to_string()
-        };
+    heads.begin(width, HEADS, "aria-hidden=\"true\"");
+    let clients = trace_steps.has_client.then(|| "clients".to_owned());
+    let names = clients
+        .into_iter()
+        .chain(trace_steps.members.iter().map(NodeId::to_string));
+    for (lane, name) in lanes.0.iter().zip(names) {
         heads.label("role middle", (lanes.x(*lane), HEADS - 4), &name);
     }
     [svg.finish(), heads.finish()]
 }
 
 impl Svg {
-    fn messages(&mut self, trace_steps: &TraceSteps, lanes: &Lanes, tops: &[i32]) {
+    fn messages(&mut self, trace_steps: &TraceSteps, lanes: &Lanes, tops: &[i32], sight: &Sight<'_>) {
         for sent in &trace_steps.sent_messages {
             let (from, to) = (lanes.x(sent.from), lanes.x(sent.to));
             let side = (to - from).signum();
             let leaves = tops[sent.sent] + if sent.is_reply_at_once() { 22 } else { 10 };
-            self.put(format_args!("<g><title>{}</title>", escape(&sent.text())));
+            let choice = sight.choice(trace_steps, sent);
+            let link = String::from_iter(choice.map(|choice| format!(" data-choice=\"{choice}\"")));
+            self.put(format_args!("<g{link}><title>{}</title>", escape(&sent.text())));
             for delivered in &sent.delivered {
                 let arrives = if sent.is_at_once() {
                     leaves
@@ -143,7 +227,12 @@ impl Svg {
                 self.arrow("message", (from, leaves), (to - 6 * side, arrives));
             }
             if sent.delivered.is_empty() {
-                self.line("message stub", (from, leaves), (from + 16 * side, leaves + 9));
+                // A stub ends before the lane of its receiver, so that those of one step stay apart.
+                let end = (to - 16 * side, leaves + 14);
+                self.line("message stub", (from, leaves), end);
+                if choice.is_some() {
+                    self.dot("flying", end);
+                }
             }
             self.put(format_args!("</g>"));
         }

@@ -3,7 +3,7 @@
 use super::legend;
 use crate::diagram::changes::Change;
 use crate::diagram::text::{shortened, wrap};
-use crate::diagram::trace_steps::{DrawnStep, Origin, Told, TraceSteps};
+use crate::diagram::trace_steps::{DrawnStep, TakenBy, Told, TraceSteps};
 use katakv_core::NodeId;
 use katakv_model_lib::CLIENT;
 
@@ -121,7 +121,7 @@ impl Layout {
     pub(super) fn lane(&self, node: NodeId) -> i32 {
         match node {
             CLIENT => MARGIN + NUMBERS + CLIENT_LANE / 2,
-            // The clients have the id after the founders.
+            // The clients have the id after the initial members.
             NodeId(id) => self.first_lane + REPLICA_WIDTH * (i32::from(id) - i32::from(node > CLIENT)),
         }
     }
@@ -162,10 +162,10 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
             .count()
     };
     let lines = lines(true).max(lines(false)) as i32;
-    let below_arrival = match (arrival, trace_steps.origin) {
+    let below_arrival = match (arrival, trace_steps.taken_by) {
         (None, _) => arrives,
         // No change in memory keeps the label of a reply away from that of the arrival.
-        (Some(_), Origin::Opaque) => arrives + LINE + 2,
+        (Some(_), TakenBy::Opaque) => arrives + LINE + 2,
         (Some(_), _) => arrives + 10,
     };
     let stubs = below_arrival.max(changes + LINE * lines);

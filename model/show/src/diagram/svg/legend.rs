@@ -2,13 +2,13 @@
 
 use super::layout::{LINE, Layout, MARGIN};
 use super::shapes::Svg;
-use crate::diagram::trace_steps::Origin;
+use crate::diagram::trace_steps::TakenBy;
 
 /// The signs by their classes, in lines of [`COLUMNS`].
 const SIGNS: [(&str, &str); 10] = [
     ("here", "the step happens here"),
     ("arrow", "message and its delivery"),
-    ("open", "message never delivered"),
+    ("open", "message {undelivered}"),
     ("lost", "record lost"),
     ("+e1:2", "entry e1:2 added in memory"),
     ("appended", "record appended, not synced"),
@@ -25,9 +25,9 @@ const LINE_HEIGHT: i32 = LINE + 2;
 pub(super) const HEIGHT: i32 = LINE_HEIGHT * (SIGNS.len() / COLUMNS) as i32;
 
 impl Svg {
-    pub(super) fn legend(&mut self, layout: &Layout, origin: Origin) {
+    pub(super) fn legend(&mut self, layout: &Layout, taken_by: TakenBy) {
         let column = (layout.width - 2 * MARGIN) / COLUMNS as i32;
-        let occurs = |(sign, _): &(&str, &str)| origin != Origin::Opaque || !OF_STATE.contains(sign);
+        let occurs = |(sign, _): &(&str, &str)| taken_by != TakenBy::Opaque || !OF_STATE.contains(sign);
         for (place, (sign, meaning)) in SIGNS.into_iter().filter(occurs).enumerate() {
             let x = MARGIN + 8 + column * (place % COLUMNS) as i32;
             let y = layout.legend + LINE_HEIGHT * (place / COLUMNS) as i32 + 12;
@@ -42,7 +42,8 @@ impl Svg {
                 "here" | "open" | "appended" | "synced" => self.dot(sign, (x, y - 4)),
                 band => self.rect(&format!("class=\"{band}\""), (x - 5, y - 10), 10, 12),
             }
-            self.label("notes", (x + to_meaning, y), meaning);
+            let meaning = meaning.replace("{undelivered}", taken_by.undelivered());
+            self.label("notes", (x + to_meaning, y), &meaning);
         }
     }
 }

@@ -12,7 +12,7 @@ mod shapes;
 
 use super::text::escape;
 use super::trace_steps::{BandRole, TraceSteps};
-pub(crate) use compact::compact;
+pub(crate) use compact::{Sight, compact};
 use katakv_model_lib::CLIENT;
 use layout::{HEAD_HEIGHT, LINE, Layout, MARGIN, REPLICA_WIDTH, TO_DISK, TO_MEMORY};
 pub use shapes::{Point, Svg};
@@ -23,7 +23,7 @@ pub fn picture(trace_steps: &TraceSteps) -> String {
     let mut svg = Svg::file(layout.width, layout.height, &trace_steps.title);
     let y = svg.lines("title", (MARGIN, MARGIN + 16), 24, &layout.title);
     svg.lines("about", (MARGIN, y - 4), LINE, &layout.about);
-    svg.legend(&layout, trace_steps.origin);
+    svg.legend(&layout, trace_steps.taken_by);
     for (number, row) in layout.rows.iter().enumerate() {
         let attributes = format!("class=\"row\" id=\"row-{number}\" data-step=\"{number}\"");
         svg.rect(

@@ -1,0 +1,56 @@
+//! `--from`: a search that begins at the end of a trace.
+
+use super::scope_args::Limits;
+use super::{USAGE, error};
+use katakv_core::Sound;
+use katakv_model::mutants::Mutant;
+use katakv_model::{Action, Scope, Trace};
+use katakv_model_search::own::onward;
+use katakv_model_show::trace_source::{self, SourceError};
+use std::process::ExitCode;
+
+/// The trace after which a search begins, if there is one, and the rules of the search.
+pub(super) struct Prefix {
+    trace: Option<Trace>,
+    /// The mutant that the user has named, or else that of the trace.
+    pub(super) mutant: Option<&'static Mutant>,
+}
+
+impl Prefix {
+    /// `from` is a file, whose first trace counts, or a mutant, whose counterexample does.
+    pub(super) fn new(from: Option<&str>, mutant: Option<&str>, limits: &Limits) -> Result<Prefix, ExitCode> {
+        let read = |name| limits.load(name, || trace_source::find(name, None, 0));
+        let trace = from.map(read).transpose();
+        let trace = trace.map_err(|problem| match problem {
+            SourceError::NoWitness(scope) => error(
+                USAGE,
+                format_args!("--from: {scope} is a scope. Name a trace, which `find -o FILE` writes"),
+            ),
+            other => error(USAGE, format_args!("--from: {other}")),
+        })?;
+        let mutant = mutant.or(trace.as_ref().and_then(|trace| trace.mutant.as_deref()));
+        let mutant = mutant.map(super::mutant).transpose()?;
+        Ok(Prefix { trace, mutant })
+    }
+
+    /// The name of the scope of the trace.
+    pub(super) fn scope_name(&self) -> Option<&str> {
+        Some(&self.trace.as_ref()?.scope)
+    }
+
+    /// The steps with which every path begins.
+    pub(super) fn steps(&self) -> Vec<Action> {
+        self.trace
+            .as_ref()
+            .map_or(Vec::new(), |trace| trace.steps.clone())
+    }
+
+    /// `scope` with budgets that count from the end of the trace.
+    pub(super) fn scope(&self, scope: Scope) -> Result<Scope, ExitCode> {
+        let Some(trace) = &self.trace else {
+            return Ok(scope);
+        };
+        let rules = self.mutant.map_or(&Sound as _, |mutant| mutant.rules);
+        onward::scope_after(trace, scope, rules).map_err(|problem| error(USAGE, problem))
+    }
+}

@@ -1,0 +1,379 @@
+//! Every sentence on a mutant's counterexample is true. Each is read back from the printed text and compared
+//! with a run.
+//! Below a step, a phrase of a kind that is not known here fails.
+
+use crate::phrases::{Run, phrases};
+use katakv_core::{Log, Sound};
+use katakv_model::show::golden;
+use katakv_model::{Action, State, System, Trace, diagram, mutants};
+use katakv_model_search::explain::{Explained, Explainer};
+use std::path::Path;
+
+fn counterexamples() -> impl Iterator<Item = (System, Explained)> {
+    let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs");
+    let files = mutants::ALL
+        .iter()
+        .map(move |mutant| specs.join(golden::of_mutant(mutant)));
+    files.filter(|file| file.exists()).map(|file| {
+        let trace = Trace::read(&file).expect("it is a golden trace").remove(0);
+        (
+            trace.system().expect("its scope exists"),
+            Explainer::of(&trace)
+                .and_then(|it| it.explain())
+                .expect("it is possible"),
+        )
+    })
+}
+
+#[test]
+fn what_is_said_below_a_step_has_happened_in_it() {
+    let mut checked = 0;
+    for (system, found) in counterexamples() {
+        let (text, steps) = (found.text(), &found.claimed.trace.steps);
+        let lines = Vec::from_iter(text.lines().map(str::trim));
+        for (place, action) in steps.iter().enumerate() {
+            let run = Run::new(&system, &found.states[place], action);
+            let step = lines
+                .iter()
+                .position(|line| line.starts_with(&format!("{}. ", place + 1)))
+                .unwrap();
+            let is_outcome = |comment: &&str| comment.starts_with(char::is_lowercase);
+            let said = lines[step + 1]
+                .strip_prefix("# ")
+                .filter(is_outcome)
+                .unwrap_or_default();
+            for phrase in phrases(said).iter().filter(|phrase| !phrase.is_empty()) {
+                assert_eq!(
+                    run.does(phrase),
+                    Some(true),
+                    "step {}: {phrase}\n{text}",
+                    place + 1
+                );
+                checked += 1;
+            }
+            let acknowledges = run.after.ledger.acks.len() > run.before.ledger.acks.len();
+            assert!(
+                !acknowledges || said.contains("acknowledges"),
+                "step {}\n{text}",
+                place + 1
+            );
+        }
+        for (row, replica) in text
+            .split("# At the end")
+            .nth(1)
+            .unwrap()
+            .split("#   n")
+            .skip(1)
+            .zip(found.states[steps.len()].all())
+        {
+            let (row, node) = (row.lines().next().unwrap(), replica.node());
+            let is_down = text.contains(&format!("{} cannot restart from", node.id()));
+            assert_eq!(row.contains("is down"), is_down, "{text}");
+            if is_down {
+                assert!(row.ends_with(&replica.disk().log().last().to_string()), "{text}");
+                continue;
+            }
+            assert!(
+                row.contains(&format!("commit {}", node.commit())),
+                "{row}\n{text}"
+            );
+            assert!(
+                node.log()
+                    .all()
+                    .iter()
+                    .all(|entry| row.contains(&entry.id.to_string())),
+                "{row}\n{text}"
+            );
+        }
+    }
+    assert!(checked > 800, "{checked}");
+}
+
+#[test]
+fn a_step_names_no_result_that_it_lacks_and_is_read_in_either_wording() {
+    for (_, found) in counterexamples() {
+        let text = found.text();
+        let trace = &found.claimed.trace;
+        let mut released = format!(
+            "scope: {}\nmutant: {}\n",
+            trace.scope,
+            trace.mutant.as_ref().unwrap()
+        );
+        for (number, action) in (1..).zip(&trace.steps) {
+            released += &format!("{number}. {}\n", action.describe(&found.states[number - 1]));
+            let Some(after) = found.states[number].find(action.node()) else {
+                continue;
+            };
+            let line = text
+                .lines()
+                .find(|line| line.starts_with(&format!("{number:>4}. ")));
+            for (result, is_true) in [
+                ("and restarts", !after.refused()),
+                ("log compacted", !after.refused()),
+                ("steps down", after.node().leader() != Some(action.node())),
+                ("is rebuilt", !after.node().membership().is_voter()),
+            ] {
+                assert!(
+                    is_true || !line.unwrap().ends_with(result),
+                    "step {number}\n{text}"
+                );
+            }
+        }
+        for wording in [text, released] {
+            assert_eq!(&Trace::from_text(&wording).unwrap(), trace);
+        }
+    }
+}
+
+#[test]
+fn what_is_said_of_earlier_steps_has_happened_in_them() {
+    let mut checked = [0, 0];
+    for (system, found) in counterexamples() {
+        let text = found.text();
+        let steps = &found.claimed.trace.steps;
+        let run = |number: usize| Run::new(&system, &found.states[number - 1], &steps[number - 1]);
+        let mut now = 0;
+        for line in text.lines().map(str::trim) {
+            let numbers = Vec::from_iter(line.split([' ', ',', '.']).flat_map(str::parse::<usize>));
+            if line.starts_with(char::is_numeric) {
+                now = numbers[0];
+            } else if line.starts_with("# This message is from") {
+                let [sent, restart] = numbers[..] else {
+                    panic!("{line}")
+                };
+                let fault = &steps[restart - 1];
+                assert!(sent < restart && restart < now, "{text}");
+                assert!(run(sent).is_source_of(&steps[now - 1]), "{text}");
+                assert!(
+                    matches!(fault, Action::Crash { .. } | Action::Lose { .. }),
+                    "{text}"
+                );
+                assert!(line.contains(&fault.node().to_string()), "{text}");
+                checked[0] += 1;
+            } else if line.starts_with("# Epoch ") {
+                let [epoch, first] = numbers[..] else {
+                    panic!("{line}")
+                };
+                let wins = format!("becomes the leader of epoch {epoch}");
+                assert_eq!(
+                    [first, now].map(|it| run(it).does(&wins)),
+                    [Some(true); 2],
+                    "{text}"
+                );
+                assert!(
+                    first < now && line.contains(&steps[first - 1].node().to_string()),
+                    "{text}"
+                );
+                checked[1] += 1;
+            }
+        }
+    }
+    assert!(checked.iter().all(|count| *count >= 5), "{checked:?}");
+}
+
+#[test]
+fn a_store_that_is_ahead_of_its_disk_is_blamed_for_a_failed_restart() {
+    let failed = counterexamples().filter(|(_, found)| found.text().contains("cannot restart"));
+    let blamed = Vec::from_iter(failed.map(|(_, found)| found.mistakes[0].text.clone()));
+    assert!(
+        !blamed.is_empty() && blamed.iter().all(|text| text.contains("its store before")),
+        "{blamed:#?}"
+    );
+}
+
+#[test]
+fn a_picture_does_not_give_up_on_a_message_that_can_still_arrive() {
+    let trace = Trace::from_text("scope: base with disks=immediate\nn0 hears no leader").unwrap();
+    let picture = diagram::picture(&diagram::TraceSteps::of(&trace).unwrap());
+    assert!(picture.contains("not delivered") && !picture.contains("never delivered"));
+}
+
+/// Checks the line on what comes of a mistake, and returns how many of its phrases are of a known kind.
+fn check_contrast(line: &str, wrong: &Run<'_>, right: &Run<'_>) -> usize {
+    let (own, sound) = line.split_once(". The sound protocol ").expect(line);
+    let mut claims = Vec::new();
+    for phrase in phrases(own) {
+        match phrase
+            .strip_prefix("does not ")
+            .and_then(|rest| rest.split_once(' '))
+        {
+            Some((verb, rest)) => claims.push((format!("{verb}s {rest}"), right, wrong)),
+            None => claims.push((phrase, wrong, right)),
+        }
+    }
+    if sound.starts_with("instead") {
+        claims.extend(phrases(sound).into_iter().map(|phrase| (phrase, right, wrong)));
+    }
+    let known = claims
+        .iter()
+        .filter_map(|(phrase, one, other)| Some((phrase, one.does(phrase)?, other.does(phrase)?)));
+    known
+        .inspect(|(phrase, one, other)| assert!(*one && !other, "{phrase} in: {line}"))
+        .count()
+}
+
+/// The state before step `number`, if step `corrected` is the sound protocol's and no
+/// step has to be repaired for that.
+fn without_mistake(
+    found: &Explained,
+    systems: [&System; 2],
+    corrected: usize,
+    number: usize,
+) -> Option<State> {
+    let is_mistake =
+        |step| step != corrected && found.mistakes.iter().any(|it| it.step == step && it.is_in_step);
+    let mut steps = (1..number).zip(&found.claimed.trace.steps);
+    steps.try_fold(found.states[0].clone(), |state, (step, action)| {
+        let system = systems[usize::from(!is_mistake(step))];
+        is_enabled(system, &state, action).then(|| Run::new(system, &state, action).after)
+    })
+}
+
+fn is_enabled(system: &System, state: &State, action: &Action) -> bool {
+    let mut enabled = Vec::new();
+    system.enabled(state, &mut enabled);
+    enabled.contains(action)
+}
+
+#[test]
+fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
+    let (mut phrases_checked, mut later_checked, mut decisions) = (0, 0, 0);
+    for (mutant, found) in counterexamples() {
+        let (sound, steps) = (mutant.alike(mutant.scope, &Sound), &found.claimed.trace.steps);
+        for mistake in &found.mistakes {
+            let text = &mistake.text;
+            for internal in [
+                "ends with `",
+                "read 50",
+                "request 0",
+                "rebuild 1",
+                "rebuild 2",
+                "another state",
+                "n3",
+            ] {
+                assert!(!text.contains(internal), "{text}");
+            }
+            decisions += text.matches(" decides ").count();
+            if !mistake.is_in_step {
+                continue;
+            }
+            let (before, action) = (&found.states[mistake.step - 1], &steps[mistake.step - 1]);
+            let [wrong, right] = [&mutant, &sound].map(|system| Run::new(system, before, action));
+            for line in text.lines() {
+                let line = line.trim_start_matches(&format!("The mistake is in step {}: ", mistake.step));
+                let number = line
+                    .split("step ")
+                    .nth(1)
+                    .and_then(|rest| rest.split(['.', ':', ' ']).next()?.parse().ok());
+                if line.contains(" accepts this ") {
+                    assert!(!is_enabled(&sound, before, action), "{line}");
+                } else if line.contains(". The sound protocol ") {
+                    phrases_checked += check_contrast(line.trim_start_matches("So "), &wrong, &right);
+                } else if let Some(number) = number {
+                    let Some(state) = without_mistake(&found, [&mutant, &sound], mistake.step, number) else {
+                        continue;
+                    };
+                    let later: &Action = &steps[number - 1];
+                    let is_missing = [
+                        "has not sent",
+                        "no longer accepts",
+                        "not possible",
+                        "not in flight",
+                        "is behind",
+                    ];
+                    if is_missing.iter().any(|words| line.contains(words)) {
+                        assert!(!is_enabled(&sound, &state, later), "{text}");
+                    } else if line.contains("arrives all the same") {
+                        assert!(
+                            is_enabled(&sound, &state, later) && sound.perform(&state, later).is_none(),
+                            "{text}"
+                        );
+                    } else if is_enabled(&sound, &state, later) && !line.contains("must sync") {
+                        let told = line.split_once(": ").unwrap().1;
+                        let (own, other) = told.split_once(". Without the mistake, ").unwrap();
+                        let told = format!("{own}. The sound protocol {}", other.split_once(' ').unwrap().1);
+                        let wrong = Run::new(&mutant, &found.states[number - 1], later);
+                        check_contrast(&told, &wrong, &Run::new(&sound, &state, later));
+                    }
+                    later_checked += 1;
+                }
+            }
+        }
+    }
+    assert!(
+        phrases_checked > 100 && later_checked > 20 && decisions > 50,
+        "{phrases_checked} {later_checked} {decisions}"
+    );
+}
+
+#[test]
+fn the_decision_that_is_named_is_one_that_the_mutant_overrides() {
+    let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("../mutants/src");
+    let entries = |dir: &Path| {
+        Vec::from_iter(
+            std::fs::read_dir(dir)
+                .into_iter()
+                .flatten()
+                .map(|it| it.unwrap().path()),
+        )
+    };
+    let files = entries(&sources)
+        .into_iter()
+        .flat_map(|path| [entries(&path), vec![path]].concat());
+    let files = Vec::from_iter(files.filter_map(|file| std::fs::read_to_string(file).ok()));
+    for (_, found) in counterexamples() {
+        let name = format!("name: \"{}\"", found.claimed.trace.mutant.as_deref().unwrap());
+        let source = files.iter().find(|source| source.contains(&name)).unwrap();
+        for mistake in &found.mistakes {
+            match mistake
+                .text
+                .split_once("(`")
+                .and_then(|(_, rest)| rest.split_once("`)"))
+            {
+                Some((method, _)) => assert!(
+                    source.contains(&format!("fn {method}(")),
+                    "{name}: {}",
+                    mistake.text
+                ),
+                None => assert!(source.contains("impl Protocol for"), "{name}: {}", mistake.text),
+            }
+        }
+    }
+}
+
+#[test]
+fn a_violation_names_its_values() {
+    let text = |name: &str| {
+        let file = format!(
+            "{}/../../specs/traces/mutants/{name}.trace",
+            env!("CARGO_MANIFEST_DIR")
+        );
+        crate::claims::explained(&std::fs::read_to_string(file).unwrap()).text()
+    };
+    for (mutant, said) in [
+        (
+            "two-votes-an-epoch",
+            "decides whether it may vote for n2, having voted for n0 in this epoch. It says yes.",
+        ),
+        (
+            "reads-unapplied",
+            "a read returns no value, although v0 (e1:2) was acknowledged before it began",
+        ),
+        (
+            "expires-early",
+            "lacks k=v1 (e1:3), which may expire only at the time 2",
+        ),
+        ("retry-reports-own-epoch", "its synced disk has e1:3 [put k=v0]"),
+        (
+            "fate-truncated-from-log",
+            "the votes of n0, n1 (after a crash that takes its unsynced entries) and n2",
+        ),
+        ("learner-votes", "is violated: n0 sends “Vote e2"),
+        (
+            "compacts-unapplied",
+            "fails an assertion of the protocol: only applied entries are compacted",
+        ),
+    ] {
+        assert!(text(mutant).contains(said), "{}", text(mutant));
+    }
+}

@@ -1,0 +1,104 @@
+//! Every mutant is killed as expected, by a counterexample as long as its golden trace. Every property is
+//! needed.
+
+use katakv_model::mutants::Mutant;
+use katakv_model::search::matrix::Matrix;
+use katakv_model::search::mutant_search::{self, MutantResult};
+use katakv_model::show::golden;
+use katakv_model::{Trace, mutants, properties, scopes};
+use std::path::Path;
+
+/// The steps of the mutant's golden trace, if it has one.
+fn golden_length(mutant: &Mutant) -> Option<usize> {
+    let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs");
+    let text = std::fs::read_to_string(specs.join(golden::of_mutant(mutant))).ok()?;
+    let trace = Trace::from_text(&text).expect("the trace replays");
+    Some(trace.steps.len())
+}
+
+#[test]
+fn every_mutant_is_killed_as_expected_and_every_property_is_needed() {
+    let all: Vec<_> = mutants::ALL.iter().collect();
+    let mutant_results = mutant_search::run_all(&all, 2, |_, _| {});
+    let matrix = Matrix::of(&mutant_results);
+    assert!(matrix.holds(), "{}", matrix.render());
+    for MutantResult {
+        mutant,
+        killed_by,
+        trace,
+        ..
+    } in mutant_results
+    {
+        assert!(
+            killed_by.contains(&mutant.killed_by.name()),
+            "{}: {killed_by:?}",
+            mutant.name
+        );
+        // It changes if the protocol changes, or if a search is not breadth first.
+        assert_eq!(
+            trace.as_ref().map(|trace| trace.steps.len()),
+            golden_length(mutant),
+            "{}: `cargo run --release --bin katakv-model -- golden` writes the traces again",
+            mutant.name
+        );
+        if let Some(trace) = trace {
+            let json = serde_json::to_string(&trace).expect("a trace is JSON");
+            let read = serde_json::from_str::<Trace>(&json).expect("it can be parsed again");
+            assert_eq!(read, trace);
+            let system = read.system().expect("scope and mutant exist");
+            let states = read.replay(&system).expect("every step is possible");
+            assert_eq!(states.len(), trace.steps.len() + 1);
+            let last = states.last().expect("there is an initial state");
+            for property in properties::ALL {
+                let violated = killed_by.contains(&property.name);
+                assert_eq!(property.holds(&system, last), !violated, "{}", property.name);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_matrix_does_not_hold_if_a_mutant_survives() {
+    let mutant = mutants::find("no-owner-check").expect("it is a mutant");
+    let result = |killed_by| MutantResult {
+        mutant,
+        killed_by,
+        also: Vec::new(),
+        trace: None,
+        unique: 1,
+        seconds: 0.0,
+    };
+    let caught = || result(vec![mutant.killed_by.name()]);
+    assert!(Matrix::of(&[caught()]).holds());
+    let results = [caught(), result(Vec::new())];
+    let matrix = Matrix::of(&results);
+    assert!(!matrix.holds(), "{}", matrix.render());
+    assert!(matrix.render().contains("SURVIVED"), "{}", matrix.render());
+}
+
+#[test]
+fn names_are_unique_and_scopes_exist() {
+    for mutant in mutants::ALL {
+        assert!(scopes::find(mutant.scope).is_some(), "{}", mutant.scope);
+        let same = mutants::ALL.iter().filter(|other| other.name == mutant.name);
+        assert_eq!(same.count(), 1, "{}", mutant.name);
+    }
+}
+
+/// Its shortest counterexample needs six epochs, which is too deep for a search of its own.
+#[test]
+fn a_peer_that_remembers_a_replaceable_entry_causes_a_needless_learner() {
+    let today = include_str!("../../../../specs/traces/saved/replaced-by-an-older-entry.trace");
+    let former = today.replace("durable up to e1:1, last e5:3", "durable up to e3:2, last e5:3");
+    for (text, mutant) in [(today, None), (&former, Some("rules-of-0-3-0"))] {
+        let trace = Trace::from_text(text).expect("the trace replays");
+        let violations = trace.violations(&trace.system().expect("its scope exists"));
+        let violations = violations.expect("each step is possible").concat();
+        assert_eq!(trace.mutant.as_deref(), mutant);
+        assert_eq!(
+            violations.contains("a whole disk needs no rebuild"),
+            mutant.is_some(),
+            "{violations}"
+        );
+    }
+}

@@ -1,0 +1,150 @@
+//! Two outcomes of a step as sentences: the one with a mistake, and the one without.
+
+use katakv_model_lib::process::text::clauses;
+use katakv_model_lib::words::records::without_ids;
+use katakv_model_trace::difference::Difference;
+
+/// In so many topics a difference is told. The later ones mostly follow from the first.
+const TOPICS_MAX: usize = 2;
+
+/// These topics are a replica's own bookkeeping, or follow from others. They are told only if nothing else
+/// differs.
+const MINOR: [&str; 9] = [
+    "leader", "durable", "applied", "timer", "time", "clients", "promises", "recall", "elected",
+];
+
+/// Of two phrases that have so many words in common, the second is told by the words that differ.
+const COMMON_WORDS_MIN: usize = 6;
+
+/// Who does the one, and who the other.
+pub(super) struct Subjects<'a> {
+    pub(super) wrong: &'a str,
+    pub(super) right: &'a str,
+}
+
+/// Two sentences, or none if no phrase tells the sides apart. The first begins with `subjects.wrong`.
+pub(super) fn sentences(subjects: &Subjects<'_>, difference: &Difference) -> Option<String> {
+    let Subjects {
+        wrong: who,
+        right: other,
+    } = subjects;
+    let topics = telling_topics(difference);
+    if let [wrong, right] = &topics.first()?
+        && let ([wrong], [right]) = (&wrong[..], &right[..])
+        && let Some(words) = other_words(wrong, right)
+    {
+        return Some(format!("{who} {wrong}. {other} does the same, but {words}."));
+    }
+    let phrases = |side: usize| topics.iter().flat_map(move |sides| &sides[side]);
+    let (wrong, right) = (clauses(phrases(0)), clauses(phrases(1)));
+    Some(match (wrong.is_empty(), right.is_empty()) {
+        (_, true) => format!("{who} {wrong}. {other} does not."),
+        (true, _) => format!(
+            "{who} {}. {other} does.",
+            clauses(phrases(1).map(|it| negated(it)))
+        ),
+        _ => format!("{who} {wrong}. {other} instead {right}."),
+    })
+}
+
+/// `does not send …` for `sends …`.
+fn negated(phrase: &str) -> String {
+    let (verb, rest) = phrase.split_at(phrase.find([' ', ',']).unwrap_or(phrase.len()));
+    let verb = match verb {
+        "has" => "have",
+        "goes" => "go",
+        other => other.strip_suffix('s').unwrap_or(other),
+    };
+    format!("does not {verb}{rest}")
+}
+
+/// The phrases of both sides for each topic that is worth telling.
+fn telling_topics(difference: &Difference) -> Vec<[Vec<String>; 2]> {
+    let mut topics = Vec::from_iter(difference.topics().iter().map(|(topic, sides)| {
+        let plain = |phrases: &Vec<String>| Vec::from_iter(phrases.iter().map(|phrase| without_ids(phrase)));
+        (*topic, sides.each_ref().map(plain))
+    }));
+    topics.retain(|(_, [wrong, right])| wrong != right);
+    // A leader sends what it has recorded.
+    if let [("record", _), ("message", sent), ..] = &topics[..]
+        && sent.iter().flatten().all(|phrase| phrase.contains("“Append "))
+    {
+        topics.remove(1);
+    }
+    let count = match &topics[..] {
+        // What a replica has done before it failed does not count.
+        [("refusal", _), ..] => 1,
+        _ if topics.iter().all(|(topic, _)| MINOR.contains(topic)) => 1,
+        _ => {
+            topics.retain(|(topic, _)| !MINOR.contains(topic));
+            TOPICS_MAX
+        }
+    };
+    topics.into_iter().take(count).map(|(_, sides)| sides).collect()
+}
+
+/// How `right` differs from `wrong`, if both are long and differ in one place.
+fn other_words(wrong: &str, right: &str) -> Option<String> {
+    let words = |phrase| {
+        let words = str::split(phrase, [' ', '“', '”']).filter(|word| !word.is_empty());
+        Vec::from_iter(words.map(|word| word.trim_end_matches(',')))
+    };
+    let (wrong, right) = (words(wrong), words(right));
+    let mut start = wrong
+        .iter()
+        .zip(&right)
+        .take_while(|(one, other)| one == other)
+        .count();
+    let ends = wrong[start..].iter().rev().zip(right[start..].iter().rev());
+    let end = ends.take_while(|(one, other)| one == other).count();
+    let longest = wrong.len().max(right.len());
+    if start < 2 || start + end < COMMON_WORDS_MIN || longest - start - end > start + end {
+        return None;
+    }
+    if start + end == wrong.len().min(right.len()) {
+        // The place of added words is unclear if the text has them elsewhere, too.
+        let longer = if wrong.len() == longest { &wrong } else { &right };
+        if longer[start..longest - end]
+            .iter()
+            .any(|word| longer[..start].contains(word))
+        {
+            return None;
+        }
+    } else if wrong[start].contains(char::is_numeric) {
+        // A number says nothing without the word before it, and a preposition not without the one before
+        // that.
+        start -= if ["at", "to"].contains(&wrong[start - 1]) {
+            2
+        } else {
+            1
+        };
+    }
+    let [wrong, right] = [wrong, right].map(|words| words[start..words.len() - end].join(" "));
+    Some(match (wrong.is_empty(), right.is_empty()) {
+        (true, true) => return None,
+        (true, false) => format!("with “{right}” added"),
+        (false, true) => format!("without “{wrong}”"),
+        (false, false) => format!("with “{right}” in place of “{wrong}”"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_two_long_texts_only_the_words_that_differ_are_told() {
+        let append = |prev, more| format!("sends “Append e1 prev {prev} commit 2 entries []{more}” to n2");
+        let told = |wrong: &str, right: &str| other_words(wrong, right).unwrap_or_default();
+        let (wrong, longer) = (append("e1:1", ""), append("e1:1", " durable 1"));
+        assert_eq!(
+            told(&wrong, &append("e1:2", "")),
+            "with “prev e1:2” in place of “prev e1:1”"
+        );
+        assert_eq!(told(&wrong, &longer), "with “durable 1” added");
+        assert_eq!(told(&longer, &wrong), "without “durable 1”");
+        let repeats_a_word = append("e1:1", " durable 2");
+        assert_eq!(told(&wrong, &repeats_a_word), "");
+        assert_eq!(told("records “epoch 1”", "records “epoch 2”"), "");
+    }
+}

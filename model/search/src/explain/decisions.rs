@@ -1,0 +1,299 @@
+//! Which call of [`Rules`] a mutant answers otherwise than the sound protocol, as a question with both
+//! answers.
+//!
+//! [`Watched`] stands in for the mutant's rules. It passes each call on, and notes those whose answer is not
+//! the sound one.
+
+use katakv_core::{
+    Branch, Bytes, Coverage, EntryId, Epoch, Index, Members, Membership, Message, NodeId, Payload, Rules,
+    Sound,
+};
+use katakv_model_lib::words::records::without_ids;
+use katakv_model_lib::{DynRules, System};
+use std::cell::RefCell;
+
+/// A call whose answer is wrong.
+#[derive(Clone, PartialEq)]
+pub(super) struct Decision {
+    method: &'static str,
+    /// Words that follow “decides”.
+    question: String,
+    wrong: String,
+    right: String,
+}
+
+impl Decision {
+    /// Three sentences, of which the first begins with `subject`.
+    pub(super) fn told(&self, subject: &str) -> String {
+        let Decision {
+            method,
+            question,
+            wrong,
+            right,
+        } = self;
+        without_ids(&format!(
+            "{subject} decides {question}. It says {wrong}. The correct answer is {right} (`{method}`)."
+        ))
+    }
+}
+
+/// The first wrong decision in `run` whose correction changes the result of `run`. `run` gets a system like
+/// `mutant`.
+/// There is none if the mutant changes something around the core.
+pub(super) fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T) -> Option<Decision> {
+    let watched = |corrected: Vec<Decision>| {
+        let rules = mutant.rules;
+        WATCH.set(Watch {
+            rules,
+            corrected,
+            wrong: Vec::new(),
+        });
+        // A new system has no cached steps.
+        let result = run(&mutant.alike(mutant.scope, &Watched));
+        (result, WATCH.with_borrow(|watch| watch.wrong.clone()))
+    };
+    let (result, wrong) = watched(Vec::new());
+    // Two wrong answers may each be enough, so they are corrected one more at a time.
+    let count = (1..=wrong.len()).find(|count| watched(wrong[..*count].to_vec()).0 != result)?;
+    Some(wrong[count - 1].clone())
+}
+
+struct Watch {
+    rules: &'static DynRules,
+    /// The calls that get the sound answer.
+    corrected: Vec<Decision>,
+    wrong: Vec<Decision>,
+}
+
+thread_local! {
+    /// Rules are `'static` and shared, so they cannot own what one explanation notes.
+    static WATCH: RefCell<Watch> = RefCell::new(Watch {
+        rules: &Sound,
+        corrected: Vec::new(),
+        wrong: Vec::new(),
+    });
+}
+
+struct Watched;
+
+/// Passes a call on to the mutant, and notes it if the answer is wrong.
+fn decide<T: PartialEq>(
+    method: &'static str,
+    call: impl Fn(&dyn Rules) -> T,
+    question: impl Fn() -> String,
+    words: impl Fn(&T) -> String,
+) -> T {
+    let rules = WATCH.with_borrow(|watch| watch.rules);
+    let (given, sound) = (call(rules.rules()), call(&Sound));
+    if given == sound {
+        return given;
+    }
+    let decision = Decision {
+        method,
+        question: question(),
+        wrong: words(&given),
+        right: words(&sound),
+    };
+    WATCH.with_borrow_mut(|watch| {
+        if watch.corrected.contains(&decision) {
+            return sound;
+        }
+        if !watch.wrong.contains(&decision) {
+            watch.wrong.push(decision);
+        }
+        given
+    })
+}
+
+/// For each method of [`Rules`]: how an answer is put in words, and the question as the arguments of
+/// `format!`.
+macro_rules! questions {
+    ($($method:ident($($name:ident: $type:ty),*) -> $answer:ty = $words:expr, ($($question:tt)*);)*) => {
+        // A method that is left out would get the sound answer, whatever the mutant says.
+        #[deny(clippy::missing_trait_methods)]
+        impl Rules for Watched {
+            $(fn $method(&self, $($name: $type),*) -> $answer {
+                let call = |rules: &dyn Rules| rules.$method($(Clone::clone(&$name)),*);
+                decide(stringify!($method), call, || format!($($question)*), $words)
+            })*
+
+            fn coverage(&self) -> Option<&dyn Coverage> {
+                None
+            }
+
+            fn reached(&self, _: Branch) {}
+        }
+    };
+}
+
+questions! {
+    may_vote(vote: Option<NodeId>, candidate: NodeId) -> bool = yes,
+        ("whether it may vote for {candidate}, having voted for {} in this epoch", node(&vote));
+    fresh_enough(candidate: EntryId, own: EntryId) -> bool = yes,
+        ("whether a candidate whose log ends with {candidate} is fresh enough, when its own log ends with \
+          {own}");
+    may_pre_vote(leader: Option<NodeId>, candidate: NodeId) -> bool = yes,
+        ("whether it may grant {candidate} a pre-vote, while the leader that it knows is {}", node(&leader));
+    ignores_stale_epoch(message: &Message, own: Epoch) -> bool = yes,
+        ("whether it ignores “{message}”, being in epoch {}", own.0);
+    is_voter(membership: Membership) -> bool = yes,
+        ("whether it may vote, campaign and acknowledge entries as a {}", kind(membership));
+    has_recalled(unanswered: usize) -> bool = yes,
+        ("whether it may vote and acknowledge again after its restart, without having heard from \
+          {unanswered} of its peers what it had promised");
+    is_witness(membership: Membership) -> bool = yes,
+        ("whether, as a {}, it may tell a restarted peer what that peer had promised", kind(membership));
+    waits_out(has_quorum: bool, is_new_and_alone: bool) -> bool = yes,
+        ("whether this timeout brings it nearer to going on without its silent peers, when {} has answered \
+          it",
+         if has_quorum { "a quorum" } else { "no quorum" });
+    acknowledgements_outlast_epoch() -> bool = yes,
+        ("whether an entry that was acknowledged in an earlier epoch must still be on the disk");
+    remembers_void_promises() -> bool = yes,
+        ("whether it holds a peer to a promise on which nothing rests");
+    admits_overtaken_message() -> bool = yes,
+        ("whether it will go on accepting what a peer sent before restarting, now that this peer has asked \
+          what it had promised");
+    admits_stale_answer() -> bool = yes,
+        ("whether it accepts a peer's report of its promises that was meant for an earlier start");
+    trusts_founder() -> bool = yes,
+        ("whether, as one of the nodes that have founded the cluster, it may stay a voter with a disk that \
+          is still empty");
+    life_id(unused: Option<u64>, by_logs: u64) -> u64 =
+        |id: &u64| if unused == Some(*id) { "a new, random one" } else { "one that can repeat" }.to_owned(),
+        ("which id its rebuild gets");
+    names_votes() -> bool = yes,
+        ("whether its vote names the log that it is for");
+    counts_vote(named: EntryId, own: EntryId) -> bool = yes,
+        ("whether it counts a vote that was given for a log up to {named}, when its own log ends with {own}");
+    doubts_empty_disk() -> bool = yes,
+        ("whether its empty disk may stand for a lost one, in a cluster that has already begun");
+    vote_of_empty_disk(own: NodeId) -> Option<NodeId> =
+        |vote: &Option<NodeId>| match vote {
+            Some(vote) => format!("a vote for {vote}, which keeps it from voting for anybody else"),
+            None => "none".to_owned(),
+        },
+        ("which vote it records in an epoch in which its lost disk may have voted already");
+    promotes(index: Index, commit: Index) -> bool = yes,
+        ("whether the promotion entry at index {index} makes it a voter, when the commit index is {commit}");
+    waits_for_sync(message: &Message) -> bool = yes,
+        ("whether “{message}” must wait until its disk is synced");
+    matches_prev(own: Option<Epoch>, prev: Epoch) -> bool = yes,
+        ("whether its log fits an append that follows an entry of epoch {}, when it has {} \
+          there", prev.0, entry(own));
+    has_entry(own: Option<Epoch>, sent: Epoch) -> bool = yes,
+        ("whether it already has an entry of epoch {} that it is sent, when it has {} \
+          there", sent.0, entry(own));
+    has_snapshot(own: Option<Epoch>, last: Epoch) -> bool = yes,
+        ("whether it already has all of a snapshot that ends with an entry of epoch {}, when it has {} there",
+         last.0, entry(own));
+    follower_commit(commit: Index, matched: Index) -> Index = up_to,
+        ("how far it commits, when the leader has committed up to index {commit} and their logs are known \
+          to match up to index {matched}");
+    durable_after_truncation(durable: Index, after: Index) -> Index = up_to,
+        ("how far its log is durable, when it was so up to index {durable} and is truncated after index \
+          {after}");
+    commit_quorum() -> usize = ToString::to_string,
+        ("how many synced copies commit an entry");
+    may_commit(entry: Epoch, own: Epoch) -> bool = yes,
+        ("whether, as the leader of epoch {}, it may commit an entry of epoch {} by counting its \
+          copies", own.0, entry.0);
+    serves(barrier: Index, commit: Index) -> bool = yes,
+        ("whether it may serve as the leader, when the first entry of its epoch is at index {barrier} and \
+          its commit index is {commit}");
+    limit_reached(count: u64, max: u64) -> bool = yes,
+        ("whether a count of {count} reaches its limit of {max}");
+    accepts_during_transfer() -> bool = yes,
+        ("whether it may append a write while it transfers its leadership");
+    read_round(last: u64) -> u64 = |round: &u64| format!("round {round}"),
+        ("which round of confirmations a read must wait for, when the last round that began before the read \
+          is {last}");
+    reads_applied(applied: Index, index: Index) -> bool = yes,
+        ("whether it may answer a read that arrived at the commit index {index}, having applied up to index \
+          {applied}");
+    compacted_to(asked: Index, applied: Index) -> Index = up_to,
+        ("how far it compacts its log, when it is asked to go up to index {asked} and has applied up to \
+          index {applied}");
+    awaits_outcome(payload: &Payload) -> bool = yes,
+        ("whether the answer to “{payload}” must wait until that entry is applied");
+    condition_holds(found: Option<EntryId>, expected: Option<EntryId>) -> bool = yes,
+        ("whether the condition that a key is {} holds, when the key is \
+          {}", version(expected), version(found));
+    applied_ops(conditions_hold: bool, ops: usize) -> usize = ToString::to_string,
+        ("how many of the {ops} changes of a transaction it applies, when its conditions {}",
+         if conditions_hold { "hold" } else { "do not hold" });
+    added_to(value: Option<Bytes>) -> Option<Bytes> = stored,
+        ("to what an increment or an extension adds, when its key has {}", stored(&value));
+    is_new_write(client_is_known: bool, is_in_log: bool) -> bool = yes,
+        ("whether a write without a stored result is a new one, when its client is {} and the write is \
+          {}among the unapplied \
+          entries", if client_is_known { "known" } else { "unknown" }, if is_in_log { "" } else { "not " });
+    ttl_starts_at(now_ms: u64, latest_ms: u64) -> u64 = |time: &u64| format!("at the time {time}"),
+        ("when a TTL starts, while its clock shows {now_ms} and the latest time in its log is {latest_ms}");
+    appends_expiry(in_progress: bool) -> bool = yes,
+        ("whether it may append an expiry while {} is \
+          unapplied", if in_progress { "another one" } else { "none" });
+    electors(latest: Members, committed: Members) -> Members = majority,
+        ("whose votes it needs, when its log ends with the members “{latest}” and it has committed \
+          “{committed}”");
+    committers(latest: Members) -> Members = majority,
+        ("whose copies commit an entry, when the members are “{latest}”");
+    may_regroup(barrier: Index, group: Index, commit: Index) -> bool = yes,
+        ("whether it may append new members, when its commit index is {commit}, the last members are at \
+          index {group}, and the first entry of its epoch is at index {barrier}");
+    feeds_newcomer(barrier: Index, commit: Index) -> bool = yes,
+        ("whether it may send entries to the newcomer, when the first entry of its epoch is at index \
+          {barrier} and its commit index is {commit}");
+    has_caught_up(matched: Index, group: Index) -> bool = yes,
+        ("whether the newcomer has caught up, when that node has the log up to index {matched} and the \
+          stage of the move is at index {group}");
+    next_stage(members: Members) -> Members = |next: &Members| format!("“{next}”"),
+        ("which members follow “{members}”");
+    dismisses(group: Index, commit: Index) -> bool = yes,
+        ("whether it may dismiss a node that the members at index {group} leave out, when its commit index \
+          is {commit}");
+    ignores_outsiders() -> bool = yes,
+        ("whether it stays in its epoch when a dismissed node asks for a vote in a later one");
+    obeys_dismissal(last: EntryId, at: EntryId) -> bool = yes,
+        ("whether it obeys a dismissal as of {at}, when its log ends with {last}");
+}
+
+fn yes(answer: &bool) -> String {
+    if *answer { "yes" } else { "no" }.to_owned()
+}
+
+fn up_to(index: &Index) -> String {
+    format!("up to index {index}")
+}
+
+fn majority(members: &Members) -> String {
+    let old = Members::new(members.replicas);
+    if members.is_joint() {
+        return format!("majorities of both {old} and {}", members.finished());
+    }
+    format!("a majority of {old}")
+}
+
+fn stored(value: &Option<Bytes>) -> String {
+    value
+        .as_ref()
+        .map_or("no value".to_owned(), |value| format!("the value {value}"))
+}
+
+fn node(node: &Option<NodeId>) -> String {
+    node.map_or("nobody".to_owned(), |node| node.to_string())
+}
+
+fn kind(membership: Membership) -> &'static str {
+    if membership.is_voter() { "voter" } else { "learner" }
+}
+
+fn entry(epoch: Option<Epoch>) -> String {
+    epoch.map_or("no entry".to_owned(), |epoch| {
+        format!("an entry of epoch {}", epoch.0)
+    })
+}
+
+fn version(version: Option<EntryId>) -> String {
+    version.map_or("absent".to_owned(), |version| format!("at the version {version}"))
+}

@@ -1,0 +1,112 @@
+//! A search that begins at the end of a trace.
+//!
+//! Its scope is an ordinary one, whose budgets are larger by what the trace has spent. So the whole path is
+//! an ordinary trace, which every command reads.
+
+use super::bounds::bounds;
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::{Action, DynRules, Scope, State, System, scopes};
+use katakv_model_trace::Trace;
+
+/// The scope in which, after `trace`, as much is left of each budget as `scope` has in its first state.
+///
+/// # Errors
+/// Why there is no such scope, or which step of the trace is not possible in it under `rules`.
+pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Result<Scope, String> {
+    let original = trace.system().map_err(|error| error.to_string())?;
+    let states = trace.replay(&original).map_err(|error| error.to_string())?;
+    let (first, end) = (&states[0], &states[trace.steps.len()]);
+    let mut raised = Vec::new();
+    for ((key, bound, at_first), (.., at_end)) in bounds(&scope, first).into_iter().zip(bounds(&scope, end)) {
+        // The writes of a client actor are in its script.
+        let is_scripted = key == "writes" && scope.client.is_some_and(|script| !script.writes.is_empty());
+        if at_end > at_first && !is_scripted {
+            raised.push(format!(
+                "{key}={}",
+                u16::from(bound) + u16::from(at_end - at_first)
+            ));
+        }
+    }
+    raised.extend(longer_script(&scope, end));
+    // The trace may have steps that a reduction leaves out.
+    if !original.scope.drop_dead_messages {
+        raised.push("drop_dead_messages=false".to_owned());
+    }
+    if !original.scope.skip_no_op_deliveries {
+        raised.push("skip_no_op_deliveries=false".to_owned());
+    }
+    let larger = scopes::with(scope, &raised.join(",")).map_err(|error| {
+        format!("with what the trace has spent, the budgets are too large: {error}. Lower them with --with")
+    })?;
+    taken(&System::new(larger, rules), &trace.steps).map_err(|step| {
+        format!(
+            "step {step} of the trace (“{}”) is not possible in the scope {}, or not under these rules. \
+             The trace is of the scope `{}`, and its mutant is {}: search that scope, and change its \
+             budgets with --with. \
+             The trace of an earlier release may need today's words for its messages",
+            trace.steps[step - 1],
+            scope.name,
+            trace.scope,
+            trace.mutant.as_deref().unwrap_or("none")
+        )
+    })?;
+    Ok(larger)
+}
+
+/// The bound of the client actor: the requests that it has sent up to `end`, and then its whole script. A
+/// client writes before it reads, so one that has read gets only more reads.
+fn longer_script(scope: &Scope, end: &State) -> Option<String> {
+    let (script, client) = (scope.client?, end.client.as_ref()?);
+    let sent = end.ledger.levels.iter().take(client.sent_writes());
+    let more = if client.sent_reads == 0 {
+        script.writes
+    } else {
+        &[]
+    };
+    let writes = joined(sent.chain(more), ",");
+    let sent_reads: u16 = end.clients().map(|client| u16::from(client.sent_reads)).sum();
+    let reads = sent_reads + u16::from(script.reads);
+    Some(format!("client={{writes=[{writes}],reads={reads}}}"))
+}
+
+/// `steps` as `system` takes them. A scope that keeps dead messages has some that the scope of the steps has
+/// dropped.
+/// On an ordered network they are in the way, so they are delivered first.
+///
+/// # Errors
+/// The number of a step that is not possible.
+pub(super) fn taken(system: &System, steps: &[Action]) -> Result<Vec<Action>, usize> {
+    let (mut state, mut taken) = (system.initial(), Vec::new());
+    for (number, wanted) in (1_usize..).zip(steps) {
+        loop {
+            let (action, next) = towards(system, &state, wanted).ok_or(number)?;
+            let is_wanted = action == *wanted;
+            state = next;
+            taken.push(action);
+            if is_wanted {
+                break;
+            }
+        }
+    }
+    Ok(taken)
+}
+
+/// The step `wanted`, or else a delivery on its connection that only takes a message out of its way.
+fn towards(system: &System, state: &State, wanted: &Action) -> Option<(Action, State)> {
+    let mut enabled = Vec::new();
+    system.enabled(state, &mut enabled);
+    if enabled.contains(wanted) {
+        return Some((wanted.clone(), system.perform(state, wanted)?.state));
+    }
+    let connection = |action: &Action| match action {
+        Action::Deliver { from, to, .. } => Some((*from, *to)),
+        _ => None,
+    };
+    let needed = connection(wanted)?;
+    let ahead = enabled
+        .into_iter()
+        .find(|action| connection(action) == Some(needed))?;
+    let next = system.perform(state, &ahead)?.state;
+    let is_shorter = next.network.envelopes().len() < state.network.envelopes().len();
+    (is_shorter && next.all().eq(state.all())).then_some((ahead, next))
+}

@@ -1,0 +1,164 @@
+//! A model as Stateright's Explorer gets it: with properties by name, and a banner above each state.
+
+use super::address::possible;
+use super::banner::Banner;
+use crate::diagram::Sight;
+use katakv_model_lib::model::SystemModel;
+use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_lib::properties::witnesses;
+use katakv_model_lib::{Action, State, System, properties};
+use stateright::{Model, Path, Property};
+use std::sync::atomic::Ordering;
+
+/// How many properties the Explorer lists by name. For each possible action and each property it replays the paths of
+/// everything that its search has found, so all of them would be slow.
+const NAMED_MAX: usize = 6;
+
+pub(super) struct Explored<M> {
+    model: M,
+    /// The properties that Stateright lists by name.
+    named: Vec<&'static str>,
+    banner: Option<Banner>,
+}
+
+/// The properties that the end of the trace violates, and then those whose witnesses the scope shows.
+fn properties_of(system: &System, last: &State) -> Vec<&'static str> {
+    let mut names = properties::names(properties::violated(system, last));
+    for witness in witnesses::all().filter(|witness| system.scope.shows.contains(&witness.name)) {
+        if !names.contains(&witness.of) {
+            names.push(witness.of);
+        }
+    }
+    names.truncate(NAMED_MAX);
+    names
+}
+
+impl<M: SystemModel> Explored<M> {
+    pub(super) fn new(model: M, banner: Option<Banner>) -> Explored<M> {
+        let named = banner
+            .as_ref()
+            .and_then(|it| Some(properties_of(it.system(), it.opened.states.last()?)));
+        Explored {
+            model,
+            named: named.unwrap_or_default(),
+            banner,
+        }
+    }
+
+    fn violated(&self, state: &M::State) -> Vec<&'static str> {
+        let violated = guard_panic(|| properties::violated(self.model.system(), M::view(state)));
+        properties::names(violated.unwrap_or_default())
+    }
+
+    /// Stateright takes a search whose thread has died for a complete one. So panics are caught everywhere, and this property fails.
+    fn can_go_on(&self, state: &M::State) -> bool {
+        let system = self.model.system();
+        let goes_on = guard_panic(|| {
+            properties::violated(system, M::view(state));
+            self.model.next_states(state)
+        });
+        goes_on.is_some() && !system.observed.has_gaps.load(Ordering::Relaxed)
+    }
+
+    /// Whether the property holds that is listed at this place.
+    fn holds<const PLACE: usize>(&self, state: &M::State) -> bool {
+        !self.violated(state).contains(&self.named[PLACE])
+    }
+
+    fn the_others_hold(&self, state: &M::State) -> bool {
+        let is_named = |name| self.named.contains(name);
+        self.violated(state).iter().all(is_named)
+    }
+}
+
+impl<M: SystemModel> Model for Explored<M> {
+    type State = M::State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<M::State> {
+        self.model.init_states()
+    }
+
+    fn actions(&self, state: &M::State, actions: &mut Vec<Action>) {
+        guard_panic(|| self.model.actions(state, actions));
+    }
+
+    fn next_state(&self, state: &M::State, action: Action) -> Option<M::State> {
+        guard_panic(|| self.model.next_state(state, action))?
+    }
+
+    fn format_action(&self, action: &Action) -> String {
+        self.model.format_action(action)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        // Stateright takes functions, not closures.
+        let conditions: [fn(&Self, &M::State) -> bool; NAMED_MAX] = [
+            Self::holds::<0>,
+            Self::holds::<1>,
+            Self::holds::<2>,
+            Self::holds::<3>,
+            Self::holds::<4>,
+            Self::holds::<5>,
+        ];
+        let named = self.named.iter().zip(conditions);
+        let own = Property::always("your own properties", |_, state| !M::view(state).is_flagged());
+        let has_own = !self.model.system().watchers.is_empty();
+        named
+            .map(|(name, holds)| Property::always(name, holds))
+            .chain([Property::always("every other property", Self::the_others_hold)])
+            .chain(has_own.then_some(own))
+            .chain([Property::always("the search can go on", Self::can_go_on)])
+            .collect()
+    }
+
+    /// Any markup may stand where the Explorer expects a picture.
+    fn as_svg(&self, path: Path<M::State, Action>) -> Option<String> {
+        guard_panic(|| {
+            let state = path.last_state();
+            let next = possible(&self.model, state).into_iter();
+            let next = Vec::from_iter(next.map(|it| self.next_state(state, it.clone()).and(Some(it))));
+            self.banner
+                .as_ref()?
+                .page(&path.into_actions(), &next, Sight::WIDTH)
+        })?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::Sound;
+    use katakv_model_lib::system::{observed::Watcher, step::Step};
+    use katakv_model_lib::{Scope, System};
+    use stateright::Checker;
+
+    struct PanicsAtASync;
+
+    impl Watcher for PanicsAtASync {
+        fn stepped(&self, step: &Step<'_>) {
+            assert!(!matches!(step.action, Action::Sync { .. }));
+        }
+    }
+
+    #[test]
+    fn a_panic_in_the_search_is_a_discovery() {
+        let discoveries = |watchers| {
+            let mut model = System::new(Scope::BASE, &Sound);
+            model.watchers = watchers;
+            Vec::from_iter(
+                Explored::new(model, None)
+                    .checker()
+                    .spawn_bfs()
+                    .join()
+                    .discoveries()
+                    .into_keys(),
+            )
+        };
+        assert!(discoveries(Vec::new()).is_empty());
+        assert_eq!(
+            discoveries(vec![Box::new(PanicsAtASync)]),
+            ["the search can go on"]
+        );
+    }
+}

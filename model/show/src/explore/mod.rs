@@ -1,0 +1,131 @@
+//! Stateright's Explorer, and what this project adds to its page.
+//!
+//! The page's address holds all that is explored, so [`Explorer::answer`] keeps nothing between requests.
+//! The server calls that function, and so does the WebAssembly of `model/page`.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `address` | the model and the path that an address names |
+//! | `start` | the start page, and the traces that it offers |
+//! | `banner`, `state_panel`, `view.html` | how a state is shown |
+//! | `search` | "Find from here" |
+//! | `server`, `explored` | the server in front of Stateright's, and the model that Stateright's gets |
+//! | `page/` | the scripts and styles that are added to Stateright's page |
+
+mod address;
+mod banner;
+#[cfg(not(target_family = "wasm"))]
+mod explored;
+mod search;
+#[cfg(not(target_family = "wasm"))]
+pub mod server;
+mod start;
+mod state_panel;
+
+pub use address::Setting;
+pub use banner::View;
+
+use address::World;
+use katakv_model_lib::process::{panic_guard::guard_panic, text_file};
+use katakv_model_search::own::Language;
+use katakv_model_trace::{Claimed, file::ReadError};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// Why the Explorer does not start.
+#[derive(Debug, thiserror::Error)]
+pub enum ExploreError {
+    /// The port cannot be used.
+    #[error("cannot listen on 127.0.0.1:{0}: {1}; choose another port with --port")]
+    Port(u16, std::io::Error),
+    /// It may come from another version of the model.
+    #[error("the trace is not possible in this version of the model")]
+    Replay,
+}
+
+/// Answers the page.
+#[derive(Clone, Copy)]
+pub struct Explorer {
+    /// Reads expressions.
+    pub language: &'static (dyn Language + Sync),
+    /// The text of a file below `specs`. Without the file, its trace is searched for.
+    pub saved: fn(&str) -> Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Request {
+    #[serde(flatten)]
+    ask: Ask,
+    #[serde(default)]
+    setting: Setting,
+    #[serde(default)]
+    path: Vec<usize>,
+}
+
+/// `now` is the number of the selected step.
+#[derive(Deserialize)]
+#[serde(tag = "ask", rename_all = "snake_case")]
+enum Ask {
+    /// The markup of the start page.
+    Start,
+    /// The address of a mutant's or a witness's trace.
+    Open { name: String },
+    /// The address of the first trace in a file.
+    Read { name: String, text: String },
+    /// The steps that can follow the path, as Stateright's page takes them.
+    Next,
+    /// The markup of a state, for so many pixels.
+    View { now: usize, width: u16 },
+    /// The markup of the path beside that of the sound protocol.
+    Futures { now: usize },
+    /// A search from the end of the path.
+    Find(search::Wanted),
+}
+
+impl Explorer {
+    /// Answers a request in JSON. `report` gets lines of JSON: any number with `progress`, and then one with
+    /// `answer` or `error`. A search stops when `report` returns false.
+    pub fn answer(&self, request: &str, report: &mut dyn FnMut(&str) -> bool) {
+        let mut progress = |so_far| report(&json!({ "progress": so_far }).to_string());
+        let last = match guard_panic(|| self.try_answer(request, &mut progress)) {
+            Some(Ok(answer)) => json!({ "answer": answer }),
+            Some(Err(error)) => json!({ "error": error }),
+            None => json!({ "error": "the model has panicked: please report the address of this page" }),
+        };
+        report(&last.to_string());
+    }
+
+    fn try_answer(&self, request: &str, progress: &mut dyn FnMut(Value) -> bool) -> Result<Value, String> {
+        let Request { ask, setting, path } =
+            serde_json::from_str(request).map_err(|error| format!("the address is damaged: {error}"))?;
+        let world = || World::new(setting, self.language);
+        let address = |claimed| Setting::default().address_of(&claimed, self.language);
+        Ok(match ask {
+            Ask::Start => json!(start::page()),
+            Ask::Open { name } => json!(address(start::trace(&name, self.saved)?)?),
+            Ask::Read { name, text } => {
+                let traces = Claimed::parse(&text_file::plain(&text));
+                let traces = traces.map_err(|it| ReadError::Line(name.into(), it).to_string())?;
+                json!(address(
+                    traces.into_iter().next().ok_or("the file holds no trace")?
+                )?)
+            }
+            Ask::Next => world()?.next(&path)?,
+            Ask::View { now, width } => {
+                let world = world()?;
+                let walk = world.walk(path.get(..=now).ok_or("the path has no such step")?)?;
+                let next = walk
+                    .next
+                    .into_iter()
+                    .map(|(action, state)| state.and(Some(action)));
+                let banner = banner::Banner::new(&world, &path)?;
+                let page = banner.page(&walk.steps, &Vec::from_iter(next), width.into());
+                json!(page.ok_or("the path is not possible")?)
+            }
+            Ask::Futures { now } => {
+                json!(banner::Banner::new(&world()?, &path)?.futures(now, self.language)?)
+            }
+            Ask::Find(wanted) => wanted.search(&world()?, &path, progress)?,
+        })
+    }
+}

@@ -1,0 +1,183 @@
+// Joins Stateright's page, whose script runs after this one, and follows the address.
+
+const FILE_BYTES_MAX = 4 << 20;
+
+/**
+ * Stateright's handler of a new address. The handler walks the path, and fills the lists of steps.
+ * @type {() => Promise<void>}
+ */
+let walkPath;
+
+/** One address is shown after the other. */
+let routing = Promise.resolve();
+
+// Stateright's page makes its first requests before the model is known, so those get no answer.
+window.fetch = () => new Promise(() => {});
+
+/** @param {RequestInfo | URL} route `/.states` and a path */
+async function nextSteps(route) {
+  if (!served.answers) return host.fetch(String(route));
+  return Response.json(await ask({ ask: "next", path: new Address(String(route)).path }, here));
+}
+
+/** Stateright's handler does not say why a walk has failed, but the model does. */
+async function refusePath() {
+  if (served.answers) await ask({ ask: "next" }, here);
+  throw new Error("this path is not possible");
+}
+
+/** @param {"start" | "run" | "futures" | "none"} page */
+function showPage(page) {
+  document.body.dataset.page = page;
+  element("#start").hidden = page !== "start";
+}
+
+async function showStart() {
+  searching.abort();
+  element("#offered").innerHTML ||= await ask({ ask: "start" });
+  showPage("start");
+}
+
+/** The address in the location bar, with what it leaves out. */
+async function wholeAddress() {
+  const address = new Address(location.hash);
+  const name = address.query.get("open");
+  if (name && served.answers) return new Address(await ask({ ask: "open", name }));
+  if (address.path.length === 0) return served.answers ? address : new Address(served.address);
+  if (address.query.has("scope")) return address.at(address.now);
+  // Stateright's links have no setting.
+  const { now } = address;
+  address.query = (here.path.length ? here : new Address(served.address)).with("futures", false).query;
+  return address.at(now);
+}
+
+/** @param {string} [news] what to say below the expression */
+async function showAddress(news) {
+  const asked = location.hash;
+  const address = await wholeAddress();
+  if (location.hash !== asked) return;
+  if (address.path.length === 0) return showStart();
+  if (!served.answers && address.model !== new Address(served.address).model) {
+    throw new Error("this link is for another finding, and would lead along other steps here");
+  }
+  if (asked !== String(address)) history.replaceState(null, "", String(address));
+  const isOtherModel = address.model !== here.model;
+  const wasElsewhere = document.body.dataset.page === "start";
+  here = address;
+  if (isOtherModel || wasElsewhere) {
+    searching.abort();
+    Step._NEXT_STEPS = {};
+    say("");
+    scrollTo(0, 0);
+  }
+  if (news) say(news);
+  await Promise.all([walkPath().catch(refusePath), isOtherModel && resetStatus()]);
+  showPage(here.query.has("futures") ? "futures" : "run");
+  await showView();
+}
+
+/** @param {unknown} error */
+function showProblem(error) {
+  const link = Object.assign(document.createElement("a"), { href: "#", textContent: "To the start" });
+  element("#problem").replaceChildren(`${sentence(error)}\n`, link);
+}
+
+/** @param {string} [news] */
+function route(news) {
+  routing = routing.then(async () => {
+    document.body.ariaBusy = "true";
+    element("#problem").replaceChildren();
+    await showAddress(news).catch((error) => {
+      showPage("none");
+      showProblem(error);
+    });
+    document.body.ariaBusy = "false";
+  });
+  return routing;
+}
+
+/** @param {number} steps */
+function move(steps) {
+  // Keys may come faster than their states are shown.
+  const address = new Address(location.hash);
+  go(address.at(address.now + steps));
+}
+
+/** @param {KeyboardEvent} event */
+function takeKey(event) {
+  // Stateright's handler would take `j` and `k` out of an expression.
+  event.stopPropagation();
+  const isTaken = event.ctrlKey || event.metaKey || event.altKey || event.target === element("#expression");
+  const keys = { ArrowDown: 1, ArrowRight: 1, j: 1, ArrowUp: -1, ArrowLeft: -1, k: -1, Home: -Infinity, End: Infinity };
+  const steps = new Map(Object.entries(keys)).get(event.key);
+  if (isTaken || !steps || document.body.dataset.page !== "run") return;
+  event.preventDefault();
+  move(steps);
+}
+
+/** @param {MouseEvent} event */
+function takeClick({ target }) {
+  if (!(target instanceof Element) || document.body.ariaBusy === "true") return;
+  const choice = target.closest("[data-choice]")?.getAttribute("data-choice");
+  const step = target.getAttribute("data-step");
+  if (choice && here.path[here.now + 1] === Number(choice)) move(1);
+  else if (choice) go(here.branch(Number(choice)));
+  else if (step) go(here.at(Number(step)));
+  else if (target.matches(".toggle-futures")) go(here.with("futures", !here.query.has("futures")));
+}
+
+/** @param {SubmitEvent} event */
+function takeExpression(event) {
+  event.preventDefault();
+  const text = /** @type {HTMLInputElement} */ (element("#expression")).value.trim();
+  if (!text) return;
+  if (event.submitter?.id === "find") findFrom(text, here.branch());
+  else addExpression(text);
+}
+
+async function takeFile() {
+  const input = /** @type {HTMLInputElement} */ (element("#file"));
+  const file = input.files?.[0];
+  if (!file) return;
+  input.value = "";
+  if (file.size > FILE_BYTES_MAX) throw new Error(`a trace has at most ${FILE_BYTES_MAX >> 20} MiB here`);
+  go(await ask({ ask: "read", name: file.name, text: await file.text() }));
+}
+
+async function begin() {
+  walkPath = /** @type {typeof walkPath} */ (window.onhashchange);
+  window.onhashchange = null;
+  served = await host.served();
+  window.fetch = nextSteps;
+  element("#ask").hidden = !served.answers;
+  element(".home").hidden = !served.answers;
+  const { scope, mutant } = new Address(served.address).setting;
+  const textContent = `Open what you asked for: ${mutant ?? "the sound protocol"} in the scope ${scope}`;
+  Object.assign(element("#asked"), { href: served.address, hidden: !scope, textContent });
+  element("#first").onclick = () => move(-Infinity);
+  element("#back").onclick = () => move(-1);
+  element("#next").onclick = () => move(1);
+  element("#last").onclick = () => move(Infinity);
+  element("#view").onclick = takeClick;
+  element("#ask").onsubmit = takeExpression;
+  element("#stop").onclick = () => searching.abort("stopped");
+  element("#file").onchange = () => takeFile().catch(showProblem);
+  element(".main-flex-left button").onclick = () => searchScope().catch(showProblem);
+  addEventListener("keydown", takeKey, { capture: true });
+  addEventListener("hashchange", () => route());
+  let resized = 0;
+  addEventListener("resize", () => {
+    clearTimeout(resized);
+    resized = setTimeout(() => route(), 200);
+  });
+  await route();
+}
+
+showPage("none");
+// Otherwise the browser would request an icon.
+document.head.insertAdjacentHTML("beforeend", '<link rel="icon" href="data:," />');
+element(".main-flex-right > .hscroll").remove();
+element(".main-flex-right").prepend(element("#panel"));
+element(".header h1 a").setAttribute("href", "#");
+element(".header").insertAdjacentHTML("beforeend", '<a class="home" href="#">KataKV: start page</a>');
+addEventListener("DOMContentLoaded", () => begin().catch(showProblem));

@@ -1,0 +1,160 @@
+// The two searches: "Find from here", and "Run to completion".
+
+const NOT_BEGUN = "“Run to completion” has not begun.";
+const FOUND = "The search has found a counterexample: its link is among the properties.";
+
+/** How often progress is shown. Drawing takes processor time from the search. */
+const PROGRESS_MS = 500;
+
+/** Stops the search that runs. */
+let searching = new AbortController();
+
+/** How far "Run to completion" is, as a sentence. */
+let completion = NOT_BEGUN;
+
+const grouped = (/** @type {number} */ count) => count.toLocaleString("en");
+const restriction = () => (here.setting.only ? `, only on paths where ${here.setting.only.join(" and ")}` : "");
+
+/** Stateright's own checker has the model of the command line. Other models are searched as by "Find from here". */
+const isStaterights = () => served.address !== "" && new Address(served.address).model === here.model;
+
+/**
+ * Searches from the end of `from`, and shows the progress. There is no result after an error, or if another search
+ * or another model has taken over.
+ * @param {{text: string, renews: boolean}} wanted
+ * @param {Address} from
+ * @returns {Promise<Searched | undefined>}
+ */
+async function search(wanted, from) {
+  searching.abort();
+  const { signal } = (searching = new AbortController());
+  const began = performance.now();
+  let figures = { unique: 0, depth: 0 };
+  let shownAt = began;
+  const progress = (/** @type {Figures} */ soFar) => {
+    figures = soFar;
+    if (performance.now() - shownAt < PROGRESS_MS) return;
+    shownAt = performance.now();
+    const rate = Math.round((1000 * soFar.unique) / (performance.now() - began));
+    say(`Searching: ${grouped(soFar.unique)} states, ${grouped(rate)} a second, at step ${soFar.depth}.`);
+  };
+  say("Searching.");
+  element("#stop").hidden = false;
+  try {
+    const result = await ask({ ask: "find", ...wanted }, from, { signal, progress });
+    return { ...figures, ...result };
+  } catch (error) {
+    if (!signal.aborted) say(sentence(error), true);
+    return signal.reason === "stopped" ? { ...figures, end: "stopped" } : undefined;
+  } finally {
+    if (searching.signal === signal) element("#stop").hidden = true;
+  }
+}
+
+/**
+ * @param {string} text
+ * @param {Address} from
+ */
+async function findFrom(text, from, renews = false) {
+  const result = await search({ text, renews }, from);
+  if (result?.end === "found") {
+    history.pushState(null, "", result.address);
+    const steps = result.steps === 1 ? "1 more step" : `${result.steps} more steps`;
+    await route(result.steps ? `Found after ${steps}, from step ${from.end}.` : "That is true here already.");
+  } else if (result?.end === "exhausted") {
+    const budgets = renews ? "with new budgets" : "in this scope";
+    say(`True in none of the ${grouped(result.unique)} states from step ${from.end} on, ${budgets}${restriction()}.`);
+    element("#renew").hidden = renews;
+    element("#renew").onclick = () => findFrom(text, from, true);
+  } else if (result) {
+    say(`The search was ${result.end} after ${grouped(result.unique)} states, nothing found so far.`);
+  }
+}
+
+function showCompletion() {
+  const line = document.querySelector(".banner .search");
+  if (line) line.textContent = completion;
+}
+
+/**
+ * Fills Stateright's panel. By itself that says "Searching" before a search, and "Safety holds" after half of one.
+ * @param {StatusJson} json
+ * @param {"Not begun" | "Running" | "Cut off" | "Done"} progress
+ * @param {string} text
+ */
+function showStatus(json, progress, text) {
+  const status = new Status(json);
+  const isFound = json.properties.some(([, , path]) => path);
+  const marks = { "Not begun": "Not searched", Running: "Searching", "Cut off": "Nothing found so far", Done: "Safety holds" };
+  // A search does not go beyond every violation.
+  const mark = marks[isFound && progress === "Done" ? "Cut off" : progress];
+  for (const property of status.properties) {
+    property.summary = `${property.discoveryPath ? "Counterexample found" : mark}: `;
+  }
+  status.progress = progress;
+  app.status(status);
+  completion = text;
+  showCompletion();
+}
+
+const allHold = (/** @type {number} */ unique) =>
+  `The search has visited all ${grouped(unique)} unique states: every property holds in each${restriction()}.`;
+
+async function watchStateright(hasBegun = false) {
+  /** @type {StatusJson} */
+  const json = await (await host.fetch("/.status")).json();
+  if (!isStaterights()) return;
+  const soFar = `${grouped(json.state_count)} states, nothing found so far.`;
+  const found = json.properties.filter(([, , path]) => path).map(([, name]) => name);
+  if (!json.done && !hasBegun && json.state_count <= 1) {
+    showStatus(json, "Not begun", NOT_BEGUN);
+  } else if (!json.done) {
+    showStatus(json, "Running", found.length ? FOUND : `The search is running: ${soFar}`);
+    setTimeout(watchStateright, PROGRESS_MS, true);
+  } else if (found.includes("the search can go on")) {
+    const why = "the model has panicked, or an expression took too long";
+    showStatus(json, "Cut off", `The search is incomplete: ${why}. The link of the last property leads there.`);
+  } else if (json.state_count >= served.statesMax) {
+    showStatus(json, "Cut off", found.length ? FOUND : `The search was cut off after ${soFar}`);
+  } else {
+    showStatus(json, "Done", found.length ? FOUND : allHold(json.unique_state_count));
+  }
+}
+
+/**
+ * The status of a search that is not Stateright's, which counts only unique states to the end.
+ * @param {Searched} [result]
+ * @returns {StatusJson}
+ */
+function ownStatus(result) {
+  return {
+    done: true,
+    model: here.setting.scope,
+    state_count: NaN,
+    unique_state_count: result?.unique ?? 0,
+    max_depth: NaN,
+    properties: [["Always", "every property", result?.address ? new Address(result.address).path.join("/") : null]],
+  };
+}
+
+async function resetStatus() {
+  document.body.classList.toggle("own-search", !isStaterights());
+  if (isStaterights()) await watchStateright();
+  else showStatus(ownStatus(), "Not begun", NOT_BEGUN);
+}
+
+async function searchScope() {
+  if (isStaterights()) {
+    await host.fetch("/.runtocompletion", { method: "POST" });
+    return watchStateright(true);
+  }
+  if (app.status().progress === "Running") return;
+  showStatus(ownStatus(), "Running", "The search is running.");
+  const result = await search({ text: "", renews: false }, here.at(0).branch());
+  if (!result) return resetStatus();
+  const status = ownStatus(result);
+  if (result.end === "found") showStatus(status, "Done", FOUND);
+  else if (result.end === "exhausted") showStatus(status, "Done", allHold(result.unique));
+  else showStatus(status, "Cut off", `The search was ${result.end} after ${grouped(result.unique)} states, nothing found so far.`);
+  say(completion);
+}

@@ -1,0 +1,49 @@
+// For the type check of the scripts: what they exchange with Rust, and what they use of Stateright's `app.js`.
+
+/** Where the model runs. */
+interface Host {
+  served(): Promise<Served>;
+  /** Gives each line of the answer to `take`. Only a search has a `signal`, which stops it. */
+  converse(request: string, take: (line: string) => void, signal?: AbortSignal): Promise<void>;
+  /** Asks Stateright's server. */
+  fetch(route: string, options?: RequestInit): Promise<Response>;
+}
+
+interface Served {
+  /** What the command line has asked for, or nothing. */
+  address: string;
+  /** Stateright's search ends after so many states. */
+  statesMax: number;
+  /** Whether `converse` works. For a finding of `test --promises` it does not. */
+  answers: boolean;
+}
+
+interface Figures {
+  unique: number;
+  depth: number;
+}
+
+interface Searched extends Figures {
+  end: "found" | "exhausted" | "cut off" | "stopped";
+  address?: string;
+  steps?: number;
+}
+
+interface StatusJson {
+  done: boolean;
+  model: string;
+  state_count: number;
+  unique_state_count: number;
+  max_depth: number;
+  properties: [expectation: string, name: string, path: string | null][];
+}
+
+declare class Status {
+  constructor(json: StatusJson);
+  progress: string;
+  properties: { summary: string; discoveryPath: string | null }[];
+}
+
+declare const Step: { _NEXT_STEPS: object };
+
+declare const app: { selectedStep(): { svg?: string }; status(status?: Status): Status };

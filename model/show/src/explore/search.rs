@@ -1,0 +1,81 @@
+//! "Find from here": a breadth-first search from the end of a path.
+
+use super::address::World;
+use katakv_model_lib::properties::witnesses;
+use katakv_model_search::check::Progress;
+use katakv_model_search::find::{self, Answer, Goal};
+use katakv_model_search::own::onward;
+use katakv_model_search::watchdog;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// The queue holds whole states, and WebAssembly has 4 GiB at most.
+const UNIQUE_MAX: usize = 2_000_000;
+
+/// What to look for.
+#[derive(Deserialize)]
+pub(super) struct Wanted {
+    /// An expression, or the name of a witness. Without a text, the search looks for a violation.
+    text: String,
+    /// Whether the budgets of the scope count from the end of the path, as with `find --from`.
+    renews: bool,
+}
+
+impl Wanted {
+    pub(super) fn search(
+        &self,
+        world: &World<'_>,
+        path: &[usize],
+        progress: &mut dyn FnMut(Value) -> bool,
+    ) -> Result<Value, String> {
+        let mut claimed = world.claimed(path)?;
+        let renewed;
+        let mut world = world;
+        if self.renews {
+            let scope = onward::scope_after(&claimed.trace, world.plain.scope, world.plain.rules)?;
+            claimed.trace.scope = scope.name.to_owned();
+            renewed = world.setting.open(&claimed, world.language)?.0;
+            world = &renewed;
+        }
+        let mut own = world.own.constraints();
+        own.from = claimed.trace.steps.clone();
+        let text = self.text.trim();
+        let goal = if text.is_empty() {
+            own.always = world.own.always.clone();
+            Goal::Violation
+        } else if let Some(witness) = witnesses::all().find(|it| it.name.eq_ignore_ascii_case(text)) {
+            Goal::Witness(witness)
+        } else {
+            // An error should quote the text as it was typed.
+            let names = Vec::from_iter(witnesses::all().map(|witness| witness.name));
+            world.language.condition(text, &names)?;
+            own.always
+                .push(world.language.condition(&format!("!({text})"), &[])?);
+            claimed.claim.shown.retain(|shown| shown != text);
+            claimed.claim.shown.push(text.to_owned());
+            Goal::Flagged
+        };
+        let mut system = world.system(&own);
+        // As in `find`, only a search for violations checks each step against the proof.
+        system.checks_refinement &= text.is_empty();
+        system.scope.stop = watchdog::within_free_memory(system.scope.stop);
+        system.scope.stop.states_max = UNIQUE_MAX;
+        let mut goes_on =
+            |so_far: &Progress| progress(json!({"unique": so_far.unique, "depth": so_far.depth}));
+        match find::until_stopped(&system, &goal, &mut goes_on) {
+            Answer::Found(steps) => {
+                let more = steps.len() - system.prefix.len();
+                // For an expression about messages, the prefix may have got more deliveries.
+                claimed.claim.run = claimed.claim.run.filter(|_| system.prefix == own.from);
+                claimed.trace.scope = system.scope.name.to_owned();
+                claimed.trace.steps = steps;
+                // A search also ends where the expression has no value.
+                own.violated(&system, &claimed.trace)?;
+                let address = world.setting.address_of(&claimed, world.language)?;
+                Ok(json!({"end": "found", "address": address, "steps": more}))
+            }
+            Answer::Unreachable(unique) => Ok(json!({"end": "exhausted", "unique": unique})),
+            Answer::NotExhausted(so_far) => Ok(json!({"end": "cut off", "unique": so_far.unique})),
+        }
+    }
+}

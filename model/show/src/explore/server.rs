@@ -1,0 +1,157 @@
+//! The server of the Explorer.
+//!
+//! Stateright's server takes no further routes. So it listens on a port of its own, and this one passes on
+//! what is Stateright's: the files of its page, `/.states`, `/.status` and `/.runtocompletion`.
+
+use super::banner::Banner;
+use super::explored::Explored;
+use super::{ExploreError, Explorer, Setting};
+use crate::trace_source;
+use katakv_core::Sound;
+use katakv_model_lib::actors::Actors;
+use katakv_model_lib::{Scope, System};
+use katakv_model_search::own::Language;
+use katakv_model_trace::Claimed;
+use serde_json::json;
+use stateright::Model;
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::time::Duration;
+use std::{fs, thread};
+use tiny_http::{Header, Request, Response};
+
+const REQUEST_BYTES_MAX: u64 = 16 << 20;
+
+/// [`ADDITIONS`] stand before this part of Stateright's page.
+const STATERIGHTS_SCRIPT: &str = "<script src=\"app.js\">";
+
+const ADDITIONS: &str = concat!(
+    "<style>",
+    include_str!("../diagram/picture.css"),
+    include_str!("../diagram/grid.css"),
+    include_str!("page/page.css"),
+    "</style>",
+    include_str!("page/page.html"),
+    "<script>",
+    include_str!("page/server.js"),
+    include_str!("page/address.js"),
+    include_str!("page/view.js"),
+    include_str!("page/search.js"),
+    include_str!("page/main.js"),
+    "</script>",
+);
+
+/// Serves on the loopback interface until the process ends.
+pub struct Server<F> {
+    /// Port 0 is any free one.
+    pub port: u16,
+    /// Stateright's search ends after so many states.
+    pub states_max: usize,
+    /// Gets the address to open, once the server listens.
+    pub ready: F,
+}
+
+impl<F: FnOnce(&str)> Server<F> {
+    /// Serves the model of the protocol, opened at the end of a trace or else on the start page.
+    pub fn of_protocol(
+        self,
+        opened: Option<(&Claimed, Setting)>,
+        language: &'static (dyn Language + Sync),
+    ) -> Result<(), ExploreError> {
+        let saved = |file: &str| fs::read_to_string(trace_source::specs().join(file)).ok();
+        let explorer = Some(Explorer { language, saved });
+        let Some((claimed, setting)) = opened else {
+            return self.serve(
+                Explored::new(System::new(Scope::BASE, &Sound), None),
+                "",
+                explorer,
+            );
+        };
+        let (world, path) = setting
+            .open(claimed, language)
+            .map_err(|_| ExploreError::Replay)?;
+        let banner = Some(Banner::new(&world, &path).map_err(|_| ExploreError::Replay)?);
+        let address = world.setting.address(&path);
+        let system = world.system(&world.own);
+        if setting.actors {
+            self.serve(Explored::new(Actors::new(system), banner), &address, explorer)
+        } else {
+            self.serve(Explored::new(system, banner), &address, explorer)
+        }
+    }
+
+    /// Serves any model, opened at `address`, which begins with `#`. Without an `explorer`, the page shows the
+    /// model's own pictures, and takes no questions.
+    pub fn serve<M>(self, model: M, address: &str, explorer: Option<Explorer>) -> Result<(), ExploreError>
+    where
+        M: Model + Send + Sync + 'static,
+        M::Action: Debug + Send + Sync + Clone + PartialEq,
+        M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
+    {
+        let Server {
+            port,
+            states_max,
+            ready,
+        } = self;
+        let no_port = |error| ExploreError::Port(port, error);
+        let server = tiny_http::Server::http((Ipv4Addr::LOCALHOST, port));
+        let server = server.map_err(|error| no_port(io::Error::other(error)))?;
+        let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
+        let stateright = free.map_err(no_port)?;
+        let behind =
+            thread::spawn(move || drop(model.checker().target_state_count(states_max).serve(stateright)));
+        while let Err(error) = TcpStream::connect(stateright) {
+            if behind.is_finished() {
+                return Err(no_port(error));
+            }
+            thread::sleep(Duration::from_millis(5));
+        }
+        ready(&format!("http://{}/{address}", server.server_addr()));
+        let served = json!({"address": address, "statesMax": states_max, "answers": explorer.is_some()});
+        for request in server.incoming_requests() {
+            let served = served.to_string();
+            // A request fails if its page has gone, so there is nobody to tell.
+            thread::spawn(move || match (request.url(), explorer) {
+                ("/.served", _) => request.respond(Response::from_string(served)),
+                ("/.ask", Some(explorer)) => answer(request, explorer),
+                _ => pass_on(request, stateright),
+            });
+        }
+        Ok(())
+    }
+}
+
+/// Sends each line at once. A page stops a search by closing the connection.
+fn answer(mut request: Request, explorer: Explorer) -> io::Result<()> {
+    // A browser does not let the pages of other sites send this type.
+    let is_json = |it: &Header| it.field.equiv("Content-Type") && it.value == "application/json";
+    if !request.headers().iter().any(is_json) {
+        return request.respond(Response::empty(415));
+    }
+    let asked = io::read_to_string(request.as_reader().take(REQUEST_BYTES_MAX))?;
+    let mut stream = request.into_writer();
+    let mut send = |text: &str| stream.write_all(text.as_bytes()).and_then(|()| stream.flush());
+    send(
+        "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\
+         Transfer-Encoding: chunked\r\nConnection: close\r\n\r\n",
+    )?;
+    explorer.answer(&asked, &mut |line| {
+        send(&format!("{:x}\r\n{line}\n\r\n", line.len() + 1)).is_ok()
+    });
+    send("0\r\n\r\n")
+}
+
+fn pass_on(request: Request, stateright: SocketAddr) -> io::Result<()> {
+    let mut stream = TcpStream::connect(stateright)?;
+    stream.write_all(format!("{} {} HTTP/1.0\r\n\r\n", request.method(), request.url()).as_bytes())?;
+    let response = io::read_to_string(stream)?;
+    let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
+    let status = head.split(' ').nth(1).and_then(|code| code.parse::<u16>().ok());
+    let body = match request.url() {
+        "/" => body.replacen(STATERIGHTS_SCRIPT, &[ADDITIONS, STATERIGHTS_SCRIPT].concat(), 1),
+        _ => body.to_owned(),
+    };
+    request.respond(Response::from_data(body).with_status_code(status.unwrap_or(502)))
+}

@@ -1,0 +1,53 @@
+//! What a reader must remember of earlier steps to understand a step.
+
+use katakv_core::{Effect, Epoch, Role};
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::{Action, Replica};
+
+/// Sentences on `step`, which follows the steps `earlier`.
+pub(crate) fn of(earlier: &[Step<'_>], step: &Step<'_>) -> impl Iterator<Item = String> + use<> {
+    [late_message(earlier, step), second_leader(earlier, step)]
+        .into_iter()
+        .flatten()
+}
+
+/// A message that has outlived a start of its sender or of its receiver.
+fn late_message(earlier: &[Step<'_>], step: &Step<'_>) -> Option<String> {
+    let (from, to, message) = step.delivered()?;
+    let message = message.clone();
+    let send = Effect::Send { to, message };
+    let numbered = || (1..).zip(earlier);
+    let sources =
+        numbered().filter(|(_, it)| it.action.node() == from && it.transition.effects.contains(&send));
+    // Of two equal messages, either may be the one that arrives.
+    let [(sent, _)] = Vec::from_iter(sources)[..] else {
+        return None;
+    };
+    let (number, restart) = numbered()
+        .skip(sent)
+        .find(|(_, it)| is_restart(it.action) && [from, to].contains(&it.action.node()))?;
+    let node = restart.action.node();
+    Some(format!(
+        "This message is from step {sent}, before {node} restarted in step {number}."
+    ))
+}
+
+pub(crate) fn is_restart(action: &Action) -> bool {
+    matches!(action, Action::Crash { .. } | Action::Lose { .. })
+}
+
+fn second_leader(earlier: &[Step<'_>], step: &Step<'_>) -> Option<String> {
+    let epoch = won(step)?;
+    let (number, first) = (1..).zip(earlier).find(|(_, it)| won(it) == Some(epoch))?;
+    let leader = first.action.node();
+    Some(format!(
+        "Epoch {} is won again: {leader} won it in step {number}.",
+        epoch.0
+    ))
+}
+
+fn won(step: &Step<'_>) -> Option<Epoch> {
+    let (before, after) = step.replica()?;
+    let leads = |replica: &Replica| matches!(replica.node().role(), Role::Leader(_));
+    (leads(after) && !leads(before)).then(|| after.node().epoch())
+}

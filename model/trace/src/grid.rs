@@ -1,0 +1,117 @@
+//! The cluster at a glance, as text: a row for each replica, and a column for each index of the logs.
+
+use crate::outcome::fails_to_restart;
+use katakv_core::{Entry, EntryId, HardState, Index, Log, Op, Payload};
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::words::records::without_ids;
+use katakv_model_lib::words::standing;
+use katakv_model_lib::{Replica, State};
+
+/// The lines below `title`, for the `state` after `steps`. A log of the model is short enough for a line.
+pub(crate) fn of(title: &str, state: &State, steps: &[Step<'_>]) -> String {
+    let rows = Vec::from_iter(state.all().map(|replica| row(replica, steps)));
+    let width = |column: usize| {
+        let cells = rows.iter().filter_map(|row| row.get(column));
+        cells.map(|cell| cell.chars().count()).max().unwrap_or_default()
+    };
+    let mut lines = vec![format!(
+        "{title} (e1:2 is the entry of epoch 1 at index 2; ? is not synced; () is compacted):"
+    )];
+    for (row, replica) in rows.iter().zip(state.all()) {
+        let cells = row
+            .iter()
+            .enumerate()
+            .map(|(column, cell)| format!("{cell:0$}", width(column)));
+        lines.push(format!("  {}", joined(cells, "  ").trim_end()));
+        lines.extend(older_disk(replica));
+    }
+    lines.extend(contents(state));
+    lines.join("\n")
+}
+
+fn row(replica: &Replica, steps: &[Step<'_>]) -> Vec<String> {
+    let node = replica.node();
+    let last = steps.iter().rfind(|step| step.action.node() == node.id());
+    // The model keeps the memory that such a replica had before its crash.
+    let (mut cells, log) = if last.is_some_and(fails_to_restart) {
+        let hard = replica.disk().hard();
+        let words = format!("{} is down; its disk has epoch {}", node.id(), hard.epoch.0);
+        (
+            vec![words, vote(hard), String::new(), String::new()],
+            replica.disk().log(),
+        )
+    } else {
+        let cells = vec![
+            format!("{} {}", node.id(), standing(node)),
+            vote(node.hard()),
+            format!("commit {}", node.commit()),
+            format!("applied {}", node.applied().index),
+        ];
+        (cells, node.log())
+    };
+    cells.push("log".to_owned());
+    for index in (1..=log.last().index.0).map(Index) {
+        cells.push(
+            match log.epoch_at(index).map(|epoch| EntryId::new(epoch, index)) {
+                None => String::new(),
+                Some(id) if log.entry(index).is_none() => format!("({id})"),
+                Some(id) if !is_synced(replica, id) => format!("{id}?"),
+                Some(id) => id.to_string(),
+            },
+        );
+    }
+    if log.last() == EntryId::ZERO {
+        cells.push("-".to_owned());
+    }
+    cells
+}
+
+/// A disk that recovery would refuse has no log to compare with.
+fn is_synced(replica: &Replica, entry: EntryId) -> bool {
+    let disk = replica.disk();
+    disk.log().epoch_at(entry.index) == Some(entry.epoch)
+        || disk.damaged() && entry.index <= replica.node().durable()
+}
+
+fn vote(hard: HardState) -> String {
+    hard.vote
+        .map_or("no vote".to_owned(), |vote| format!("vote {vote}"))
+}
+
+/// What a crash would leave of the epoch and the vote, if that is something else.
+fn older_disk(replica: &Replica) -> Option<String> {
+    let (in_memory, on_disk) = (replica.node().hard(), replica.disk().hard());
+    let differs = (in_memory.epoch, in_memory.vote) != (on_disk.epoch, on_disk.vote);
+    // After a failed assertion the memory is that before the step, and the disk has a part of the step.
+    (differs && !replica.refused()).then(|| {
+        format!(
+            "     its synced disk has epoch {} and {}",
+            on_disk.epoch.0,
+            vote(on_disk)
+        )
+    })
+}
+
+/// What the entries are.
+fn contents(state: &State) -> Option<String> {
+    let mut entries: Vec<&Entry> = Vec::new();
+    for entry in state.all().flat_map(|replica| replica.node().log().all()) {
+        if !entries.contains(&entry) {
+            entries.push(entry);
+        }
+    }
+    entries.sort_by_key(|entry| (entry.id.index, entry.id.epoch));
+    let text = |entry: &&Entry| match &entry.payload {
+        Payload::Barrier if entry.id.index == Index(1) => format!("{entry} (a new leader's empty entry)"),
+        Payload::Group(group) if group.members.is_joint() => format!("{entry} (both groups decide)"),
+        Payload::Expire { time_ms, keys_max } => {
+            format!("{entry} (removes up to {keys_max} keys whose deadline is {time_ms} or earlier)")
+        }
+        Payload::Op(Op::PutWithTtl { ttl_ms, since_ms, .. }) => {
+            format!("{entry} (its deadline is {})", since_ms + ttl_ms)
+        }
+        _ => without_ids(&entry.to_string()),
+    };
+    (!entries.is_empty()).then(|| format!("  entries: {}", joined(entries.iter().map(text), "; ")))
+}

@@ -1,0 +1,353 @@
+//! What came of a step, in one sentence: who leads now, and what is committed, truncated, answered or
+//! refused.
+
+use crate::earlier::is_restart;
+use katakv_core::{
+    Effect, Entry, EntryId, Log, Message, Promise, Reply, RequestId, Role, SessionRead, Store,
+};
+use katakv_model_lib::process::text::{clauses, joined, listed};
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::words::records::{record_text, without_ids};
+use katakv_model_lib::words::subject;
+use katakv_model_lib::{Action, MemNode, Replica, State, System};
+use std::sync::Arc;
+
+/// The sentence, unless the step has changed nothing important.
+pub(crate) fn of(system: &System, step: &Step<'_>) -> Option<String> {
+    let phrases = match step.replica() {
+        // The model goes on with the memory that a replica had before it failed.
+        Some((before, _)) if before.refused() => Vec::new(),
+        Some((before, after)) if is_restart(step.action) => restart(step.action, before, after),
+        // The violation says which check.
+        Some((_, after)) if after.refused() => vec!["fails a check of its own".to_owned()],
+        Some((before, after)) => at_replica(system, step, before, after),
+        None => at_client(step.action, step.before, &step.transition.state),
+    };
+    (!phrases.is_empty()).then(|| without_ids(&format!("{} {}.", subject(step.action), clauses(phrases))))
+}
+
+/// Whether the replica of `step` refuses its own disk.
+pub(crate) fn fails_to_restart(step: &Step<'_>) -> bool {
+    is_restart(step.action)
+        && step
+            .replica()
+            .is_some_and(|(before, after)| after.refused() && !before.refused())
+}
+
+fn at_replica(system: &System, step: &Step<'_>, before: &Replica, after: &Replica) -> Vec<String> {
+    let (old, new) = (before.node(), after.node());
+    let mut phrases = Vec::from_iter(report(step));
+    phrases.extend(role(old, after));
+    phrases.extend(verdict(step, old, new));
+    phrases.extend(notable_message(step, after));
+    phrases.extend(membership(old, new));
+    if !new.is_vacant() {
+        phrases.extend(log(&step.transition.state, old, new));
+        phrases.extend(store(old, new));
+    }
+    phrases.extend(step.effects().filter_map(|effect| match effect {
+        Effect::Reply { request, reply } => Some(answer(&step.transition.state, *request, reply)),
+        _ => None,
+    }));
+    for ack in &step.transition.state.ledger.acks {
+        let is_lost = |node: &MemNode| {
+            matches!(
+                system.rules.session_read(node.log(), node.applied(), ack.at),
+                SessionRead::Lost(_)
+            )
+        };
+        if is_lost(new) && !is_lost(old) {
+            phrases.push(format!(
+                "would now answer LOST to the session that wrote v{} ({})",
+                ack.write, ack.at
+            ));
+        }
+    }
+    phrases
+}
+
+fn restart(action: &Action, before: &Replica, after: &Replica) -> Vec<String> {
+    let new = after.node();
+    let kept = match action {
+        Action::Crash { keep, .. } => usize::from(*keep),
+        _ => 0,
+    };
+    let lost = before.disk().unsynced().iter().skip(kept);
+    let mut phrases =
+        Vec::from_iter(lost.map(|record| format!("loses the record “{}”", record_text(record))));
+    if after.refused() {
+        phrases.push("cannot restart".to_owned());
+        return phrases;
+    }
+    if let Action::Lose { .. } = action {
+        let had = before.disk().hard();
+        let vote = had
+            .vote
+            .filter(|_| new.epoch() != had.epoch || new.hard().vote != had.vote);
+        phrases.extend(vote.map(|vote| format!("loses its synced vote for {vote} in epoch {}", had.epoch.0)));
+        let is_lost = |entry: &&Entry| new.log().epoch_at(entry.id.index) != Some(entry.id.epoch);
+        let first = before.disk().log().all().iter().find(is_lost);
+        phrases.extend(first.map(|entry| format!("loses its synced entries from {} on", entry.id)));
+    }
+    let vote = new
+        .hard()
+        .vote
+        .map_or("no vote".to_owned(), |vote| format!("its vote for {vote}"));
+    let log = match new.log().last() {
+        EntryId::ZERO => "an empty log".to_owned(),
+        last => format!("a log up to {last}"),
+    };
+    phrases.push(format!(
+        "restarts in epoch {} with {vote} and {log}",
+        new.epoch().0
+    ));
+    if !new.membership().is_voter() {
+        phrases.push("is a learner".to_owned());
+    }
+    if new.is_recalling() {
+        phrases.push("asks its peers what it had promised".to_owned());
+    }
+    phrases
+}
+
+fn is_vote_synced(replica: &Replica) -> bool {
+    let on_disk = replica.disk().hard();
+    on_disk.epoch == replica.node().epoch() && on_disk.vote == replica.node().hard().vote
+}
+
+fn role(old: &MemNode, after: &Replica) -> Vec<String> {
+    let new = after.node();
+    let (epoch, is_new_epoch) = (new.epoch().0, old.epoch() != new.epoch());
+    let mut phrases = Vec::new();
+    let leads = |node: &MemNode| matches!(node.role(), Role::Leader(_));
+    if leads(old) && !leads(new) {
+        phrases.push("stops leading".to_owned());
+    }
+    phrases.extend(match (old.role(), new.role()) {
+        (_, Role::Leader(_)) if !leads(old) || is_new_epoch => {
+            let early = if is_vote_synced(after) {
+                ""
+            } else {
+                " with no synced vote for itself"
+            };
+            Some(format!("becomes the leader of epoch {epoch}{early}"))
+        }
+        (Role::Candidate { votes: known }, Role::Candidate { votes }) if !is_new_epoch => {
+            let new_votes = listed(votes.iter().filter(|voter| !known.contains(voter)));
+            (!new_votes.is_empty()).then(|| format!("counts the vote of {new_votes}"))
+        }
+        (_, Role::Candidate { .. }) => Some(format!("becomes a candidate in epoch {epoch}")),
+        (_, Role::Follower { leader: Some(leader) }) if old.leader() != Some(*leader) || is_new_epoch => {
+            Some(format!("follows {leader} in epoch {epoch}"))
+        }
+        _ => is_new_epoch.then(|| format!("enters epoch {epoch}")),
+    });
+    if let Some(to) = new.transfer_target().filter(|_| old.transfer_target().is_none()) {
+        phrases.push(format!("begins to transfer its leadership to {to}"));
+    }
+    phrases
+}
+
+/// Whether a replica grants what a peer's message asks for.
+fn verdict(step: &Step<'_>, old: &MemNode, new: &MemNode) -> Option<String> {
+    let (from, _, message) = step.delivered()?;
+    let sent = step.effects().filter_map(|effect| match effect {
+        Effect::Send { to, message } => Some((*to, message)),
+        _ => None,
+    });
+    let held = new
+        .held_messages()
+        .filter(|held| old.held_messages().all(|earlier| earlier != *held));
+    let to_sender = Vec::from_iter(
+        sent.chain(held)
+            .filter(|(to, _)| *to == from)
+            .map(|(_, answer)| answer),
+    );
+    let answers = |is_it: fn(&Message) -> bool| to_sender.iter().any(|answer| is_it(answer));
+    match message {
+        Message::RequestVote { epoch, .. } => {
+            let has_voted = new.epoch() == *epoch && new.hard().vote == Some(from);
+            let grants =
+                has_voted || answers(|it| matches!(it, Message::Vote { .. } | Message::VoteFor { .. }));
+            Some(format!(
+                "{} for {from}",
+                if grants { "votes" } else { "does not vote" }
+            ))
+        }
+        Message::Restarted { .. } => to_sender.iter().find_map(|answer| match answer {
+            Message::Promised { promise, .. } | Message::PromisedAmong { promise, .. } => {
+                Some(match promised(promise) {
+                    Some(facts) => format!("tells {from} that {from} {facts}"),
+                    None => format!("remembers no vote and no entry of {from}"),
+                })
+            }
+            _ => None,
+        }),
+        Message::PreVote { .. } => {
+            let grants = answers(|it| matches!(it, Message::PreVoted { .. }));
+            Some(format!(
+                "{} {from} a pre-vote",
+                if grants { "grants" } else { "does not grant" }
+            ))
+        }
+        _ => answers(|it| matches!(it, Message::Rejected { .. } | Message::LearnerRejected { .. }))
+            .then(|| "rejects the append".to_owned()),
+    }
+}
+
+/// A message whose sending matters more than its delivery shows.
+fn notable_message(step: &Step<'_>, after: &Replica) -> Option<String> {
+    step.effects().find_map(|effect| match effect {
+        Effect::Send { to, message } => match message {
+            Message::Dismissed { .. } => Some(format!("tells {to} that {to} is dismissed")),
+            Message::RequestVote { .. } if !is_vote_synced(after) => {
+                Some("asks for votes with no synced vote for itself".to_owned())
+            }
+            _ => None,
+        },
+        _ => None,
+    })
+}
+
+/// What a restarted replica hears of its own promises.
+fn report(step: &Step<'_>) -> Option<String> {
+    let (.., Message::Promised { promise, .. } | Message::PromisedAmong { promise, .. }) =
+        step.delivered()?
+    else {
+        return None;
+    };
+    Some(format!("is told that it {}", promised(promise)?))
+}
+
+fn promised(promise: &Promise) -> Option<String> {
+    let vote = promise
+        .voted
+        .then(|| format!("has voted in epoch {}", promise.epoch.0));
+    let entry = (promise.durable != EntryId::ZERO).then(|| format!("had {} on its disk", promise.durable));
+    Some(listed(vote.into_iter().chain(entry))).filter(|facts| !facts.is_empty())
+}
+
+fn membership(old: &MemNode, new: &MemNode) -> Option<String> {
+    let has_recalled = old.is_recalling() && !new.is_recalling();
+    let words = match (old.membership().is_voter(), new.membership().is_voter()) {
+        _ if new.is_vacant() && old.log().last() != EntryId::ZERO => "removes its data",
+        (true, false) => "becomes a learner",
+        (false, true) => "becomes a voter",
+        (false, false) if old.membership() != new.membership() || has_recalled => {
+            "begins another rebuild as a learner"
+        }
+        (true, true) if has_recalled && new.hard().vote.is_none() && new.epoch().0 > 0 => {
+            "stops waiting for its peers and goes on as a voter that is free to vote in this epoch"
+        }
+        (true, true) if has_recalled => "stops waiting for its peers and goes on as a voter",
+        _ => return None,
+    };
+    Some(words.to_owned())
+}
+
+fn log(state: &State, old: &MemNode, new: &MemNode) -> Vec<String> {
+    let only_in = |one: &MemNode, other: &MemNode| {
+        let is_missing = |entry: &&Entry| other.log().epoch_at(entry.id.index) != Some(entry.id.epoch);
+        let missing = one.log().all().iter().filter(is_missing);
+        joined(missing.map(|entry| format!("“{entry}”")), " and ")
+    };
+    let mut phrases = Vec::new();
+    for (verb, entries) in [("truncates", only_in(old, new)), ("appends", only_in(new, old))] {
+        phrases.extend((!entries.is_empty()).then(|| format!("{verb} {entries}")));
+    }
+    let compacted = new.log().compacted();
+    if compacted.index > old.log().compacted().index {
+        let had_it = old.log().epoch_at(compacted.index) == Some(compacted.epoch);
+        let verb = if had_it {
+            "compacts its log"
+        } else {
+            "installs a snapshot"
+        };
+        phrases.push(format!("{verb} up to {compacted}"));
+        if !had_it && !old.membership().is_voter() && !new.membership().is_voter() {
+            phrases.push("stays a learner (a snapshot has no promotion entry)".to_owned());
+        }
+    }
+    if let Some(epoch) = new
+        .log()
+        .epoch_at(new.commit())
+        .filter(|_| new.commit() > old.commit())
+    {
+        let at = EntryId::new(epoch, new.commit());
+        // A follower takes its leader's word for it. A leader has counted copies.
+        let has_synced = |replica: &&Arc<Replica>| replica.disk().log().epoch_at(at.index) == Some(epoch);
+        let copies = listed(state.all().filter(has_synced).map(|replica| replica.node().id()));
+        phrases.push(match new.role() {
+            Role::Leader(_) if copies.is_empty() => format!("commits up to {at} (synced nowhere)"),
+            Role::Leader(_) => format!("commits up to {at} (synced on {copies})"),
+            _ => format!("commits up to {at}"),
+        });
+    }
+    if new.serving() && !old.serving() {
+        phrases.push("begins to serve".to_owned());
+    }
+    phrases
+}
+
+fn store(old: &MemNode, new: &MemNode) -> Vec<String> {
+    let (old, new) = (old.store(), new.store());
+    let changed = new
+        .data()
+        .iter()
+        .filter(|(key, found)| old.get(key).as_ref() != Some(found));
+    let mut phrases = Vec::from_iter(changed.map(|(key, found)| format!("stores {key}={}", found.value)));
+    let removed = old.data().keys().filter(|key| new.get(key).is_none());
+    phrases.extend(removed.map(|key| format!("removes the key {key}")));
+    let kept = new
+        .in_quarantine()
+        .iter()
+        .filter(|entry| !old.in_quarantine().contains(entry));
+    phrases.extend(kept.map(|entry| format!("keeps {} in quarantine", entry.id)));
+    phrases
+}
+
+fn answer(state: &State, request: RequestId, reply: &Reply) -> String {
+    let level = usize::try_from(request.0)
+        .ok()
+        .and_then(|write| state.ledger.levels.get(write));
+    match (reply, level) {
+        (Reply::Written { at, outcome, .. }, Some(level)) if outcome.is_done() => {
+            format!("acknowledges v{} ({at}) at level {level}", request.0)
+        }
+        (Reply::Refused(refusal), _) => format!("refuses the request (“{refusal}”)"),
+        (_, Some(_)) => format!("answers the write with “{reply}”"),
+        (Reply::Value { .. } | Reply::Lost(_), None) => format!("answers a read with “{reply}”"),
+        (_, None) => format!("answers “{reply}”"),
+    }
+}
+
+fn at_client(action: &Action, before: &State, after: &State) -> Vec<String> {
+    let mut phrases = Vec::new();
+    for (old, new) in before.clients().zip(after.clients()) {
+        if new.seen != old.seen {
+            phrases.push(format!("now has the token {}", new.seen));
+        }
+        match (old.in_doubt, new.in_doubt) {
+            (Some(at), None) => phrases.push(format!("no longer doubts {at}")),
+            (known, Some(at)) if known != Some(at) => phrases.push(format!("keeps {at} in doubt")),
+            _ => {}
+        }
+        if new.saw_lost && !old.saw_lost {
+            phrases.push("learns that its write is LOST".to_owned());
+        }
+    }
+    let [old, new] = [before, after].map(|state| state.router.as_ref()?.directory.leader());
+    if old != new {
+        let is_router = matches!(action, Action::NotifyRouter { .. } | Action::ResetRouter);
+        let verb = if is_router {
+            "now sends"
+        } else {
+            "has its router send"
+        };
+        phrases.push(format!(
+            "{verb} writes to {}",
+            new.map_or("any replica".to_owned(), |to| to.to_string())
+        ));
+    }
+    phrases
+}
