@@ -8,7 +8,13 @@ use std::env;
 use std::error::Error;
 use std::path::PathBuf;
 
-const SOURCES: [&str; 3] = ["lua/main.c", "lua/confine.c", "lua/numbers.c"];
+const SOURCES: [&str; 5] = [
+    "lua/main.c",
+    "lua/confine.c",
+    "lua/numbers.c",
+    "lua/json_encode.c",
+    "lua/json_decode.c",
+];
 
 fn main() -> Result<(), Box<dyn Error>> {
     // Without optimisation, a script would not get through its instructions within its second.
@@ -34,7 +40,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     if !command.status()?.success() {
         return Err(format!("cannot build the interpreter of scripts: {command:?}").into());
     }
-    for source in SOURCES {
+    for source in SOURCES.into_iter().chain(["lua/json.h"]) {
         println!("cargo::rerun-if-changed={source}");
     }
     println!("cargo::rustc-env=KATAKV_LUA={}", program.display());

@@ -3,9 +3,11 @@
  * This file has what Lua cannot do itself: the bounds on memory and instructions, and reading and writing the items that
  * `channel.rs` describes. The server sends the rest of the program first. `serve.lua` is its last part. */
 
+#include "json.h"
 #include <lauxlib.h>
 #include <lua.h>
 #include <lualib.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -92,6 +94,16 @@ static int receive_item(lua_State *lua) {
   return 2;
 }
 
+/* Adds `cjson` to the table on top of the stack. */
+static void add_cjson(lua_State *lua) {
+  static const luaL_Reg cjson[] = {{"encode", json_encode}, {"decode", json_decode}, {NULL, NULL}};
+  lua_newtable(lua);
+  luaL_register(lua, NULL, cjson);
+  lua_pushlightuserdata(lua, NULL);
+  lua_setfield(lua, -2, "null");
+  lua_setfield(lua, -2, "cjson");
+}
+
 /* Each part of the program comes with its name, and what it returns becomes that field of `host`. */
 static const char LOAD_PARTS[] =
     "while true do "
@@ -106,6 +118,11 @@ int main(void) {
   static const luaL_Reg host[] = {
       {"allow", allow}, {"send", send_item}, {"flush", flush}, {"receive", receive_item}, {NULL, NULL},
   };
+  /* A service manager sends these to all processes of a service. The server finishes its scripts, and then
+   * ends this one. */
+  signal(SIGTERM, SIG_IGN);
+  signal(SIGINT, SIG_IGN);
+  signal(SIGHUP, SIG_IGN);
   setvbuf(stdin, input, _IOFBF, sizeof input);
   setvbuf(stdout, output, _IOFBF, sizeof output);
   int is_confined = confine();
@@ -116,8 +133,7 @@ int main(void) {
   }
   luaL_register(lua, "host", host);
   add_numbers(lua);
-  lua_pushlightuserdata(lua, NULL);
-  lua_setfield(lua, -2, "null");
+  add_cjson(lua);
   lua_pushboolean(lua, is_confined);
   lua_setfield(lua, -2, "is_confined");
   if (luaL_loadstring(lua, LOAD_PARTS) == 0) lua_pcall(lua, 0, 0, 0);

@@ -2,14 +2,17 @@
 
 #include <lauxlib.h>
 #include <lua.h>
-#include <math.h>
 #include <stdint.h>
 
-/* The lowest 32 bits of the whole number that is nearest to an argument. Beyond 64 bits, that is the largest or least. */
+/* As in Redis: the lowest 32 bits of the `double` that is an argument plus 2^52 + 2^51. Up to 2^51, they are
+ * those of the nearest whole number. Beyond that they are higher bits of it, on which hash functions that
+ * overflow depend. */
 static uint32_t bits(lua_State *lua, int place) {
-  double number = nearbyint(luaL_checknumber(lua, place));
-  if (number >= 0x1p63) return UINT32_MAX;
-  return number >= -0x1p63 ? (uint32_t)(int64_t)number : 0;
+  union {
+    double number;
+    uint64_t bits;
+  } sum = {luaL_checknumber(lua, place) + 0x1.8p52};
+  return (uint32_t)sum.bits;
 }
 
 static int result(lua_State *lua, uint32_t value) {

@@ -21,6 +21,11 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt};
 const LINE_BYTES_MAX: u64 = 64 << 10;
 /// What a word takes beside its bytes. So many empty words are not free.
 const WORD_OVERHEAD_BYTES: usize = 48;
+/// How many words a request may have. The largest request then takes 8 MiB of memory, which one address gets
+/// with any configuration.
+const WORDS_MAX: usize = 125_000;
+/// The memory for so many words is taken at a time.
+const PART_WORDS: usize = FRAME_PART_BYTES / WORD_OVERHEAD_BYTES;
 /// How long a request may be while the client has yet to authenticate.
 const UNAUTHENTICATED_BYTES_MAX: usize = 16 << 10;
 
@@ -128,14 +133,26 @@ async fn read_begun(
     };
     // A negative number of words is as good as none.
     let count = number(count).map(|count| usize::try_from(count).unwrap_or(0));
-    let count = count.filter(|count| *count <= left / WORD_OVERHEAD_BYTES);
     let count = count.ok_or_else(|| ReadError::protocol("invalid multibulk length"))?;
-    let (mut words, mut incoming) = (Vec::new(), Incoming::default());
-    let overhead = count * WORD_OVERHEAD_BYTES;
-    if overhead > FRAME_PART_BYTES {
-        incoming.take(overhead, connection, capacity).await;
+    let too_large = |length: &str| {
+        let why = if must_authenticate {
+            "before AUTH".to_owned()
+        } else {
+            let mib = CLIENT_FRAME_BYTES_MAX >> 20;
+            format!("with more than {mib} MiB or {WORDS_MAX} words")
+        };
+        ReadError::Protocol(format!(
+            "invalid {length} length: {why}, the request is too large"
+        ))
+    };
+    if count > WORDS_MAX || must_authenticate && count > left / WORD_OVERHEAD_BYTES {
+        return Err(too_large("multibulk"));
     }
-    for _ in 0..count {
+    let (mut words, mut incoming) = (Vec::new(), Incoming::default());
+    for place in 0..count {
+        if place > 0 && place.is_multiple_of(PART_WORDS) {
+            incoming.take(FRAME_PART_BYTES, connection, capacity).await;
+        }
         let line = read_line(reader, &mut buffer).await?;
         let bytes = line.strip_prefix(b"$").ok_or_else(|| {
             let first = line.first().map(|first| first.escape_ascii().to_string());
@@ -143,10 +160,7 @@ async fn read_begun(
         })?;
         let bytes = number(bytes).and_then(|bytes| usize::try_from(bytes).ok());
         let bytes = bytes.ok_or_else(|| ReadError::protocol("invalid bulk length"))?;
-        left = bytes
-            .checked_add(WORD_OVERHEAD_BYTES)
-            .and_then(|bytes| left.checked_sub(bytes))
-            .ok_or_else(|| ReadError::protocol("invalid bulk length: the request is too large"))?;
+        left = left.checked_sub(bytes).ok_or_else(|| too_large("bulk"))?;
         let begin = incoming.bytes.len();
         incoming.read(reader, bytes + 2, connection, capacity).await?;
         let word = incoming.bytes[begin..].strip_suffix(b"\r\n");
@@ -321,8 +335,29 @@ mod tests {
             let error = read_all(bytes).await.unwrap_err();
             assert!(error.contains(expected), "{error}");
         }
-        let many = [b"*43000\r\n".to_vec(), b"$1\r\na\r\n".repeat(43_000)].concat();
-        let why = "invalid bulk length: the request is too large";
-        assert_eq!(read_all(&many).await, Err(why.to_owned()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_largest_request_is_read_with_the_least_memory_that_can_be_configured() {
+        let handle = Arc::new(ConnectionHandle::new("10.0.0.1:1".parse().unwrap()));
+        let bounds = ConnectionBounds {
+            incomplete_requests_bytes_max: 8 * CLIENT_FRAME_BYTES_MAX,
+            ..ConnectionBounds::default()
+        };
+        let capacity = Capacity::new(bounds, BoundCounters::default());
+        for (words, bytes, fits) in [
+            (WORDS_MAX, CLIENT_FRAME_BYTES_MAX, true),
+            (WORDS_MAX, CLIENT_FRAME_BYTES_MAX + 1, false),
+            (WORDS_MAX + 1, CLIENT_FRAME_BYTES_MAX, false),
+        ] {
+            let short = "$1\r\na\r\n".repeat(words - 1);
+            let long = "a".repeat(bytes - (words - 1));
+            let text = format!("*{words}\r\n{short}${}\r\n{long}\r\n", long.len());
+            let mut reader = Reader::new(Box::new(io::Cursor::new(text.into_bytes())));
+            match read(&mut reader, false, &handle, &capacity).await {
+                Ok(request) => assert!(fits && request.unwrap().words.len() == words),
+                Err(error) => assert!(!fits && format!("{error:?}").contains("2 MiB or 125000 words")),
+            }
+        }
     }
 }

@@ -5,11 +5,12 @@ import os
 import random
 
 import pytest
-from conftest import Connection, assert_nothing_is_held
+from conftest import Cluster, Connection, Processes, ask, assert_nothing_is_held
 from test_as_redis import TOGETHER, alike, command
 
 PATTERNS = ["a", "b", ".", "*", "+", "-", "?", "^", "$", "(", ")", "()", "(.)", "(a*)", "%1", "%", "%b()", "%f[%w]", "[", "[^a]", "[a-c]", "%a", "%d", "%s", "%W"]
-NUMBERS = ["0", "1", "-1", "7", "31", "33", "2.5", "255", "2^31", "2^32 + 5", "-2^40", "'12'", "'x'"]
+NUMBERS = ["0", "1", "-1", "7", "31", "33", "2.5", "255", "2^31", "2^32 + 5", "-2^40", "1/0", "0/0", "'12'", "'x'"]
+DAMAGE = ["", *',:"[]{}\\\0 -+.ex', "\\u", "\\ud83d", "\\ude00", "0x1F", "1e999", "nan", "Infinity", "true", "nul"]
 RESULTS = [
     "nil", "true", "false", "7", "-2.5", "'text'", "{ok = 'FINE'}", "{err = 'MINE no'}", "{double = 1.5}", "{double = 3}",
     "{double = 1/0}", "{big_number = '123'}", "{verbatim_string = {format = 'txt', string = 'a'}}", "{set = {a = true}}",
@@ -31,27 +32,38 @@ def pattern(draw):
     return "EVAL", source, 0, text, "".join(draw.choices(PATTERNS, k=draw.randint(0, 4)))
 
 
+def number(draw: random.Random) -> float:
+    """Of any size, and often near a power of two, where the ways to round differ."""
+    power = 2.0 ** draw.choice([draw.randint(-30, 80), draw.randint(49, 65), draw.randint(-1000, 1000)])
+    return draw.choice([-1, 1]) * draw.choice([power * draw.random(), power + draw.randint(-4, 4) / 2])
+
+
 def document(draw, depth):
     """An object has one key at most: their order is not defined."""
-    text = "".join(draw.choices('a/"\\\n\0\x7fé€😀', k=draw.randint(0, 3)))
+    text = "".join(draw.choices('a/"\\\n\b\0\x1f\x7fé€😀', k=draw.randint(0, 3))) * draw.choice([1, 1, 1, 200])
     if depth == 0 or draw.random() < 0.3:
-        return draw.choice([None, True, False, text, text, draw.randint(-9, 99), draw.random() * 10 ** draw.randint(-9, 20), {}])
+        return draw.choice([None, True, False, text, text, draw.randint(-9, 99), number(draw), int(number(draw)), {}])
     return draw.choice([{text: document(draw, depth - 1)}, [document(draw, depth - 1) for _ in range(draw.randint(0, 3))]])
 
 
 def cjson(draw):
+    """A document, perhaps damaged, or a table. An error has to have the same words."""
     text = json.dumps(document(draw, 3), ensure_ascii=draw.random() < 0.5, indent=draw.choice([None, 1]))
-    if draw.random() < 0.3:
-        place = draw.randrange(len(text))
-        text = text[:place] + draw.choice(["", ",", '"', "]"]) + text[place + 1 :]
-    table = f"{{[{draw.choice(NUMBERS[:8])}] = {draw.choice(['1', '0/0', 'type', '{}'])}}}"
-    return "EVAL", f"return cjson.encode({table if draw.random() < 0.2 else 'cjson.decode(ARGV[1])'})", 0, text
+    for _ in range(draw.choice([0, 0, 1, 2])):
+        place = draw.randint(0, len(text))
+        text = text[:place] + draw.choice(DAMAGE) + text[place + draw.choice([0, 1, len(text)]) :]
+    key = draw.choice([*NUMBERS[:8], "'a'", "true"])
+    table = f"{{{draw.choice(['', '1, 2, '])}[{key}] = {draw.choice(['1', '0/0', 'type', '{}', repr(number(draw))])}}}"
+    decode = "local is_ok, value = pcall(cjson.decode, ARGV[1])"
+    return "EVAL", f"{decode} return {{is_ok, pcall(cjson.encode, {table if draw.random() < 0.2 else 'value'})}}", 0, text
 
 
 def numbers(draw):
     name = draw.choice(["tobit", "tohex", "bnot", "band", "bor", "bxor", "lshift", "rshift", "arshift", "rol", "ror", "bswap"])
-    # Some releases of Redis crash if `tohex` is asked for 2^31 digits.
-    arguments = [draw.choice(NUMBERS), *draw.choices(NUMBERS[:8], k=draw.randint(0, 2))]
+    arguments = [draw.choice([draw.choice(NUMBERS), repr(number(draw))]) for _ in range(draw.randint(1, 3))]
+    if name == "tohex":
+        # Some releases of Redis crash if it is asked for 2^31 digits.
+        arguments[1:] = draw.choices(NUMBERS[:8], k=draw.randint(0, 1))
     seeded = f"math.randomseed({draw.randint(-9, 10**6)}) return {{math.random(99), math.random(-5, 5), math.random() * 1e9}}"
     return "EVAL", seeded if draw.random() < 0.2 else f"return bit.{name}({', '.join(arguments)})", 0
 
@@ -81,3 +93,12 @@ def test_random_scripts(script, protocol, plain, processes):
             assert alike(got) == alike(expected), f"seed {seed}: {call}: {got}, {expected}"
     ours.close()
     assert_nothing_is_held(plain.port)
+
+
+def test_a_document_as_large_as_a_value(plain: Cluster, processes: Processes) -> None:
+    draw = random.Random(0)
+    items = [json.dumps(document(draw, 2)) for _ in range(300)]
+    short = [item for item in items if len(item) < 12]
+    text = f"[{','.join(items + draw.choices(short, k=150_000))}]"
+    call = "EVAL", "return redis.sha1hex(cjson.encode(cjson.decode(ARGV[1])))", 0, text
+    assert ask(plain.port, *call) == ask(processes.redis(), *call)

@@ -133,13 +133,16 @@ impl Connection {
         let now = self.leaders(partitions.collect()).await;
         let place_of =
             |key: &Bytes| -> Option<EntryId> { Some(now.get(&Partition::of_key(key))?.as_ref().ok()?.at) };
-        let mut in_doubt = answered[1..].to_vec();
-        in_doubt.retain(|(_, key, found)| place_of(key) != Some(found.at));
+        let mut unconfirmed = answered[1..].to_vec();
+        unconfirmed.retain(|(_, key, found)| place_of(key) != Some(found.at));
         // A key without a version may have been there in between.
         let is_hopeless =
             |(_, key, found): &(usize, &Bytes, &Known)| found.version().is_none() || place_of(key).is_none();
-        let hopeless = in_doubt.iter().position(is_hopeless).unwrap_or(in_doubt.len());
-        let again = in_doubt[..hopeless]
+        let hopeless = unconfirmed
+            .iter()
+            .position(is_hopeless)
+            .unwrap_or(unconfirmed.len());
+        let again = unconfirmed[..hopeless]
             .iter()
             .map(|(_, key, _)| ((*key).clone(), Detail::Outline));
         let again = self.read_apart(again, Reads::Leader).await;
@@ -147,8 +150,8 @@ impl Connection {
             let Ok(Ok(again)) = &read.found else { return false };
             again.version() == found.version()
         };
-        let same = again.iter().zip(&in_doubt).take_while(is_same).count();
-        in_doubt.get(same).map_or(found.len(), |(place, ..)| *place)
+        let same = again.iter().zip(&unconfirmed).take_while(is_same).count();
+        unconfirmed.get(same).map_or(found.len(), |(place, ..)| *place)
     }
 
     /// Asks the leaders of these partitions where their logs stand. The session stays as it is.

@@ -2,10 +2,12 @@
 //! script meets a bound. `sandbox.lua` gives each run its own globals and libraries, so no script can leave
 //! anything for another.
 
-use super::bounds::{Allowance, BROKEN, Ended, TOO_LARGE_TRANSACTION, TOO_LONG, TOO_MUCH_MEMORY};
+use super::bounds::{
+    Allowance, BROKEN, Ended, NO_INTERPRETER, TOO_LARGE_TRANSACTION, TOO_LONG, TOO_MUCH_MEMORY,
+};
 use super::cache::sha1;
 use super::channel::Channel;
-use super::process::Process;
+use super::process::{Obstacle, Process};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Detail, Known, Stop, View};
 use crate::commands::{self, Access, Run};
@@ -37,6 +39,20 @@ struct Running<'a, 'b> {
     missing: Vec<(Bytes, Detail)>,
     /// For so many of them it goes on as if they did not exist, only to find out which others it needs.
     look_ahead: usize,
+}
+
+/// Starts the interpreter of this thread.
+pub(super) fn start() -> Result<(), Obstacle> {
+    KEPT.set(Some(Process::start()?));
+    Ok(())
+}
+
+/// Whether this thread has an interpreter.
+pub(super) fn is_kept() -> bool {
+    let kept = KEPT.take();
+    let is_kept = kept.is_some();
+    KEPT.set(kept);
+    is_kept
 }
 
 /// Whether a script can be compiled.
@@ -113,7 +129,7 @@ fn converse<T>(
     };
     let sent = match KEPT.take().map(send) {
         // Somebody may have ended it while it was idle.
-        None | Some(Err(BROKEN)) => Process::start().and_then(send),
+        None | Some(Err(BROKEN)) => Process::start().or(Err(NO_INTERPRETER)).and_then(send),
         Some(sent) => sent,
     };
     let mut process = sent.inspect_err(|_| *time = Duration::ZERO)?;

@@ -1,11 +1,14 @@
 //! The child process in which Lua runs. This crate carries its program, so it needs no installed file, and
-//! does not depend on which executable the server is a part of.
+//! does not depend on which executable the server is a part of. Each command of a script is one exchange, so the
+//! child sees only what its script asks for.
 
-use super::bounds::{BROKEN, Ended, NO_INTERPRETER, TOO_LONG, TOO_MUCH_MEMORY};
+use super::bounds::{BROKEN, Ended, TOO_LONG, TOO_MUCH_MEMORY};
 use super::channel::Channel;
 use crate::commands::server::REDIS_VERSION;
+use rustix::io::Errno;
+use std::fmt::Display;
 use std::fs::Permissions;
-use std::io::{self, Write};
+use std::io::{self, ErrorKind, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
@@ -13,19 +16,60 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Once;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
 use std::time::Duration;
 
 const NAME: &str = "katakv-lua";
 const START_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a program that is busy is tried again.
+const BUSY_INTERVAL: Duration = Duration::from_millis(2);
 /// What `build.rs` has made of the C in `lua/`.
 const PROGRAM: &[u8] = include_bytes!(env!("KATAKV_LUA"));
 /// The rest of the program. A part may use those before it.
-const PARTS: [(&str, &str); 4] = [
+const PARTS: [(&str, &str); 3] = [
     ("values", include_str!("../../../lua/values.lua")),
-    ("cjson", include_str!("../../../lua/cjson.lua")),
     ("sandbox", include_str!("../../../lua/sandbox.lua")),
     ("serve", include_str!("../../../lua/serve.lua")),
 ];
+
+/// Why no interpreter has started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    /// The system allows no further thread or process.
+    Tasks,
+    Files,
+    Memory,
+    Forbidden,
+    /// The process has ended or hung before it was ready.
+    NotReady,
+}
+
+impl Obstacle {
+    pub(super) fn of(error: &io::Error) -> Obstacle {
+        match Errno::from_io_error(error) {
+            Some(Errno::AGAIN) => Obstacle::Tasks,
+            Some(Errno::MFILE | Errno::NFILE) => Obstacle::Files,
+            Some(Errno::NOMEM) => Obstacle::Memory,
+            _ => Obstacle::Forbidden,
+        }
+    }
+
+    /// Writes the obstacle to the log, with the `error` that has shown it.
+    pub(super) fn noted(self, error: impl Display) -> Obstacle {
+        static COUNTS: [AtomicU64; 5] = [const { AtomicU64::new(0) }; 5];
+        let advice = match self {
+            Obstacle::Tasks => "raise the limit on tasks: `TasksMax`, `pids.max` or `ulimit -u`",
+            Obstacle::Files => "raise the limit on open files: `LimitNOFILE` or `ulimit -n`",
+            Obstacle::Memory => "give this process more memory",
+            Obstacle::Forbidden => "allow this process to execute a memfd, or a file in $TMPDIR",
+            Obstacle::NotReady => "see in the system's log what has ended or stopped it",
+        };
+        if let Some(times) = count_for_log(&COUNTS[self as usize]) {
+            tracing::error!(%error, advice, times, "cannot start the interpreter of scripts");
+        }
+        self
+    }
+}
 
 /// Dropping it ends the process. On Linux, so does the end of the thread that has started it.
 pub(super) struct Process {
@@ -34,17 +78,20 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Returns when the process is ready for a script.
-    pub(super) fn start() -> Result<Process, Ended> {
-        let mut process = Process::from_memory()
-            .or_else(|_| Process::from_temporary_file())
-            .map_err(|error| {
-                static ONCE: Once = Once::new();
-                let advice = "allow this process to execute a memfd, or a file in $TMPDIR";
-                ONCE.call_once(|| tracing::error!(%error, advice, "cannot start the interpreter of scripts"));
-                NO_INTERPRETER
-            })?;
-        if !process.load()? {
+    /// Returns when the process is ready for a script. The log gets the cause of a failure.
+    pub(super) fn start() -> Result<Process, Obstacle> {
+        let spawned = Process::from_memory().or_else(|first| match Obstacle::of(&first) {
+            Obstacle::Forbidden => Process::from_temporary_file().map_err(|second| {
+                Obstacle::of(&second).noted(format_args!("from memory: {first}; from a file: {second}"))
+            }),
+            obstacle => Err(obstacle.noted(first)),
+        });
+        let mut process = spawned?;
+        let is_confined = process.load().map_err(|_| {
+            let status = process.kill().map(|status| status.to_string());
+            Obstacle::NotReady.noted(status.unwrap_or_default())
+        })?;
+        if !is_confined {
             static ONCE: Once = Once::new();
             ONCE.call_once(|| {
                 tracing::warn!("scripts run without a filter of system calls: see SECURITY.md")
@@ -69,14 +116,20 @@ impl Process {
         use rustix::fs::{MemfdFlags, memfd_create};
         use std::os::fd::AsRawFd;
 
-        let mut file = std::fs::File::from(memfd_create(NAME, MemfdFlags::CLOEXEC)?);
+        // With `vm.memfd_noexec = 1`, Linux executes only a memfd with this flag. Before 6.3, it refuses the
+        // flag.
+        let memfd = match memfd_create(NAME, MemfdFlags::CLOEXEC | MemfdFlags::EXEC) {
+            Err(Errno::INVAL) => memfd_create(NAME, MemfdFlags::CLOEXEC),
+            memfd => memfd,
+        };
+        let mut file = std::fs::File::from(memfd?);
         file.write_all(PROGRAM)?;
         Process::spawn(format!("/proc/self/fd/{}", file.as_raw_fd()).as_ref())
     }
 
     #[cfg(not(target_os = "linux"))]
     pub(super) fn from_memory() -> io::Result<Process> {
-        Err(io::ErrorKind::Unsupported.into())
+        Err(ErrorKind::Unsupported.into())
     }
 
     pub(super) fn from_temporary_file() -> io::Result<Process> {
@@ -88,25 +141,41 @@ impl Process {
         Process::spawn(&file.into_temp_path())
     }
 
-    fn spawn(program: &Path) -> io::Result<Process> {
+    pub(super) fn spawn(program: &Path) -> io::Result<Process> {
         let (mut channel, [input, output]) = Channel::open(START_TIMEOUT)?;
-        let child = Command::new(program)
+        let mut command = Command::new(program);
+        command
             .arg0(NAME)
             .env_clear()
             // Ctrl-C is for the server, which still finishes its requests.
             .process_group(0)
             .stdin(OwnedFd::from(input))
             .stdout(OwnedFd::from(output))
-            .stderr(Stdio::null())
-            .spawn()?;
+            .stderr(Stdio::null());
+        // If another thread has forked while the program was written, its child has the file open for writing
+        // until it executes. For so long, nobody can execute the file.
+        let mut waited = Duration::ZERO;
+        let child = loop {
+            match command.spawn() {
+                Err(error) if error.kind() == ErrorKind::ExecutableFileBusy && waited < START_TIMEOUT => {
+                    thread::sleep(BUSY_INTERVAL);
+                    waited += BUSY_INTERVAL;
+                }
+                spawned => break spawned?,
+            }
+        };
         channel.timer.watch(child.id());
         Ok(Process { child, channel })
     }
 
+    fn kill(&mut self) -> Option<ExitStatus> {
+        drop(self.child.kill());
+        self.child.wait().ok()
+    }
+
     /// Ends the process. If it has ended by itself at a bound, that is the better reason.
     pub(super) fn end(mut self, why: Ended) -> Ended {
-        drop(self.child.kill());
-        let status = self.child.wait().ok();
+        let status = self.kill();
         match status.and_then(|status| status.code()) {
             Some(10) => TOO_LONG,
             Some(11) => TOO_MUCH_MEMORY,
@@ -120,11 +189,14 @@ impl Process {
     }
 }
 
-/// The log has a line after 1, 2, 4, 8, ... crashes: clients must not fill it.
+/// Counts an event. The log has a line after 1, 2, 4, 8, ... of them: clients must not fill it.
+fn count_for_log(count: &AtomicU64) -> Option<u64> {
+    Some(count.fetch_add(1, Ordering::Relaxed) + 1).filter(|times| times.is_power_of_two())
+}
+
 fn note_crash(status: Option<ExitStatus>) {
     static CRASHES: AtomicU64 = AtomicU64::new(0);
-    let times = CRASHES.fetch_add(1, Ordering::Relaxed) + 1;
-    if times.is_power_of_two() {
+    if let Some(times) = count_for_log(&CRASHES) {
         let status = status.map(|status| status.to_string());
         tracing::warn!(status, times, "the interpreter of a script has crashed");
     }
@@ -132,7 +204,6 @@ fn note_crash(status: Option<ExitStatus>) {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        drop(self.child.kill());
-        drop(self.child.wait());
+        self.kill();
     }
 }

@@ -3,7 +3,12 @@
 //!
 //! Each thread keeps one interpreter, and works for one access token. So a script that takes over its
 //! interpreter never sees the scripts of another token, and cannot send commands in their name.
+//!
+//! A thread and its interpreter are two tasks, and the system may limit those. So a thread ends with its
+//! interpreter, and idle threads end when a script of another token needs their tasks.
 
+use super::interpreter;
+use super::process::Obstacle;
 use crate::failure::Failure;
 use katakv_common::wire::AccessToken;
 use parking_lot::Mutex;
@@ -12,17 +17,22 @@ use std::sync::mpsc::{Sender, channel};
 use std::thread;
 use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 /// How many scripts run at the same time.
 const RUNNING_MAX: usize = 4;
 /// How many threads wait for work. Starting an interpreter takes longer than most scripts.
 const IDLE_MAX: usize = 8;
+/// How often a script tries again to get a thread and an interpreter.
+const RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(crate) struct Threads {
     running: Arc<Semaphore>,
     /// The one that has worked last comes last.
     idle: Arc<Mutex<Vec<Thread>>>,
+    /// One thread starts at a time. Two could each take the task that the other's interpreter needs.
+    starting: Semaphore,
+    start_interpreter: fn() -> Result<(), Obstacle>,
 }
 
 /// The thread and its interpreter end when this is dropped.
@@ -37,6 +47,8 @@ impl Default for Threads {
         Threads {
             running: Arc::new(Semaphore::new(RUNNING_MAX)),
             idle: Arc::default(),
+            starting: Semaphore::new(1),
+            start_interpreter: interpreter::start,
         }
     }
 }
@@ -52,25 +64,50 @@ impl Threads {
         if !katakv_platform::current().has_threads() {
             return Ok(work());
         }
+        let asked = Instant::now();
         let permit = timeout(within, Arc::clone(&self.running).acquire_owned()).await;
         let permit = permit
             .map_err(|_| Failure::new("TRYAGAIN", "too many scripts are running. Nothing was changed"))?;
-        let thread = self.take_idle(token).unwrap_or_else(|| Thread::start(token));
+        let no_thread = || {
+            let why = "the system has no thread or process for the script. Nothing was changed";
+            Failure::new("TRYAGAIN", why)
+        };
+        let thread = loop {
+            match self.idle_or_new(token).await {
+                Some(thread) => break thread,
+                None if asked.elapsed() >= within => return Err(no_thread()),
+                None => sleep(RETRY_INTERVAL).await,
+            }
+        };
         let (done, result) = oneshot::channel();
         let idle = Arc::clone(&self.idle);
         let again = thread.clone();
         let _ = thread.work.send(Box::new(move || {
             let result = work();
-            let mut idle = idle.lock();
-            if idle.len() == IDLE_MAX {
-                idle.remove(0);
+            if interpreter::is_kept() {
+                let mut idle = idle.lock();
+                if idle.len() == IDLE_MAX {
+                    idle.remove(0);
+                }
+                idle.push(again);
             }
-            idle.push(again);
-            drop((idle, permit));
+            drop(permit);
             drop(done.send(result));
         }));
-        let why = "the system has no thread for the script. Nothing was changed";
-        result.await.map_err(|_| Failure::new("TRYAGAIN", why))
+        result.await.map_err(|_| no_thread())
+    }
+
+    /// `None` if the system allows no more tasks. The idle threads of other tokens then give up theirs.
+    async fn idle_or_new(&self, token: Option<AccessToken>) -> Option<Thread> {
+        if let Some(thread) = self.take_idle(token) {
+            return Some(thread);
+        }
+        let _alone = self.starting.acquire().await;
+        let started = Thread::start(token, self.start_interpreter).await;
+        if started.is_none() {
+            self.idle.lock().retain(|thread| thread.token == token);
+        }
+        started
     }
 
     fn take_idle(&self, token: Option<AccessToken>) -> Option<Thread> {
@@ -81,18 +118,30 @@ impl Threads {
 }
 
 impl Thread {
-    /// If the thread does not start, the work that is sent to it is dropped.
-    fn start(token: Option<AccessToken>) -> Thread {
+    /// `None` if the system allows no more tasks. Any other obstacle is for the script to report.
+    async fn start(
+        token: Option<AccessToken>,
+        start_interpreter: fn() -> Result<(), Obstacle>,
+    ) -> Option<Thread> {
         let (work, arrivals) = channel::<Box<dyn FnOnce() + Send>>();
-        let thread = thread::Builder::new().name("script".into());
-        drop(thread.spawn(move || arrivals.into_iter().for_each(|work| work())));
-        Thread { token, work }
+        let (has_started, started) = oneshot::channel();
+        let spawned = thread::Builder::new().name("script".into()).spawn(move || {
+            if start_interpreter() != Err(Obstacle::Tasks) && has_started.send(()).is_ok() {
+                arrivals.into_iter().for_each(|work| work());
+            }
+        });
+        spawned.map_err(|error| Obstacle::Tasks.noted(error)).ok()?;
+        started.await.ok()?;
+        Some(Thread { token, work })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::future::join_all;
+    use std::cell::Cell;
+    use tokio::sync::SemaphorePermit;
 
     #[tokio::test(start_paused = true)]
     async fn a_script_waits_for_others_only_for_its_time() {
@@ -100,6 +149,38 @@ mod tests {
         let _all = threads.running.acquire_many(RUNNING_MAX as u32).await;
         let waited = threads.run(None, Duration::from_secs(5), || ()).await;
         assert!(waited.unwrap_err().0.starts_with("TRYAGAIN"));
+    }
+
+    #[tokio::test]
+    async fn with_tasks_for_one_interpreter_all_scripts_of_all_tokens_run() {
+        static TASKS: Semaphore = Semaphore::const_new(1);
+        thread_local!(static TAKEN: Cell<Option<SemaphorePermit<'static>>> = const { Cell::new(None) });
+        let threads = Threads {
+            start_interpreter: || {
+                TAKEN.set(Some(TASKS.try_acquire().or(Err(Obstacle::Tasks))?));
+                interpreter::start()
+            },
+            ..Threads::default()
+        };
+        let run = |number: usize, within| {
+            let token = format!("{:064}", number % 3).parse().ok();
+            threads.run(token, within, interpreter::is_kept)
+        };
+        let all = join_all((0..9).map(|number| run(number, Duration::from_secs(60)))).await;
+        assert_eq!(all, vec![Ok(true); 9]);
+
+        threads.idle.lock().clear();
+        let _last = TASKS.acquire().await;
+        let refused = run(0, RETRY_INTERVAL).await.unwrap_err();
+        assert!(refused.0.starts_with("TRYAGAIN the system has no thread"));
+    }
+
+    #[tokio::test]
+    async fn a_thread_ends_with_its_interpreter() {
+        let threads = Threads::default();
+        let end = || drop(interpreter::KEPT.take());
+        threads.run(None, Duration::MAX, end).await.unwrap();
+        assert!(threads.idle.lock().is_empty());
     }
 
     #[tokio::test]

@@ -66,6 +66,10 @@ async fn the_libraries_give_what_those_of_redis_do() {
             "ab000000 0AB 00000001",
         ),
         (
+            "bit.tobit(2^53 + 2^20), bit.tobit(2^70 + 2^30), bit.tobit(-2^60 - 2^12), bit.tobit(1/0)",
+            "524288 4096 32 0",
+        ),
+        (
             "math.randomseed(0) or math.random(1e6), math.random(1e6)",
             "170829 749902",
         ),
@@ -98,6 +102,29 @@ async fn the_libraries_give_what_those_of_redis_do() {
             Answer::text(expected),
             "{results}"
         );
+    }
+}
+
+/// The clock stands still, so only instructions and memory could end these scripts.
+#[tokio::test(start_paused = true)]
+async fn cjson_decodes_and_encodes_the_largest_values_and_the_deepest() {
+    for text in [
+        "'[' .. ('1,'):rep(2^19 - 2) .. '1]'",
+        r#"'[' .. ('{"a":[1]},'):rep(1e5) .. '1]'"#,
+        r#"'"' .. ('\\n'):rep(2^19 - 1) .. '"'"#,
+        "('['):rep(1000) .. '1' .. (']'):rep(1000)",
+    ] {
+        let source = format!("local text = {text} return cjson.encode(cjson.decode(text)) == text");
+        assert_eq!(answer(&source), Answer::Integer(1), "{text}");
+    }
+    for (source, error) in [
+        (
+            "cjson.decode(('['):rep(1e6))",
+            "structures (1001) at character 1001",
+        ),
+        ("local t = {} t.t = t cjson.encode(t)", "excessive nesting (1001)"),
+    ] {
+        assert!(answer(source).as_sent().ends_with(error), "{source}");
     }
 }
 

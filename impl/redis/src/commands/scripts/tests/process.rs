@@ -3,7 +3,7 @@
 use super::super::bounds::{BROKEN, TOO_LARGE_ANSWER, TOO_LARGE_COMMAND, TOO_LONG};
 use super::super::channel::Channel;
 use super::super::interpreter::KEPT;
-use super::super::process::Process;
+use super::super::process::{Obstacle, Process};
 use super::libraries::answer;
 use super::*;
 use rustix::process::{Pid, Signal, kill_process};
@@ -27,6 +27,43 @@ fn the_interpreter_has_no_environment_no_files_and_a_filter_of_system_calls() {
         let file = |name| format!("/proc/{}/{name}", process.child.id());
         assert_eq!(std::fs::read(file("environ")).unwrap(), b"");
         assert_eq!(std::fs::read_dir(file("fd")).unwrap().count(), 3);
+    }
+}
+
+/// A child of another thread may have inherited the file.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_program_that_is_still_open_for_writing_starts_once_it_is_closed() {
+    let folder = tempfile::tempdir().unwrap();
+    let program = folder.path().join("program");
+    std::fs::copy("/bin/true", &program).unwrap();
+    let open = std::fs::File::options().append(true).open(&program).unwrap();
+    std::thread::spawn(move || {
+        std::thread::sleep(Duration::from_millis(100));
+        drop(open);
+    });
+    Process::spawn(&program).unwrap();
+}
+
+#[test]
+fn a_lack_of_resources_is_not_taken_for_a_ban() {
+    use rustix::io::Errno;
+    for (error, obstacle) in [
+        (Errno::AGAIN, Obstacle::Tasks),
+        (Errno::MFILE, Obstacle::Files),
+        (Errno::NOMEM, Obstacle::Memory),
+        (Errno::ACCESS, Obstacle::Forbidden),
+    ] {
+        assert_eq!(Obstacle::of(&error.into()), obstacle);
+    }
+}
+
+#[test]
+fn the_signals_that_stop_a_service_leave_the_interpreter_to_the_server() {
+    let before = pid();
+    for signal in [Signal::TERM, Signal::INT, Signal::HUP] {
+        kill_process(before, signal).unwrap();
+        assert_eq!(pid(), before, "{signal:?}");
     }
 }
 
