@@ -31,7 +31,8 @@ pub const BALANCE_AFTER: Duration = Duration::from_secs(60);
 /// So a cluster has room for ten million, although its keys do not spread evenly.
 pub const TTL_KEYS_MAX: u32 = 1_100_000;
 /// The default of [`ServerConfig::workers`]: one for every two cores, and at most [`WORKERS_MAX`]. The other
-/// cores are for the WAL, the sockets and the storage engine.
+/// cores are for the WAL, the sockets and the storage engine. One worker also combines records and messages that
+/// two would send separately.
 pub fn workers_by_cores() -> NonZeroUsize {
     let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let half = NonZeroUsize::new(cores / 2).unwrap_or(NonZeroUsize::MIN);

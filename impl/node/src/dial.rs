@@ -52,11 +52,14 @@ pub async fn run(
         let mut addresses = addresses();
         addresses.sort_by_key(|addr| Some(addr) != accepted_at.as_ref());
         let began = Instant::now();
+        let mut is_listening = false;
         for addr in addresses {
             let connect = || Socket::connect(&addr, stage_timeout());
             match connect().await {
                 Ok(socket) => {
                     tracing::info!(peer = %connection.peer, %addr, "connected");
+                    is_listening = true;
+                    health.standing.dial(connection.peer, is_listening).await;
                     let started = Instant::now();
                     let opening = async {
                         let (reader, writer, version) =
@@ -83,6 +86,7 @@ pub async fn run(
                 Err(_) => {}
             }
         }
+        health.standing.dial(connection.peer, is_listening).await;
         let jittered = pause.mul_f64(platform::rng().random_range(0.5..1.0));
         // Attempts that have waited for a silent network were pause enough.
         wait_for_peer(&connection, jittered.saturating_sub(began.elapsed())).await;
@@ -152,7 +156,9 @@ async fn read(
     while reader.read(&mut byte).await? > 0 {
         connection.link.lock().hear();
         if byte == [LAYOUT_FOLLOWS] {
-            if let Some(frame) = frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
+            if let Some(frame) = frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await?
+                && !health.standing.is_stranger(connection.peer)
+            {
                 layout.merge(&frame.decode_as(UPGRADES)?);
             }
         } else if byte != [health::ANSWER_FOLLOWS] {
@@ -167,8 +173,11 @@ async fn read(
             health
                 .clock
                 .hear(connection.peer, answer.question.asked_ms, answer.unix_ms);
-            let round_trip_ms = health.clock.steady_ms().saturating_sub(answer.question.asked_ms);
-            connection.round_trip_ms.store(round_trip_ms, Ordering::Relaxed);
+            let now_ms = health.clock.steady_ms();
+            connection
+                .link
+                .lock()
+                .note_answer(answer.question.asked_ms, now_ms);
             connection.answered(answer);
         }
     }

@@ -25,16 +25,14 @@ pub(crate) struct DirectoryWatch {
 }
 
 impl DirectoryWatch {
-    /// The node has locked `dir`, and has not promised anything yet. This blocks.
+    /// The node has started from `dir`, which has replaced `origin`. This blocks.
     pub(crate) fn begin(dir: PathBuf) -> DirectoryWatch {
-        let watch = DirectoryWatch {
+        DirectoryWatch {
             dir: origin::is_marked(&dir)
                 .is_ok_and(|is_marked| is_marked)
                 .then_some(dir),
             has_written: AtomicBool::new(false),
-        };
-        watch.dir.iter().for_each(|dir| renew(dir));
-        watch
+        }
     }
 
     /// The log has been synced.
@@ -68,17 +66,8 @@ impl DirectoryWatch {
         if let Some(dir) = self.dir.clone()
             && self.has_written.swap(false, Ordering::Relaxed)
         {
-            blocking(move || renew(&dir)).await;
+            blocking(move || origin::renew(&dir)).await;
         }
-    }
-}
-
-/// A directory that has become a copy stays one. A failure leaves the old file, which is valid, so the node goes on.
-fn renew(dir: &std::path::Path) {
-    if origin::is_marked(dir).is_ok_and(|is_marked| is_marked)
-        && let Err(error) = origin::mark(dir)
-    {
-        tracing::warn!(%error, "cannot replace the file `origin`: a restored copy of this directory may go unnoticed");
     }
 }
 
@@ -104,6 +93,7 @@ mod tests {
         };
         origin::mark(dir.path()).unwrap();
         let before_the_start = fs::read(&file).unwrap();
+        origin::renew(dir.path());
         let watch = DirectoryWatch::begin(dir.path().to_owned());
         assert!(!passes(&before_the_start));
 

@@ -4,19 +4,31 @@
 //! So there is only an answer if all workers run. Each part is the state of its worker at another moment.
 
 use katakv_common::wire::PartitionStatus;
+use katakv_core::NodeId;
+use katakv_core::takeover::Obstacle;
 use parking_lot::Mutex;
 use std::mem;
+
+/// What a worker reports of one replica.
+#[derive(Debug)]
+pub struct Report {
+    pub status: PartitionStatus,
+    /// Whether the replica has caught up since the node started.
+    pub has_caught_up: bool,
+    /// If the replica serves: the followers that cannot take over.
+    pub unfit_followers: Option<Vec<(NodeId, Obstacle)>>,
+}
 
 pub struct Gather(Mutex<Parts>);
 
 struct Parts {
-    found: Vec<PartitionStatus>,
+    found: Vec<Report>,
     /// How many workers have not added their part.
     missing: usize,
     callback: Option<Callback>,
 }
 
-pub(crate) type Callback = Box<dyn FnOnce(Vec<PartitionStatus>) + Send>;
+pub(crate) type Callback = Box<dyn FnOnce(Vec<Report>) + Send>;
 
 impl Gather {
     /// Waits for so many workers.
@@ -29,7 +41,7 @@ impl Gather {
     }
 
     /// Adds the part of one worker. The callback gets all parts in the order of their partitions.
-    pub(crate) fn add(&self, part: Vec<PartitionStatus>) {
+    pub(crate) fn add(&self, part: Vec<Report>) {
         let mut parts = self.0.lock();
         parts.found.extend(part);
         parts.missing -= 1;
@@ -38,7 +50,7 @@ impl Gather {
         {
             let mut found = mem::take(&mut parts.found);
             drop(parts);
-            found.sort_by_key(|status| status.partition);
+            found.sort_by_key(|report| report.status.partition);
             callback(found);
         }
     }

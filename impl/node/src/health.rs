@@ -9,6 +9,7 @@ use super::peers::Peers;
 use super::standing::Standing;
 use katakv_common::clock::Clock;
 use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
+use katakv_core::takeover::Obstacle;
 use katakv_core::{Ailment, Delays, Diagnosis, Node, NodeId, Timer, Vitals};
 use katakv_platform::{self as platform, Mechanism};
 use katakv_storage::stopwatch::Stopwatch;
@@ -95,6 +96,36 @@ impl Health {
             .map(|connection| (connection.peer, connection.health()))
     }
 
+    /// What keeps `peer` from taking over any partition from this node.
+    pub(crate) fn obstacle(&self, peer: NodeId) -> Option<Obstacle> {
+        match self.of(peer) {
+            PeerHealth::Silent => Some(Obstacle::Silent),
+            PeerHealth::Sick(ailment) => Some(Obstacle::Sick(ailment)),
+            PeerHealth::Fit => {
+                let now_ms = self.clock.steady_ms();
+                let answering = self
+                    .peers
+                    .all()
+                    .into_iter()
+                    .filter(|other| other.last_answer().is_some());
+                let stalls = answering.map(|other| other.link.lock().round_trips.stalls(now_ms));
+                let stalls_min = stalls.min().unwrap_or_default();
+                self.peers
+                    .get(peer)?
+                    .link
+                    .lock()
+                    .round_trips
+                    .obstacle(now_ms, stalls_min)
+            }
+        }
+    }
+
+    /// Each peer that has such an obstacle.
+    pub fn obstacles(&self) -> impl Iterator<Item = (NodeId, Obstacle)> {
+        let peers = self.peers.all().into_iter();
+        peers.filter_map(|connection| Some((connection.peer, self.obstacle(connection.peer)?)))
+    }
+
     /// Whether one of these replicas is a fit peer.
     fn has_fit_peer(&self, replicas: impl IntoIterator<Item = NodeId>) -> bool {
         replicas.into_iter().any(|peer| self.of(peer) == PeerHealth::Fit)
@@ -122,7 +153,7 @@ impl Health {
                 return Some(Delays { sync, round_trip: 0 });
             }
             let peer = self.peers.get(member)?;
-            let round_trip = peer.round_trip_ms.load(Ordering::Relaxed).saturating_mul(1000);
+            let round_trip = peer.link.lock().round_trips.latest_ms().saturating_mul(1000);
             Some(Delays::of_peer(peer.last_answer()?.vitals.log, round_trip, sync))
         });
         self.warn_if_slow(quorum);
@@ -135,9 +166,9 @@ impl Health {
         })
     }
 
-    /// Whether what the timer of `replica` has waited for `since` then may be on its way, behind large messages on a slow link.
-    /// For a follower that is the heartbeat of its leader, and for a leader the answer of any follower. A link counts if it has
-    /// moved `within` the last time.
+    /// Whether the message that `timer` waits for may be queued behind large ones on a slow link. A follower waits for its
+    /// leader's heartbeat, and a leader for any follower's answer. `since` is when the wait began. A link counts only if it
+    /// has worked on a backlog less than `within` ago.
     pub(crate) fn waits_for_link<L, S>(
         &self,
         replica: &Node<L, S>,
@@ -358,8 +389,9 @@ mod tests {
                 own.peers
                     .get(PEERS[0])
                     .unwrap()
-                    .round_trip_ms
-                    .store(round_trip_ms, Ordering::Relaxed);
+                    .link
+                    .lock()
+                    .note_answer(0, round_trip_ms);
                 own.time_needed(&replica, timer).as_millis() as u64
             };
             assert_eq!(needed(Timer::Heartbeat), heartbeat_ms);

@@ -3,11 +3,12 @@
 //! The channels have no bound of their own, but what goes in has. Messages and requests hold a share of a
 //! budget until they are handled. The WAL cannot report more records than the workers have submitted.
 
+use super::bounds;
 use super::gather::Gather;
+pub use super::gather::Report;
 use super::reply_slot::{ReplySlot, Responder};
 use katakv_common::wire::{
-    ClientReply, ClientRequest, DiskUsage, LayoutChange, PartitionStatus, PeerFrame, Starts, Status,
-    UpgradeReply,
+    ClientReply, ClientRequest, DiskUsage, LayoutChange, PeerFrame, Starts, Status, UpgradeReply,
 };
 use katakv_core::{NodeId, Partition, Reply, RequestId};
 use katakv_net::handle::ConnectionHandle;
@@ -15,6 +16,7 @@ use katakv_storage::wal::{GroupResult, Synced};
 use std::sync::Arc;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::time::timeout;
 
 /// Something that a worker has to handle.
 pub enum Event {
@@ -125,18 +127,28 @@ impl Inbox {
     /// Replies with the node's status, once every worker has added its partitions.
     pub(crate) fn status(&self, disk_usage: DiskUsage, reply_slot: ReplySlot) {
         let Responder { cluster, node } = reply_slot.responder;
-        self.gather(move |partitions| {
+        self.gather(move |reports| {
             reply_slot.send(ClientReply::Status(Status {
                 cluster,
                 node,
                 disk_usage,
-                partitions,
+                partitions: reports.into_iter().map(|report| report.status).collect(),
             }));
         });
     }
 
+    /// The state of all partitions, if the workers answer in time.
+    pub async fn reports(&self) -> Option<Vec<Report>> {
+        let (sender, receiver) = oneshot::channel();
+        self.gather(|reports| {
+            // After the timeout nobody receives them.
+            let _ = sender.send(reports);
+        });
+        timeout(bounds::GATHER_TIMEOUT, receiver).await.ok()?.ok()
+    }
+
     /// Calls `callback` with the state of all partitions.
-    pub fn gather(&self, callback: impl FnOnce(Vec<PartitionStatus>) + Send + 'static) {
+    pub fn gather(&self, callback: impl FnOnce(Vec<Report>) + Send + 'static) {
         let gather = Arc::new(Gather::new(self.workers(), Box::new(callback)));
         self.broadcast(|| Event::Gather(Arc::clone(&gather)));
     }

@@ -4,7 +4,7 @@
 //! [`Command`]s to `katakv lockstep`.
 //!
 //! That process reads one command a line from stdin, as JSON, and writes one line to stdout: `{"ok":ANSWER}`, or
-//! `{"error":"why"}`, after which it exits. Its first line comes unasked: `{"ok":{"protocol":1,"version":"0.4.0"}}`. A line has at
+//! `{"error":"why"}`, after which it exits. Its first line comes unasked: `{"ok":{"protocol":1,"version":"0.5.0"}}`. A line has at
 //! most 16 MiB, and an answer takes at most 30 s. Bytes are strings with `\x..` escapes.
 //!
 //! | command | what the node does | answer |

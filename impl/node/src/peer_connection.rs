@@ -15,7 +15,7 @@ use katakv_core::{Ailment, Entry, Message, NodeId, WireVersion};
 use parking_lot::Mutex;
 use std::mem;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -26,8 +26,6 @@ pub struct PeerConnection {
     queue: Mutex<Queue>,
     /// The peer has said that its disk is nearly full.
     pub(crate) has_low_disk: AtomicBool,
-    /// How long its last answer about its health took.
-    pub(crate) round_trip_ms: AtomicU64,
     /// The latest layout, once that has changed. Each connection begins with it.
     layout: Mutex<Option<Layout>>,
     wake: Notify,
@@ -90,7 +88,6 @@ impl PeerConnection {
             peer,
             queue: Mutex::default(),
             has_low_disk: AtomicBool::new(false),
-            round_trip_ms: AtomicU64::new(0),
             layout: Mutex::default(),
             wake: Notify::new(),
             reachable: Notify::new(),

@@ -1,5 +1,6 @@
 //! What a node knows of the two connections with a peer: whether its own one is dead, and whether messages wait behind others.
 
+use katakv_core::takeover::RoundTrips;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -19,6 +20,7 @@ pub(crate) struct Link {
     backlog_at: Option<Instant>,
     /// When the peer's last questions have arrived, the oldest first.
     questions_at: [Option<Instant>; QUESTIONS_KEPT],
+    pub(crate) round_trips: RoundTrips,
 }
 
 impl Link {
@@ -31,6 +33,12 @@ impl Link {
     /// The peer has sent something on this node's connection, or that connection is new.
     pub(crate) fn hear(&mut self) {
         self.unanswered = 0;
+    }
+
+    /// The peer has answered a question. The times are those of the steady clock.
+    pub(crate) fn note_answer(&mut self, asked_ms: u64, now_ms: u64) {
+        let has_queued = self.is_busy(Duration::from_millis(now_ms.saturating_sub(asked_ms)));
+        self.round_trips.note(asked_ms, now_ms, has_queued);
     }
 
     /// More of a backlog has arrived, in either direction.

@@ -38,6 +38,7 @@ mechanisms! {
     HandedOver: "a sick leader transfers a leadership",
     SteppedDown: "a leader steps down because its log hangs",
     ReadSentAway: "a replica that may be behind refuses a read",
+    Forwarded: "a replica forwards a request to its leader",
     ClockOutvoted: "a wrong clock is outvoted",
     TimeoutStretched: "a timeout waits for slow disks or links",
     TakenUp: "a partition comes to a node",

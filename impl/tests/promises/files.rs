@@ -16,7 +16,6 @@ async fn a_flipped_bit_in_any_byte_of_a_small_file_is_refused() {
     nodes.put("k", "v").await;
     let node = NodeId(2);
     let data = nodes.data(node);
-    until("the node has its version", async || data.join("version").exists()).await;
     nodes.kill(node);
     let placed = nodes.placed();
     layout_file::write(&data, placed.placement, Layout::of(&placed)).unwrap();
@@ -41,6 +40,37 @@ async fn a_flipped_bit_in_any_byte_of_a_small_file_is_refused() {
         fs::write(&file, whole).unwrap();
     }
     Driver::check_directory(&data).unwrap();
+}
+
+#[tokio::test]
+async fn a_directory_that_has_lost_a_file_or_was_set_aside_is_refused_by_every_command() {
+    let mut nodes = Nodes::start().await;
+    nodes.cli().write("put k v --level all").await;
+    let node = NodeId(2);
+    let (data, cli) = (nodes.data(node), Cli::new(""));
+    nodes.kill(node);
+    let (serve, check) = (
+        nodes.command("serve", node),
+        format!("check-data {}", data.display()),
+    );
+    for name in ["founding", "version", "origin", "wal/wal-00000001.seg"] {
+        let (file, aside) = (data.join(name), data.with_file_name("aside"));
+        fs::rename(&file, &aside).unwrap();
+        for command in [&serve, &check] {
+            // Of the log, the error names the segment after the gap.
+            cli.run(command, 7).await.notes(name.trim_end_matches("1.seg"));
+        }
+        cli.run(&nodes.command("init", node), 1).await.notes("not empty");
+        fs::rename(aside, file).unwrap();
+    }
+
+    cli.run(&nodes.command("rebuild", node), 0).await;
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(data.with_file_name("n2.lost-1"), &data).unwrap();
+    cli.run(&serve, 7).await.notes("set it aside");
+    cli.run(&check, 0).await.notes("--moved");
+    nodes.restart_with(node, "--moved");
+    nodes.wait_for_voter(node).await;
 }
 
 #[tokio::test]

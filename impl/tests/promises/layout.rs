@@ -1,6 +1,7 @@
 //! Nodes come and go, and partitions move.
 
 use crate::{FOUNDERS, key_in, settled, status, until, unused_address};
+use katakv::node::driver::{origin, version_file};
 use katakv::wire::PartitionStatus;
 use katakv_core::{Index, NodeId};
 use katakv_test_support::cli::{Cli, katakv, words};
@@ -54,9 +55,11 @@ async fn settled_at_first_version() -> Nodes {
         nodes.kill(node);
     }
     for node in FOUNDERS {
-        for file in ["founding", "version"] {
+        for file in ["founding", "version", "origin"] {
             std::fs::remove_file(nodes.data(node).join(file)).unwrap();
         }
+        // This one lists no other file.
+        origin::mark(&nodes.data(node)).unwrap();
         nodes.restart(node);
     }
     for node in FOUNDERS {
@@ -287,10 +290,8 @@ async fn status_says_what_an_upgrade_waits_for_until_it_is_finished() {
     nodes.kill(NodeId(1));
     cli.run("upgrade finish", 5).await.notes("n1");
     assert_eq!(upgrade(&nodes).await["waits_for"], json!(["n1"]));
-    assert!(
-        !nodes.data(NodeId(0)).join("version").exists(),
-        "nothing was changed"
-    );
+    let promised = version_file::read(&nodes.data(NodeId(0))).unwrap().promised;
+    assert_eq!(promised, katakv::wire::greeting::FIRST, "nothing was changed");
 
     nodes.restart(NodeId(1));
     for _ in 0..2 {

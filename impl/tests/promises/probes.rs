@@ -28,8 +28,15 @@ async fn a_node_may_stop_only_while_both_of_its_peers_count() {
     nodes.restart_with(NodeId(0), &format!("--http {http}"));
     answers(http, "/readyz", 200, "ready").await;
     answers(http, "/stopz", 200, "may stop").await;
+    until("status says that a node may fail", async || {
+        let status = nodes.cli().run("status", 0).await;
+        status.stdout.contains("failure tolerance: 1 more node may fail")
+    })
+    .await;
 
     nodes.kill(NodeId(2));
+    let status = nodes.cli().run("status", 0).await;
+    status.prints("failure tolerance: 0 more nodes may fail; p0 needs n0, because ");
     answers(http, "/stopz", 503, "n2 does not answer").await;
     answers(
         http,

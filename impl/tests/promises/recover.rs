@@ -70,6 +70,26 @@ async fn the_backup_has_the_writes_that_its_disks_promise_and_says_which_may_be_
 }
 
 #[tokio::test]
+async fn directories_that_rebuilds_have_set_aside_give_their_writes_but_are_no_majority() {
+    let (mut nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
+    nodes.kill(NodeId(0));
+    nodes.put("late", "yes").await;
+    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    std::fs::remove_file(nodes.data(NodeId(2)).join("origin")).unwrap();
+    let mut dirs = Vec::from(FOUNDERS.map(|node| nodes.data(node)));
+    for node in Nodes::others(NodeId(0)) {
+        Cli::new("").run(&nodes.command("rebuild", node), 0).await;
+        dirs.push(nodes.data(node).with_extension("lost-1"));
+    }
+    let printed = recover(&dirs, dir.path(), 0).await.stdout;
+    assert!(!printed.contains("writes at level leader after"), "{printed}");
+    assert_eq!(
+        restored(dir.path(), &["late"]).await,
+        [(Some("yes".into()), false)]
+    );
+}
+
+#[tokio::test]
 async fn what_cannot_be_recovered_is_refused_and_leaves_nothing() {
     let (mut nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
     for partition in 0..10 {
@@ -156,4 +176,28 @@ async fn a_disk_with_some_of_the_partitions_is_recovered_after_a_checkpoint() {
         restored(dir.path(), &[&key]).await,
         [(Some("last".into()), false)]
     );
+}
+
+#[tokio::test]
+async fn directories_of_two_foundings_are_listed_and_not_mixed() {
+    let (mut clusters, dir) = ([settled().await, settled().await], tempfile::tempdir().unwrap());
+    for nodes in &mut clusters {
+        nodes.cli().write("put k v --level all").await;
+        FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    }
+    let [kept, one, other] =
+        [(0, 0), (1, 1), (1, 2)].map(|(cluster, node)| clusters[cluster].data(NodeId(node)));
+    let backup = dir.path().join("backup");
+    let refused = recover(&[one.clone(), kept.clone(), other.clone()], &backup, 2).await;
+    refused.notes("2 histories");
+    refused.notes(&format!("), {} (n2: ", other.display()));
+    refused.notes(&format!("\n  {} (n0: ", kept.display()));
+    assert!(!backup.exists());
+
+    std::fs::remove_file(other.join("founding")).unwrap();
+    recover(&[one, other.clone()], &backup, 2)
+        .await
+        .notes("its history is unknown");
+    std::fs::write(other.join("version"), "").unwrap();
+    recover(&[other], &backup, 0).await;
 }

@@ -20,6 +20,9 @@ def page(cluster, process, path):
             return reply.status, reply.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
+    except urllib.error.URLError as error:
+        # A node listens for HTTP a moment after it listens for its peers.
+        return None, str(error)
 
 
 def ready(cluster, *processes):
@@ -127,7 +130,7 @@ def test_added_nodes_with_another_placement_found_nothing(cluster):
     assert_kept(cluster)
 
 
-def test_a_second_founding_stops_both_histories_and_deletes_neither(cluster, tmp_path):
+def test_a_second_founding_refuses_the_first_history_and_deletes_neither(cluster, tmp_path):
     write(cluster, "all")
     for node in 0, 1:
         cluster.stop(node, signal.SIGKILL)
@@ -138,14 +141,15 @@ def test_a_second_founding_stops_both_histories_and_deletes_neither(cluster, tmp
     write(cluster)
 
     cluster.start(0)
-    until("all have stopped", lambda: all(node["stopped"] for node in cluster.status()["nodes"]))
+    until("n0 has stopped", lambda: cluster.status()["nodes"][0]["stopped"])
+    until("the others say so", lambda: cluster.ask("status").stdout.count("refuses n0") == 2)
     assert "stopped: n0 has stopped p0, p1" in cluster.ask("status").stdout
-    for node in NODES:
-        code, why = page(cluster, node, "/readyz")
-        assert code == 503
-        assert "another history" in why
-        assert "katakv_partitions_stopped 10" in page(cluster, node, "/metrics")[1]
-    cluster.ask("put", KEYS[0], "never", "--timeout-ms", "2s", code=5)
+    code, why = page(cluster, 0, "/readyz")
+    assert code == 503
+    assert "another history" in why
+    assert "katakv_partitions_stopped 10" in page(cluster, 0, "/metrics")[1]
+    ready(cluster, 1, 2)
+    write(cluster)
 
     cluster.stop(0)
     katakv("recover", cluster.folder / "node0", "--to", tmp_path / "first")

@@ -1,4 +1,4 @@
-//! The names that the client had before 0.1.0. `specs/conversion.md` lists those that cannot come back.
+//! The names that the client had before 0.1.0. `impl/convert/README.md` lists those that cannot come back.
 
 #![allow(deprecated, reason = "the former names refer to each other")]
 #![allow(missing_docs, reason = "each note names what to read instead")]

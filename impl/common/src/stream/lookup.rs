@@ -2,7 +2,8 @@
 //!
 //! A lookup cannot be cancelled, and takes five seconds for each name server that is down. So a process has one lookup of a name
 //! at a time, on a thread that does not hold up its exit. A caller that gives up loses nothing: the next one waits for the same
-//! lookup. While a lookup is slow, the result of the one before serves.
+//! lookup. While lookups are slow or fail, the last addresses that were found serve. The system does not say
+//! reliably whether a failure is temporary, so every failure is taken to be.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -43,15 +44,15 @@ async fn find(
     name: &Arc<Mutex<Name>>,
     look_up: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
 ) -> io::Result<Vec<SocketAddr>> {
-    let (mut running, earlier) = {
-        let mut known = name.lock();
-        let running = match known.running.clone() {
-            Some(running) => running,
-            None => known.running.insert(begin(Arc::clone(name), look_up)?).clone(),
-        };
-        (running, known.earlier.clone())
-    };
+    let earlier = name.lock().earlier.clone();
     let fresh = async {
+        let mut running = {
+            let mut known = name.lock();
+            match known.running.clone() {
+                Some(running) => running,
+                None => known.running.insert(begin(Arc::clone(name), look_up)?).clone(),
+            }
+        };
         let found = running
             .wait_for(Option::is_some)
             .await
@@ -61,9 +62,12 @@ async fn find(
             .expect("it was waited for")
             .map_err(io::Error::other)
     };
-    match earlier {
-        Some(earlier) => timeout(SLOW_AFTER, fresh).await.unwrap_or(Ok(earlier)),
-        None => fresh.await,
+    let Some(earlier) = earlier else {
+        return fresh.await;
+    };
+    match timeout(SLOW_AFTER, fresh).await {
+        Ok(Ok(fresh)) => Ok(fresh),
+        Ok(Err(_)) | Err(_) => Ok(earlier),
     }
 }
 
@@ -113,5 +117,15 @@ mod tests {
         drop(name_server);
         running.changed().await.unwrap();
         assert_eq!(name.lock().earlier, Some(new), "a failure forgets nothing");
+    }
+
+    #[tokio::test]
+    async fn a_lookup_that_fails_at_once_is_an_error_only_without_earlier_addresses() {
+        let name = Arc::default();
+        let refused = || Err(io::ErrorKind::ConnectionRefused.into());
+        assert!(find(&name, refused).await.is_err());
+        let address = SocketAddr::from(([127, 0, 0, 1], 1));
+        find(&name, move || Ok(vec![address])).await.unwrap();
+        assert_eq!(find(&name, refused).await.unwrap(), [address]);
     }
 }

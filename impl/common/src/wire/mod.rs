@@ -10,10 +10,13 @@
 //! [`Items`] are the rows of a snapshot. `limits.rs` bounds messages and records, `frame.rs` the frames.
 //! [`greeting`] says how two programs agree on a version, and `upgrade.rs` what an operator asks about that.
 //! `layout.rs` has what is said about nodes and placement, and `progress.rs` how a server says that requests are under way.
+//! `forward.rs` says how a request reaches the leader through another replica.
 
 mod access_token;
 mod cluster_id;
 mod error;
+#[doc(hidden)]
+pub mod forward;
 pub mod frame;
 pub mod greeting;
 #[doc(hidden)]
@@ -48,7 +51,7 @@ pub use role::{InvalidRole, Role};
 pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
 #[doc(hidden)]
-pub use upgrade::{Hindrances, UpgradeFrame, UpgradeReply, UpgradeRequest};
+pub use upgrade::{Hindrances, Outlook, UpgradeFrame, UpgradeReply, UpgradeRequest};
 
 /// Its name before 0.1.0.
 #[deprecated(note = "use `InvalidClusterId`")]

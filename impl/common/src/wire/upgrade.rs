@@ -4,7 +4,8 @@
 use super::greeting::Greeting;
 use super::{AccessToken, ClusterId, Error, LayoutChange};
 use crate::placement::{Layout, WholeLayout};
-use katakv_core::{Ailment, NodeId, PARTITIONS, Refusal, UpgradeState, WireVersion};
+use katakv_core::takeover::Obstacle;
+use katakv_core::{Ailment, NodeId, PARTITIONS, Partition, Refusal, UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +37,9 @@ pub enum UpgradeRequest {
     /// What keeps replicas from counting. A node answers for itself, a router for all nodes. A program before version 14 closes
     /// the connection.
     Hindrances,
+    /// Who cannot take over. A node answers for itself, a router for all nodes. A program before 0.5.0 closes the
+    /// connection.
+    Outlooks,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +54,29 @@ pub enum UpgradeReply {
     Hindrances(Vec<Hindrances>),
     /// Only on the wire: in place of `Layout`, to a program that speaks version 14.
     WholeLayout(ClusterId, Box<WholeLayout>),
+    Outlooks(Vec<Outlook>),
+}
+
+/// Who cannot take over, as one node sees it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Outlook {
+    pub node: NodeId,
+    /// The peers that are sick or silent, or to which the link is bad.
+    pub peers: Vec<(NodeId, Obstacle)>,
+    /// Each partition that the node serves, with the followers whose replicas have an obstacle.
+    pub followers: Vec<(Partition, Vec<(NodeId, Obstacle)>)>,
+}
+
+impl Outlook {
+    /// Stands for a node that has not answered. That must not look like a node with nothing to report.
+    pub fn of_silent(node: NodeId) -> Outlook {
+        Outlook {
+            node,
+            peers: vec![(node, Obstacle::Silent)],
+            followers: Vec::new(),
+        }
+    }
 }
 
 /// What keeps the replicas of a node from counting. Each text names the other nodes, and says what the operator can do.
@@ -201,6 +228,31 @@ impl ClusterVersions {
 mod tests {
     use super::*;
     use crate::wire::greeting::{FIRST, SPOKEN};
+
+    #[test]
+    fn the_bytes_of_an_outlook_never_change() {
+        use Obstacle::*;
+        let sick = Sick(Ailment::DiskIsFull);
+        let all = [
+            NoMember,
+            Learner,
+            Recalling,
+            sick,
+            MissesHeartbeats,
+            Silent,
+            Behind { bytes: 99 },
+            Congested,
+            Lossy,
+        ];
+        assert_eq!(katakv_codec::encode(&all), [0, 1, 2, 3, 2, 4, 5, 6, 99, 7, 8]);
+        let reply = UpgradeReply::Outlooks(vec![Outlook {
+            node: NodeId(10),
+            peers: vec![(NodeId(11), Silent)],
+            followers: vec![(Partition(9), vec![(NodeId(12), Learner)])],
+        }]);
+        assert_eq!(katakv_codec::encode(&UpgradeRequest::Outlooks), [8]);
+        assert_eq!(katakv_codec::encode(&reply), [7, 1, 10, 1, 11, 5, 1, 9, 1, 12, 1]);
+    }
 
     #[test]
     fn an_upgrade_waits_for_old_and_silent_nodes_and_not_for_removed_ones() {

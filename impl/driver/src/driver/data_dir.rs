@@ -3,24 +3,38 @@
 //! The directory may be the mount point of a disk, so it is never renamed or replaced, and nothing is prepared beside it. The file
 //! `origin` decides instead whether a node may serve from it: that file goes first, and comes last.
 
-use super::{OpenError, origin};
+use super::{OpenError, founding_file, origin, survey, version_file};
+use katakv_core::Origin;
+use katakv_core::data_dir::Condition;
 use katakv_storage::disk::{directory, disk};
-use katakv_storage::wal::Wal;
+use katakv_storage::wal::{Wal, WalError};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 /// In a directory that is being made.
-const UNFINISHED: &str = "unfinished";
+pub(super) const UNFINISHED: &str = "unfinished";
 
 /// How the name of a directory with former content begins, or its suffix. A number follows.
 const LOST: &str = "lost-";
 
+fn names_former_content(name: &str) -> bool {
+    let number = name.strip_prefix(LOST);
+    number.is_some_and(|number| number.parse::<u32>().is_ok())
+}
+
+/// Whether a rebuild may have set `dir` aside. Only its name shows that if it had lost the file `origin`, or if an older
+/// program has moved it.
+pub fn may_be_set_aside(dir: &Path) -> bool {
+    let dir = directory::resolved(dir);
+    let suffix = dir.extension().or(dir.file_name()).unwrap_or_default();
+    origin::is_set_aside(&dir) || names_former_content(&suffix.to_string_lossy())
+}
+
 /// What `dir` holds, without former content and without the `lost+found` of a file system.
-fn content(dir: &Path) -> io::Result<Vec<PathBuf>> {
+pub(super) fn content(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let is_foreign = |entry: &PathBuf| {
         let name = entry.file_name().unwrap_or_default().to_string_lossy();
-        let number = name.strip_prefix(LOST);
-        name == "lost+found" || number.is_some_and(|number| number.parse::<u32>().is_ok())
+        name == "lost+found" || names_former_content(&name)
     };
     match disk().list(dir) {
         Ok(entries) => Ok(entries.into_iter().filter(|entry| !is_foreign(entry)).collect()),
@@ -30,43 +44,75 @@ fn content(dir: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Whether no node has run in `dir`: it is missing or empty, or [`make`] has not come to its end there.
-pub fn is_vacant(dir: &Path) -> io::Result<bool> {
-    let is_unfinished =
-        directory::exists(&dir.join(UNFINISHED)) && !directory::exists(&dir.join(origin::FILE));
-    Ok(is_unfinished || content(dir)?.is_empty())
+pub fn is_vacant(dir: &Path) -> Result<bool, OpenError> {
+    match survey::of(dir) {
+        Err(OpenError::Wal(WalError::UnknownVersion { .. })) => Ok(false),
+        surveyed => Ok(surveyed?.condition() == Condition::Vacant),
+    }
 }
 
-/// Makes the directory of a node in a vacant `dir`. `fill` writes the log and the store. If that fails, they are removed again.
-pub fn make<T, E: From<OpenError>>(dir: &Path, fill: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+/// Makes the directory of a node with `origin` in a vacant `dir`. `fill` writes the log and the store. If that fails, they are
+/// removed again.
+pub fn make<T, E: From<OpenError>>(
+    dir: &Path,
+    origin: &Origin,
+    fill: impl FnOnce() -> Result<T, E>,
+) -> Result<T, E> {
     let unfinished = dir.join(UNFINISHED);
     let existed = directory::exists(dir);
-    let clear = || directory::remove(&dir.join("wal")).and_then(|()| directory::remove(&dir.join("store")));
     directory::create(dir)
         .and_then(|()| disk().write(&unfinished, &[]))
         .and_then(|()| directory::sync_name(&unfinished))
-        .and_then(|()| clear())
+        .and_then(|()| clear(dir))
         .map_err(OpenError::directory(dir))?;
     let filled = fill().inspect_err(|_| {
         // What cannot be removed stays marked as unfinished.
-        let cleared = clear().and_then(|()| disk().remove_file(&unfinished));
+        let cleared = clear(dir).and_then(|()| finish(dir));
         if cleared.is_ok() && !existed {
             let _ = disk().remove_dir(dir);
         }
     })?;
-    origin::mark(dir)
-        .and_then(|()| disk().remove_file(&unfinished))
+    founding_file::write(dir, origin)
+        .and_then(|()| version_file::create(dir))
+        .and_then(|()| origin::mark(dir))
+        .and_then(|()| finish(dir))
         .map_err(OpenError::directory(dir))?;
     Ok(filled)
 }
 
+/// Removes all that an earlier attempt has left, so that nothing of it gets into the new directory.
+fn clear(dir: &Path) -> io::Result<()> {
+    for entry in content(dir)?.iter().filter(|entry| !entry.ends_with(UNFINISHED)) {
+        if disk().metadata(entry)?.is_dir {
+            directory::remove(entry)?;
+        } else {
+            disk().remove_file(entry)?;
+        }
+    }
+    disk().sync(dir)
+}
+
+/// Removes the mark of a directory that is being made, if `dir` has it.
+pub(super) fn finish(dir: &Path) -> io::Result<()> {
+    let unfinished = dir.join(UNFINISHED);
+    if directory::exists(&unfinished) {
+        disk().remove_file(&unfinished)?;
+        disk().sync(dir)?;
+    }
+    Ok(())
+}
+
 /// Empties `dir`, and keeps its content so that somebody can examine it. Returns where: beside `dir` if it can be moved there,
-/// and otherwise below it.
+/// and otherwise below it. No node starts from that content without `--moved`.
 pub(super) fn set_aside(dir: &Path) -> Result<Option<PathBuf>, OpenError> {
-    if content(dir).map_err(OpenError::directory(dir))?.is_empty() {
+    // What cannot be surveyed may be data.
+    if is_vacant(dir).unwrap_or(false) {
         return Ok(None);
     }
     // Held until the end, so that this fails if a node still runs there.
     let _lock = Wal::lock(&dir.join("wal"))?;
+    // With that mark, the last parts that wait to be moved would look like those of a vacant directory.
+    finish(dir).map_err(OpenError::directory(dir))?;
     let beside = unused(|number| directory::with_suffix(dir, &format!(".{LOST}{number}")));
     let below = unused(|number| dir.join(format!("{LOST}{number}")));
     let moved = match move_content(dir, &beside) {
@@ -89,7 +135,11 @@ fn move_content(dir: &Path, to: &Path) -> io::Result<()> {
     entries.sort_by_key(|entry| !entry.ends_with(origin::FILE));
     directory::create(to)?;
     for entry in entries {
-        disk().rename(&entry, &to.join(entry.file_name().unwrap_or_default()))?;
+        let name = match entry.file_name().unwrap_or_default() {
+            name if name == origin::FILE => origin::SET_ASIDE.as_ref(),
+            name => name,
+        };
+        disk().rename(&entry, &to.join(name))?;
         disk().sync(to)?;
         disk().sync(dir)?;
     }
@@ -120,7 +170,7 @@ mod tests {
         let parent = tempfile::tempdir().unwrap();
         let dir = parent.path().join("node");
         for exists in [false, true] {
-            let failed = make(&dir, || {
+            let failed = make(&dir, &Origin::Joining, || {
                 fs::create_dir(dir.join("store")).unwrap();
                 Err::<(), _>(OpenError::NotInitialized { dir: dir.clone() })
             });
@@ -136,14 +186,15 @@ mod tests {
         let parent = tempfile::tempdir().unwrap();
         let dir = parent.path().join("n".repeat(255));
         for number in 1..=2 {
-            make(&dir, || {
+            make(&dir, &Origin::Joining, || {
                 fs::create_dir(dir.join("store")).map_err(OpenError::directory(&dir))
             })
             .unwrap();
             assert!(!is_vacant(&dir).unwrap());
             let kept = set_aside(&dir).unwrap().unwrap();
             assert_eq!(kept, dir.join(format!("lost-{number}")));
-            assert!(is_vacant(&dir).unwrap() && kept.join("store").exists() && kept.join("origin").exists());
+            assert!(is_vacant(&dir).unwrap() && kept.join("store").exists());
+            assert!(origin::read(&kept).unwrap().unwrap().is_copy);
         }
         assert_eq!(set_aside(&dir).unwrap(), None);
     }

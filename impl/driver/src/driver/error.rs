@@ -57,10 +57,10 @@ pub enum OpenError {
     /// A part of the directory is missing or damaged: synced data is lost. Rebuild the node.
     #[error("{} is missing or damaged: this node has lost data", part.display())]
     MissingPart { part: PathBuf },
-    /// The directory is a copy. It lacks what the node has promised since.
+    /// The directory is a copy, or was set aside. It lacks what the node has promised since.
     #[error(
-        "{} is a copy of the directory where this node has run. The copy lacks every vote and \
-         acknowledgement that the node has given since. If you have moved the directory, and the node has not \
+        "{} is a copy of the directory where this node has run, or a rebuild has set it aside. It lacks every vote \
+         and acknowledgement that the node has given since. If you have moved the directory, and the node has not \
          run anywhere since, start it once with --moved",
         dir.display()
     )]

@@ -14,7 +14,7 @@ pub(super) fn followers(node: &Replica) -> Vec<FollowerLag> {
         .map(|(follower, progress)| FollowerLag {
             node: follower,
             entries: node.log().last().index.0 - progress.matched.0,
-            bytes: bytes_after(node.log(), progress.matched),
+            bytes: bytes_between(node.log(), progress.matched, node.log().last().index),
         })
         .collect()
 }
@@ -25,10 +25,16 @@ pub(super) fn unreplicated(node: &Replica) -> u64 {
     acknowledged.0.saturating_sub(node.commit().0)
 }
 
-/// About how many bytes the entries after `after` take that the log still holds.
-fn bytes_after(log: &impl Log, after: Index) -> u64 {
+/// About how many bytes the committed entries after `after` take that the log still holds.
+#[doc(hidden)]
+pub fn committed_bytes_after(node: &Replica, after: Index) -> u64 {
+    bytes_between(node.log(), after, node.commit())
+}
+
+/// About how many bytes the entries after `after` and up to `last` take that the log still holds.
+fn bytes_between(log: &impl Log, after: Index, last: Index) -> u64 {
     let first = after.max(log.compacted().index).next().0;
-    let entries = log.last().index.0.saturating_sub(first - 1);
+    let entries = last.0.saturating_sub(first - 1);
     let sampled = entries.min(SAMPLED_ENTRIES_MAX);
     let bytes = (first..first + sampled).filter_map(|index| log.entry(Index(index)));
     let bytes: u64 = bytes.map(|entry| entry.bytes() as u64).sum();
@@ -51,7 +57,7 @@ mod tests {
         }
         let (last, one) = (log.last().index, log.entry(Index(1)).unwrap().bytes() as u64);
         for missing in [0, 1, 2, SAMPLED_ENTRIES_MAX, 3 * SAMPLED_ENTRIES_MAX] {
-            assert_eq!(bytes_after(&log, Index(last.0 - missing)), missing * one);
+            assert_eq!(bytes_between(&log, Index(last.0 - missing), last), missing * one);
         }
     }
 }

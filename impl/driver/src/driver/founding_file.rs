@@ -2,7 +2,7 @@
 
 use super::{Driver, OpenError};
 use katakv_codec as codec;
-use katakv_core::{EntryId, HardState, Log, Origin, Pending};
+use katakv_core::{EntryId, HardState, Log, Logs, Origin, Pending};
 use katakv_storage::disk::small_file;
 use katakv_storage::wal::WalError;
 use rand::Rng;
@@ -14,35 +14,26 @@ const COMMENT: &str =
     "# This file tells this node's cluster from another one with the same id. Do not edit or replace it.\n";
 
 /// The origin of the node that `driver` has opened in `dir`. It is on the disk when this returns.
-pub fn open(dir: &Path, driver: &Driver) -> Result<Origin, OpenError> {
+pub(super) fn open(dir: &Path, driver: &Driver) -> Result<Origin, OpenError> {
     let stored = read(dir)?;
     let replicas = || driver.partitions().map(|partition| driver.node(partition));
-    let pending = |directory, is_rebuilt| {
-        Origin::Pending(Pending::new(
-            directory,
-            driver.config.placement.checksum(),
-            is_rebuilt,
-        ))
+    let logs = match () {
+        () if replicas().any(|replica| replica.log().last() != EntryId::ZERO) => Logs::WithEntries,
+        () if replicas().all(|replica| !replica.membership().is_voter()) => Logs::OfLearners,
+        () if replicas().any(|replica| replica.hard() != HardState::default()) => Logs::WithEpochs,
+        () => Logs::Empty,
     };
-    let random = || katakv_platform::rng().random();
-    let origin = match stored.clone() {
-        Some(decided) if decided.is_decided() => decided,
-        // An older program has run here, or has made the directory from a backup.
-        _ if replicas().any(|replica| replica.log().last() != EntryId::ZERO) => Origin::unnamed(),
-        Some(Origin::New { directory, placement }) => {
-            Origin::Pending(Pending::new(directory, placement, false))
-        }
-        Some(Origin::Joining) => pending(random(), true),
-        Some(bound) => bound,
-        // The directory was rebuilt, or its node was added without any partition.
-        None if replicas().all(|replica| !replica.membership().is_voter()) => pending(random(), true),
-        None if replicas().any(|replica| replica.hard() != HardState::default()) => Origin::unnamed(),
-        None => pending(random(), false),
-    };
+    let placement = driver.config.placement.checksum();
+    let origin = Origin::at_start(stored.clone(), logs, placement, katakv_platform::rng().random());
     if stored != Some(as_stored(&origin)) {
         write(dir, &origin).map_err(WalError::io("write", &dir.join(FILE)))?;
     }
     Ok(origin)
+}
+
+/// The origin of a directory that a command makes: see [`Pending::new`].
+pub fn new_origin(basis: u32, is_rebuilt: bool) -> Origin {
+    Origin::Pending(Pending::new(katakv_platform::rng().random(), basis, is_rebuilt))
 }
 
 /// Until a directory takes part in a bootstrap, its file is one that 0.3.0 can read.
@@ -52,7 +43,8 @@ fn as_stored(origin: &Origin) -> Origin {
     former.unwrap_or_else(|| origin.clone())
 }
 
-fn read(dir: &Path) -> Result<Option<Origin>, OpenError> {
+/// What the file in `dir` says, if there is one.
+pub fn read(dir: &Path) -> Result<Option<Origin>, OpenError> {
     let file = dir.join(FILE);
     match small_file::read(&file).map(|text| parse(&text)) {
         Ok(Some(origin)) => Ok(Some(origin)),
@@ -86,7 +78,7 @@ mod tests {
     /// The origins of n0 after it has proposed a founding, and after it has committed that.
     fn proposed_and_committed() -> [Origin; 2] {
         let mut nodes = [0, 1, 2].map(|id| {
-            let bootstrap = Bootstrap::new(NodeId(id), [[0, 1, 2].map(NodeId)], false, 99);
+            let bootstrap = Bootstrap::new(NodeId(id), [[0, 1, 2].map(NodeId)], 7, false, 99);
             Founding::new(
                 Origin::Pending(Pending::new(10 + u64::from(id), 7, false)),
                 bootstrap,

@@ -6,13 +6,13 @@
 //! [`Driver::rebuild`]. It must be whole, and no copy of the directory where the node has run (`origin.rs`). If the
 //! operator takes a lost disk for a new one, the node finds out from its peers.
 
-use super::{Driver, DriverConfig, OpenError, data_dir, founding_file, layout_file, origin, version_file};
+use super::{Driver, DriverConfig, OpenError, Output, data_dir, founding_file, origin, survey, version_file};
 use katakv_codec as codec;
-use katakv_core::rebuild;
-use katakv_storage::disk::{directory, disk, small_file};
+use katakv_core::data_dir::{Condition, Flaw, Part};
+use katakv_core::{Origin, rebuild};
+use katakv_storage::disk::{directory, disk};
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 impl Driver {
@@ -21,11 +21,7 @@ impl Driver {
     /// # Errors
     /// [`OpenError::NotInitialized`], [`OpenError::MissingPart`] or [`OpenError::Copy`].
     pub fn check_directory(dir: &Path) -> Result<(), OpenError> {
-        check_parts(dir)?;
-        match origin::is_marked(dir).map_err(OpenError::directory(dir))? {
-            true => Ok(()),
-            false => Err(OpenError::Copy { dir: dir.to_owned() }),
-        }
+        survey::refusal(dir, survey::of(dir)?.condition())
     }
 
     /// Makes a directory that was copied here the one where its node runs. Only right if the node has not run
@@ -34,8 +30,29 @@ impl Driver {
     /// # Errors
     /// [`OpenError::NotInitialized`] or [`OpenError::MissingPart`].
     pub fn accept_moved(dir: &Path) -> Result<(), OpenError> {
-        check_parts(dir)?;
+        match survey::of(dir)?.condition() {
+            Condition::NeedsRebuild(Flaw::Copy) => {}
+            condition => survey::refusal(dir, condition)?,
+        }
         origin::mark(dir).map_err(OpenError::directory(dir))
+    }
+
+    /// Opens the node in `dir` as a server does: as [`Driver::open`], unless the directory has lost a part. A directory of an
+    /// older release gets the small files of today. Also returns the node's origin.
+    #[doc(hidden)]
+    pub fn start(
+        dir: &Path,
+        config: DriverConfig,
+        outputs: &mut Vec<Output>,
+    ) -> Result<(Driver, Wal, Origin), OpenError> {
+        survey::check_parts(dir)?;
+        let (driver, wal) = Driver::open(dir, config, outputs)?;
+        let founding = founding_file::open(dir, &driver)?;
+        version_file::create(dir)
+            .and_then(|()| data_dir::finish(dir))
+            .map_err(OpenError::directory(dir))?;
+        origin::renew(dir);
+        Ok((driver, wal, founding))
     }
 
     /// Makes `dir` the directory of a node that has never run.
@@ -57,21 +74,30 @@ impl Driver {
 
     #[doc(hidden)]
     pub fn waits_for_all(dir: &Path) -> bool {
-        directory::exists(&dir.join(WAITS_FOR_ALL))
+        directory::exists(&dir.join(survey::name(Part::WaitsForAll)))
+    }
+
+    /// Switches the bootstrap timeout off, in a directory that is being made.
+    #[doc(hidden)]
+    pub fn wait_for_all(dir: &Path) -> Result<(), OpenError> {
+        let mark = dir.join(survey::name(Part::WaitsForAll));
+        let marked = disk()
+            .write(&mark, &[])
+            .and_then(|()| directory::sync_name(&mark));
+        marked.map_err(OpenError::directory(dir))
     }
 
     fn init_with(dir: &Path, config: DriverConfig, waits_for_all: bool) -> Result<(), OpenError> {
-        if !data_dir::is_vacant(dir).map_err(OpenError::directory(dir))? {
+        if !data_dir::is_vacant(dir)? {
             return Err(OpenError::AlreadyInitialized { dir: dir.to_owned() });
         }
-        data_dir::make(dir, || {
+        // A node without a partition was added to a cluster that has begun.
+        let is_added = config.partitions().next().is_none();
+        let origin = founding_file::new_origin(config.placement.checksum(), is_added);
+        data_dir::make(dir, &origin, || {
             Driver::open(dir, config, &mut Vec::new())?;
             if waits_for_all {
-                let mark = dir.join(WAITS_FOR_ALL);
-                let marked = disk()
-                    .write(&mark, &[])
-                    .and_then(|()| directory::sync_name(&mark));
-                marked.map_err(OpenError::directory(dir))?;
+                Driver::wait_for_all(dir)?;
             }
             Ok(())
         })
@@ -79,7 +105,7 @@ impl Driver {
 
     /// Makes `dir` the directory of a node that has lost its data: each of its replicas is a learner of
     /// `rebuild_id`, a number that no earlier rebuild in the cluster had. The old content is not deleted. It is moved
-    /// beside `dir`, or below it if `dir` is a mount point, and that path is returned.
+    /// beside `dir`, or below it if `dir` is a mount point, and that path is returned. It then counts as a copy.
     ///
     /// If the machine stops during this, no node serves from `dir` until this is called again.
     ///
@@ -88,7 +114,8 @@ impl Driver {
     pub fn rebuild(dir: &Path, config: DriverConfig, rebuild_id: u64) -> Result<Option<PathBuf>, OpenError> {
         config.check()?;
         let old_dir = data_dir::set_aside(dir)?;
-        data_dir::make(dir, || {
+        let origin = founding_file::new_origin(config.placement.checksum(), true);
+        data_dir::make(dir, &origin, || {
             let (mut wal, _) = Wal::open(&dir.join("wal"), config.identity(), config.wal, |_, _, _| Ok(()))?;
             let record = codec::encode(&rebuild(rebuild_id));
             for partition in config.partitions() {
@@ -99,45 +126,5 @@ impl Driver {
             Ok::<_, OpenError>(())
         })?;
         Ok(old_dir)
-    }
-}
-
-/// In a directory of [`Driver::init_waiting_for_all`].
-const WAITS_FOR_ALL: &str = "waits-for-all";
-
-/// Checks that nothing is missing in a data directory.
-fn check_parts(dir: &Path) -> Result<(), OpenError> {
-    if data_dir::is_vacant(dir).map_err(OpenError::directory(dir))? {
-        return Err(OpenError::NotInitialized { dir: dir.to_owned() });
-    }
-    check_small_files(dir)?;
-    // The versions before the parts: the directory of another one may have other parts.
-    version_file::read(dir)?;
-    let [wal, store] = ["wal", "store"].map(|part| dir.join(part));
-    let has_segment = Wal::exists(&wal)?;
-    let is_lost = |part: &Path| directory::is_empty(part).unwrap_or(true);
-    let missing = match () {
-        () if !has_segment => wal,
-        () if is_lost(&store) => store,
-        () if !directory::exists(&dir.join(origin::FILE)) => dir.join(origin::FILE),
-        () => return Ok(()),
-    };
-    Err(OpenError::MissingPart { part: missing })
-}
-
-/// Checks the checksums of the small files that exist in a data directory.
-pub(super) fn check_small_files(dir: &Path) -> Result<(), OpenError> {
-    let files = [
-        founding_file::FILE,
-        layout_file::FILE,
-        origin::FILE,
-        version_file::FILE,
-    ]
-    .map(|name| dir.join(name));
-    let is_damaged =
-        |file: &PathBuf| small_file::read(file).is_err_and(|error| error.kind() == ErrorKind::InvalidData);
-    match files.into_iter().find(is_damaged) {
-        Some(part) => Err(OpenError::MissingPart { part }),
-        None => Ok(()),
     }
 }

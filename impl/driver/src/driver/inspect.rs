@@ -4,8 +4,7 @@
 //! well, and checks that the entry which wrote it is in the partition's epoch history. It changes nothing in
 //! the log. The store's engine opens its files as at any start.
 
-use super::initialize::check_small_files;
-use super::{OpenError, StoppedNode};
+use super::{OpenError, StoppedNode, survey};
 use katakv_core::{EntryId, HardState, Index, Log, Partition, RecoverError, Store};
 use katakv_storage::store::{FIRST_EPOCH_MIN, SnapshotCheck, StoreError, Stores};
 use katakv_storage::wal::{Identity, RecoveryReport};
@@ -72,7 +71,8 @@ impl PartitionInspection {
 /// # Errors
 /// [`OpenError`], as when the node starts.
 pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
-    check_small_files(dir)?;
+    survey::check_parts(dir)?;
+    super::version_file::read(dir)?;
     let mut node = StoppedNode::read(dir)?;
     let (stores, partitions) = Stores::open(&dir.join("store"), node.identity)?;
     let mut inspections = Vec::new();

@@ -14,7 +14,7 @@
 //!
 //! # Where things are
 //! `open.rs` recovers the replicas from log and store, `initialize.rs` makes the directory of a new or
-//! rebuilt node, `origin.rs` tells it from a copy, `stopped.rs` reads one and `inspect.rs` checks it. `replica_log.rs` is a
+//! rebuilt node, `survey.rs` finds out what a directory is, `origin.rs` tells it from a copy, `stopped.rs` reads one and `inspect.rs` checks it. `replica_log.rs` is a
 //! replica's log in memory, `checkpoint.rs` keeps it and the WAL short. `output.rs` turns effects into bytes,
 //! `follower_lag.rs` reports how far followers are behind.
 //!
@@ -72,6 +72,8 @@ pub mod origin;
 pub(crate) mod output;
 pub mod replica_log;
 mod stopped;
+#[doc(hidden)]
+pub mod survey;
 #[cfg(test)]
 pub(crate) mod tests;
 #[doc(hidden)]
@@ -79,6 +81,8 @@ pub mod version_file;
 
 pub use checkpoint::Compaction;
 pub use error::{HandleError, OpenError, RecordError};
+#[doc(hidden)]
+pub use follower_lag::committed_bytes_after;
 pub use inspect::{Inspection, PartitionInspection, inspect};
 pub use open::{DriverConfig, owner_of};
 pub use output::{OutgoingSnapshot, Output};
@@ -206,6 +210,7 @@ impl Driver {
     }
 
     /// The replica of `partition`, which this driver must have.
+    #[inline]
     pub fn node(&self, partition: Partition) -> &Replica {
         self.nodes.get(&partition).expect(OWN)
     }
@@ -216,6 +221,7 @@ impl Driver {
     }
 
     /// Whether it has a replica of `partition`.
+    #[inline]
     pub fn has(&self, partition: Partition) -> bool {
         self.nodes.contains_key(&partition)
     }
@@ -240,6 +246,7 @@ impl Driver {
     }
 
     /// The partitions of its replicas, in order.
+    #[inline]
     pub fn partitions(&self) -> impl Iterator<Item = Partition> + use<> {
         let mut is_held = [false; PARTITIONS as usize];
         for partition in self.nodes.keys() {

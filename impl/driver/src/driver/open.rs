@@ -41,7 +41,7 @@ impl DriverConfig {
         Ok(check_limits(&self.limits)?)
     }
 
-    /// The configuration of its replica of `partition`. If the node is no founder of it, it takes the place of the last one: its log
+    /// The configuration of its replica of `partition`. If the node is no initial member of it, it takes the place of the last one: its log
     /// will say who the members are before it counts.
     pub(super) fn replica(&self, partition: Partition) -> Config {
         let mut members = self.placement.replicas(partition);

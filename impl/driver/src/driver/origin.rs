@@ -4,21 +4,47 @@
 //! which says which file it is itself: its inode, and when it was created. In a copied or restored directory that
 //! is another file. A directory that is renamed, or whose disk is mounted elsewhere, keeps its files.
 //! A running node replaces the file from time to time: `directory_watch.rs` says why.
+//!
+//! A file system without times of creation may give the new file the inode of an earlier one. There each `origin` also has a
+//! *stamp*: an empty file with a random name. A copy that is written over the directory leaves the newer stamp in place.
+//!
+//! The file also lists the directory's other small files, so that the loss of one is noticed.
 
-use katakv_storage::disk::{self, File, Mode, disk, small_file};
+use super::survey::{self, LISTED};
+use katakv_core::data_dir::Part;
+use katakv_storage::disk::{File, Mode, directory, disk, small_file};
+use rand::Rng;
 use serde::{Deserialize, Serialize};
-use std::io::{self, Write};
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 /// The file's name.
 pub const FILE: &str = "origin";
 
+/// The name of the file in a directory that a rebuild has set aside.
+pub(super) const SET_ASIDE: &str = "origin.set-aside";
+
+/// How the name of a stamp begins.
+const STAMP: &str = "origin.stamp-";
+
 const COMMENT: &str = "# This file tells the node's own directory from a copy. Do not edit or replace it.\n";
+
+/// The content of the file. Releases up to 0.4.0 write neither list, and ignore both.
+#[derive(Debug, Serialize, Deserialize)]
+struct Content {
+    #[serde(flatten)]
+    own: FileIdentity,
+    /// The small files that the directory has.
+    files: Option<BTreeSet<String>>,
+    /// The stamps that the directory may have: that of this file, and earlier ones that are about to be removed.
+    stamps: Option<BTreeSet<String>>,
+}
 
 /// Which file a file is.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Origin {
+struct FileIdentity {
     inode: u64,
     /// In nanoseconds since the Unix epoch, if the file system says it.
     created_ns: Option<u64>,
@@ -28,13 +54,13 @@ struct Origin {
     file_system: Option<String>,
 }
 
-impl Origin {
-    fn of(file: &dyn File) -> io::Result<Origin> {
+impl FileIdentity {
+    fn of(file: &dyn File) -> io::Result<FileIdentity> {
         let metadata = file.metadata()?;
         let since = metadata
             .created
             .and_then(|created| created.duration_since(UNIX_EPOCH).ok());
-        Ok(Origin {
+        Ok(FileIdentity {
             inode: metadata.inode,
             created_ns: since.and_then(|since| since.as_nanos().try_into().ok()),
             device: metadata.device,
@@ -42,17 +68,82 @@ impl Origin {
         })
     }
 
-    fn is_same_file(&self, other: &Origin) -> bool {
+    /// A time of 0 is none. Kernels from before August 2025 give that time to a file that btrfs recovers after a power failure.
+    fn created(&self) -> Option<u64> {
+        self.created_ns.filter(|ns| *ns > 0)
+    }
+
+    fn is_same_file(&self, other: &FileIdentity) -> bool {
         self.inode == other.inode
-            && match (self.created_ns, other.created_ns) {
+            && match (self.created(), other.created()) {
                 (Some(own), Some(other)) => own == other,
                 _ => self.device == other.device || !self.is_on_other_file_system(other),
             }
     }
 
-    fn is_on_other_file_system(&self, other: &Origin) -> bool {
+    fn is_on_other_file_system(&self, other: &FileIdentity) -> bool {
         self.file_system.is_some() && self.file_system != other.file_system
     }
+}
+
+/// What the file says of its directory.
+pub(super) struct Mark {
+    /// Whether the directory is a copy, or was set aside.
+    pub(super) is_copy: bool,
+    /// The small files that the directory has had. `None` if an older release has written the file.
+    pub(super) listed: Option<BTreeSet<Part>>,
+}
+
+/// Reads the file in `dir`, if there is one.
+///
+/// # Errors
+/// The kind is `InvalidData` if the file is damaged.
+pub(super) fn read(dir: &Path) -> io::Result<Option<Mark>> {
+    let is_set_aside = is_set_aside(dir);
+    let path = dir.join(if is_set_aside { SET_ASIDE } else { FILE });
+    let text = match small_file::read(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        text => text?,
+    };
+    let content: Content =
+        toml::from_str(&text).map_err(|why| io::Error::new(ErrorKind::InvalidData, why))?;
+    let now = FileIdentity::of(&*disk().open(&path, Mode::Read)?)?;
+    let stamps = stamps(dir)?;
+    let has_later_stamp = content.stamps.is_some_and(|known| !known.is_superset(&stamps));
+    let parts = |names: BTreeSet<String>| {
+        let parts = LISTED
+            .into_iter()
+            .filter(|part| names.contains(survey::name(*part)));
+        parts.collect()
+    };
+    Ok(Some(Mark {
+        is_copy: is_set_aside || has_later_stamp || !content.own.is_same_file(&now),
+        listed: content.files.map(parts),
+    }))
+}
+
+/// Whether a rebuild has set `dir` aside, so that its node has begun another life.
+pub(super) fn is_set_aside(dir: &Path) -> bool {
+    directory::exists(&dir.join(SET_ASIDE))
+}
+
+fn stamps(dir: &Path) -> io::Result<BTreeSet<String>> {
+    let entries = disk().list(dir)?;
+    let names = entries.iter().filter_map(|entry| entry.file_name()?.to_str());
+    Ok(names
+        .filter(|name| name.starts_with(STAMP))
+        .map(String::from)
+        .collect())
+}
+
+/// The small files that `dir` has, or has had. `None` while it lacks `founding`, as the directory of an older release may.
+fn files(dir: &Path) -> Option<BTreeSet<String>> {
+    let mark = read(dir).ok().flatten();
+    let mut parts = mark.and_then(|mark| mark.listed).unwrap_or_default();
+    let exists = |part: &Part| directory::exists(&dir.join(survey::name(*part)));
+    parts.extend(LISTED.into_iter().filter(exists));
+    let names = parts.iter().map(|part| survey::name(*part).to_owned());
+    parts.contains(&Part::Founding).then(|| names.collect())
 }
 
 /// Makes `dir` the directory where its node runs.
@@ -60,20 +151,50 @@ pub fn mark(dir: &Path) -> io::Result<()> {
     // A crash must not leave a file without content. Under its final name it is still the same file.
     let unfinished = dir.join("origin.unfinished");
     let mut file = disk().open(&unfinished, Mode::Create)?;
-    let text = toml::to_string(&Origin::of(&*file)?).expect("numbers are TOML");
+    let own = FileIdentity::of(&*file)?;
+    let new_stamp = || format!("{STAMP}{:016x}", katakv_platform::rng().random::<u64>());
+    let stamp = own.created().is_none().then(new_stamp);
+    let mut outdated = stamps(dir)?;
+    let content = Content {
+        own,
+        files: files(dir),
+        stamps: Some(outdated.iter().chain(&stamp).cloned().collect()),
+    };
+    let text = toml::to_string(&content).map_err(io::Error::other)?;
     file.write_all(small_file::with_checksum(&[COMMENT, &text].concat()).as_bytes())?;
     file.sync_all()?;
-    let marked = dir.join(FILE);
-    disk().rename(&unfinished, &marked)?;
+    disk().rename(&unfinished, &dir.join(FILE))?;
+    disk().sync(dir)?;
+
+    outdated.extend(is_set_aside(dir).then(|| SET_ASIDE.to_owned()));
+    if stamp.is_none() && outdated.is_empty() {
+        return Ok(());
+    }
+    if let Some(stamp) = stamp {
+        disk().write(&dir.join(stamp), &[])?;
+    }
+    for name in outdated {
+        disk().remove_file(&dir.join(name))?;
+    }
     disk().sync(dir)
 }
 
 /// Whether `dir` is the directory that was marked, and no copy.
+///
+/// # Errors
+/// The kind is `NotFound` if `dir` has no mark.
 pub fn is_marked(dir: &Path) -> io::Result<bool> {
-    let path = dir.join(FILE);
-    let marked = toml::from_str::<Origin>(&disk::read_text(&path)?);
-    let now = Origin::of(&*disk().open(&path, Mode::Read)?)?;
-    Ok(marked.is_ok_and(|marked| marked.is_same_file(&now)))
+    Ok(!read(dir)?.ok_or(ErrorKind::NotFound)?.is_copy)
+}
+
+/// Replaces the file, so that every copy of it is out of date. A directory that has become a copy stays one. A failure leaves a
+/// valid file, so the node goes on.
+pub fn renew(dir: &Path) {
+    if is_marked(dir).is_ok_and(|is_marked| is_marked)
+        && let Err(error) = mark(dir)
+    {
+        tracing::warn!(%error, "cannot replace the file `origin`: a restored copy of this directory may go unnoticed");
+    }
 }
 
 #[cfg(test)]
@@ -83,7 +204,7 @@ mod tests {
 
     #[test]
     fn a_number_that_was_used_again_belongs_to_another_file() {
-        let file = |created_ns, device| Origin {
+        let file = |created_ns, device| FileIdentity {
             inode: 1,
             created_ns,
             device,
@@ -98,8 +219,12 @@ mod tests {
             file(None, 1).is_same_file(&file(Some(6), 1)),
             "only the disk is known"
         );
+        assert!(
+            file(Some(5), 1).is_same_file(&file(Some(0), 1)),
+            "the time was lost"
+        );
         assert!(!file(None, 1).is_same_file(&file(None, 2)));
-        let moved = Origin {
+        let moved = FileIdentity {
             device: 2,
             ..file(None, 1)
         };
@@ -107,7 +232,7 @@ mod tests {
             file(None, 1).is_same_file(&moved),
             "the device has another number"
         );
-        let unknown = Origin {
+        let unknown = FileIdentity {
             file_system: None,
             ..file(None, 1)
         };

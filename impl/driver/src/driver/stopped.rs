@@ -5,11 +5,12 @@ use super::open::LogReplay;
 use super::replica_log::ReplicaLog;
 use super::{OpenError, version_file};
 use katakv_common::wire::ClusterId;
-use katakv_core::{EntryId, Limits, NodeId, Partition, Recovery, Store};
+use katakv_core::{EntryId, Limits, Log, NodeId, Partition, Recovery, Store};
 use katakv_storage::disk::disk;
 use katakv_storage::store::PartitionStore;
-use katakv_storage::wal::{Identity, ScannedLog, Wal, WalConfig};
+use katakv_storage::wal::{Identity, ScannedLog, Wal, WalConfig, WalError};
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::path::Path;
 
 /// See the module.
@@ -38,7 +39,11 @@ impl StoppedNode {
     /// # Errors
     /// [`OpenError`], as when the node starts.
     pub fn read(dir: &Path) -> Result<StoppedNode, OpenError> {
-        version_file::read(dir)?;
+        // A damaged file is no reason to leave the data behind. The log and the store name their own formats.
+        match version_file::read(dir) {
+            Err(WalError::Io { source, .. }) if source.kind() == ErrorKind::InvalidData => {}
+            read => read.map(drop)?,
+        }
         let wal = dir.join("wal");
         for part in [&wal, &dir.join("store")] {
             if !disk().metadata(part).is_ok_and(|part| part.is_dir) {
@@ -71,7 +76,20 @@ impl StoppedNode {
     /// this says something only if neither knows of a change.
     #[doc(hidden)]
     pub fn has_other_placement_than(&self, other: &StoppedNode) -> bool {
-        !self.has_changed && !other.has_changed && self.identity.0[8..12] != other.identity.0[8..12]
+        !self.has_changed && !other.has_changed && self.placement_checksum() != other.placement_checksum()
+    }
+
+    /// The last entry of each partition that has one.
+    #[doc(hidden)]
+    pub fn last_entries(&self) -> Vec<EntryId> {
+        let ends = self.logs.iter().map(|log| log.state().1.last());
+        ends.filter(|last| *last != EntryId::ZERO).collect()
+    }
+
+    /// The checksum of the placement under which the directory was made.
+    #[doc(hidden)]
+    pub fn placement_checksum(&self) -> u32 {
+        (u128::from_be_bytes(self.identity.0) >> 32) as u32
     }
 
     /// Its cluster, and its id.

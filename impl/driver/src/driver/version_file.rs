@@ -1,9 +1,9 @@
-//! The file `version` in a data directory: what the node has promised, and which version it uses. Without the file,
-//! both are the version of 0.1.0.
+//! The file `version` in a data directory: what the node has promised, and which version it uses. Where an older
+//! release has left no such file, both are the version of 0.1.0.
 
 use katakv_common::wire::greeting::{FIRST, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
-use katakv_storage::disk::small_file;
+use katakv_storage::disk::{directory, small_file};
 use katakv_storage::wal::{Identity, Wal, WalError};
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -44,8 +44,20 @@ pub fn read(dir: &Path) -> Result<UpgradeState, WalError> {
 pub fn write(dir: &Path, identity: Identity, state: UpgradeState) -> Result<(), WalError> {
     // First: once the node has promised, 0.1.0 must not start, and that program does not know this file.
     Wal::fence(&dir.join("wal"), identity)?;
-    let (file, text) = (dir.join(FILE), toml::to_string(&state).expect("numbers are TOML"));
-    small_file::write(&file, &[COMMENT, &text].concat()).map_err(WalError::io("write", &file))
+    store(dir, state).map_err(WalError::io("write", &dir.join(FILE)))
+}
+
+/// Gives a directory without the file one that promises nothing. From then on a missing file is a lost one.
+pub(super) fn create(dir: &Path) -> io::Result<()> {
+    if directory::exists(&dir.join(FILE)) {
+        return Ok(());
+    }
+    store(dir, UpgradeState::at(FIRST))
+}
+
+fn store(dir: &Path, state: UpgradeState) -> io::Result<()> {
+    let text = toml::to_string(&state).expect("numbers are TOML");
+    small_file::write(&dir.join(FILE), &[COMMENT, &text].concat())
 }
 
 #[cfg(test)]

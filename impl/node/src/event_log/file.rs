@@ -23,15 +23,17 @@ use std::path::{Path, PathBuf};
 
 const MAGIC: [u8; 8] = *b"katakvTP";
 /// The version of the events and of everything in them. It changes when the bytes of any do, or the protocol.
-const VERSION: u32 = 11;
+const VERSION: u32 = 12;
 /// That of 0.1.0, whose events have the same bytes.
 const VERSION_7: u32 = 7;
+/// The first version whose header has a checksum.
+const VERSION_11: u32 = 11;
 /// Where the checksum of the header begins.
 const CHECKSUM_AT: usize = 12;
 
-/// The header of a file in today's version.
-fn header() -> Vec<u8> {
-    let checked = [&MAGIC[..], &VERSION.to_le_bytes()].concat();
+/// The header of a file in `version`, if that has a checksum.
+fn header(version: u32) -> Vec<u8> {
+    let checked = [&MAGIC[..], &version.to_le_bytes()].concat();
     [&checked[..], &crc32c::crc32c(&checked).to_le_bytes()].concat()
 }
 
@@ -127,7 +129,7 @@ impl EventLogWriter {
                 .create_new(true)
                 .mode(0o600)
                 .open(&path)?;
-            file.write_all(&header())?;
+            file.write_all(&header(VERSION))?;
             Ok(file)
         };
         let file = create().map_err(EventLogError::io(&path))?;
@@ -180,18 +182,20 @@ impl EventLogReader {
     pub fn open(path: &Path) -> Result<EventLogReader, EventLogError> {
         let file = File::open(path).map_err(EventLogError::io(path))?;
         let mut file = BufReader::with_capacity(1 << 18, file);
-        let (own, mut found) = (header(), Vec::new());
-        let read = (&mut file).take(own.len() as u64).read_to_end(&mut found);
+        let known = Vec::from_iter((VERSION_11..=VERSION).map(header));
+        let mut found = Vec::new();
+        let read = (&mut file).take(known[0].len() as u64).read_to_end(&mut found);
         read.map_err(EventLogError::io(path))?;
         let (checked, checksum) = found.split_at(CHECKSUM_AT.min(found.len()));
         // One damaged byte leaves either half as it was, so the file is not taken for an older one.
-        let offset = match (checked == &own[..CHECKSUM_AT], checksum == &own[CHECKSUM_AT..]) {
-            (true, true) => own.len() as u64,
-            (false, false) => CHECKSUM_AT as u64,
-            _ => {
-                let (file, block, offset) = (path.to_owned(), 0, 0);
-                return Err(EventLogError::Damaged { file, block, offset });
-            }
+        let shares_half = |own: &Vec<u8>| checked == &own[..CHECKSUM_AT] || checksum == &own[CHECKSUM_AT..];
+        let offset = if known.contains(&found) {
+            found.len() as u64
+        } else if known.iter().any(shares_half) {
+            let (file, block, offset) = (path.to_owned(), 0, 0);
+            return Err(EventLogError::Damaged { file, block, offset });
+        } else {
+            CHECKSUM_AT as u64
         };
         file.seek(SeekFrom::Start(offset))
             .map_err(EventLogError::io(path))?;

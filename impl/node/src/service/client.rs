@@ -1,12 +1,14 @@
 //! A client's requests to this node: the partition workers answer them, in any order.
 
 use super::connection::Shared;
+use super::forward;
 use crate::bounds;
 use crate::disk_space::need_room;
 use crate::peer_connection::have_room;
 use crate::reply_slot::ReplySlot;
 use katakv_common::security::Holder;
 use katakv_common::span::Span;
+use katakv_common::wire::forward::take_leader;
 use katakv_common::wire::{
     AccessToken, ClientFrame, ClientReply, ClientRequest, ClusterId, Error, Role, WrongCluster,
 };
@@ -28,12 +30,12 @@ pub struct NodeService<'a> {
 impl Service for NodeService<'_> {
     const IN_FLIGHT_MAX: usize = bounds::REQUESTS_PER_CONNECTION_MAX;
 
-    fn handle(&self, frame: ClientFrame, memory: Vec<Share>, reply: ReplyPermit, _: &mut JoinSet<()>) {
+    fn handle(&self, frame: ClientFrame, memory: Vec<Share>, reply: ReplyPermit, tasks: &mut JoinSet<()>) {
         let shared = self.shared;
         let ClientFrame {
             cluster,
             token,
-            request,
+            mut request,
             span,
             ..
         } = frame;
@@ -51,6 +53,8 @@ impl Service for NodeService<'_> {
         let denied = request
             .role_needed()
             .and_then(|needed| deny(shared, self.holder, token, needed));
+        let leader = take_leader(&mut request);
+        let leader = leader.filter(|leader| forward::is_possible(shared, *leader, token, &request));
         let rejected = denied
             .map(ClientReply::Failed)
             .or_else(|| reject(shared, cluster, &request))
@@ -64,7 +68,13 @@ impl Service for NodeService<'_> {
         match (rejected, request) {
             (Some(reply), _) => reply_slot.send(reply),
             (None, ClientRequest::Status) => shared.inbox.status(shared.disk_space.disk_usage(), reply_slot),
-            (None, request) => shared.inbox.push_request(request, reply_slot),
+            (None, request) => match leader {
+                Some(leader) => {
+                    let cluster = shared.cluster.for_client(token);
+                    tasks.spawn(forward::send(cluster, leader, request, reply_slot));
+                }
+                None => shared.inbox.push_request(request, reply_slot),
+            },
         }
     }
 
@@ -114,7 +124,7 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
         let why = format!("this is {id}, not {node}: the addresses are out of order");
         return Some(ClientReply::Failed(Error::Invalid(why)));
     }
-    let layout = || shared.layout.now();
+    let layout = || shared.cluster.known.now();
     let other = request
         .partition()
         .filter(|partition| !layout().holds(id, *partition));
@@ -141,7 +151,8 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
 /// Whether a follower takes what a request writes. One that does not would not take any delete after it, either.
 pub fn followers_have_room(shared: &Shared, partition: Partition, body: &RequestBody) -> bool {
     let followers = shared
-        .layout
+        .cluster
+        .known
         .now()
         .replicas(partition)
         .map(|replica| shared.peer_connections.get(replica));

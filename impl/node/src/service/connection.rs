@@ -1,7 +1,7 @@
 //! One incoming connection of a node, from its hello to its end.
 
 use super::client::NodeService;
-use super::peer::{self, InboundPeers};
+use super::peer::{self, InboundPeers, Peer};
 use super::{layout, upgrade};
 use crate::config::ServerConfig;
 use crate::disk_space::DiskSpace;
@@ -11,7 +11,7 @@ use crate::peers::Peers;
 use crate::reply_slot::Responder;
 use crate::snapshots::SnapshotChannels;
 use crate::upgrade::Upgrade;
-use katakv_common::placement::KnownLayout;
+use katakv_client::client::Cluster;
 use katakv_common::security::{Credentials, Holder};
 use katakv_common::stream::Socket;
 use katakv_common::wire::greeting::UPGRADES;
@@ -43,8 +43,8 @@ pub struct Shared {
     pub peers: InboundPeers,
     /// The outgoing connections to peers.
     pub peer_connections: Peers,
-    /// What the node knows of its cluster.
-    pub layout: KnownLayout,
+    /// What the node knows of its cluster, and its connections as a client of the other nodes.
+    pub cluster: Cluster,
     /// The version that the node uses.
     pub upgrade: Arc<Upgrade>,
     /// Given when the node stops.
@@ -88,7 +88,7 @@ pub async fn serve(
         (Some(Holder::Node(node)), _) | (None, &Purpose::Hello(Hello::Peer { from: node, .. })) => Some(node),
         _ => None,
     };
-    if let Some(removed) = sender.filter(|node| shared.layout.now().is_removed(*node)) {
+    if let Some(removed) = sender.filter(|node| shared.cluster.known.now().is_removed(*node)) {
         if matches!(purpose, Purpose::Hello(Hello::Peer { cluster, .. }) if cluster == shared.config.cluster)
         {
             layout::tell_removed((reader, writer), &shared).await;
@@ -126,9 +126,10 @@ pub async fn serve(
             }
             let version = shared.upgrade.greeting().agree(greeting)?;
             // A peer offers nothing older than what it uses.
-            let used = greeting.speaks.oldest;
-            let adopted = shared.upgrade.change(move |state| state.adopt(used)).await;
-            adopted.map_err(std::io::Error::other)?;
+            let peer = Peer {
+                id: from,
+                uses: greeting.speaks.oldest,
+            };
             peer_connection.inspect(|peer| peer.notify_reachable());
             let _permit =
                 try_acquire(&shared.admission.peers, 1).ok_or(ConnectionError::TooManyConnections)?;
@@ -137,9 +138,9 @@ pub async fn serve(
             let ended = tokio::select! {
                 biased;
                 closed = seldom(connection.closing()) => Err(closed),
-                read = peer::read((reader, writer), from, &connection, &shared) => read,
+                read = peer::read((reader, writer), peer, &connection, &shared) => read,
                 () = seldom(shared.closing.begun()) => Ok(()),
-                () = seldom(shared.layout.until(|layout| layout.is_removed(from))) => Ok(()),
+                () = seldom(shared.cluster.known.until(|layout| layout.is_removed(from))) => Ok(()),
                 () = seldom(shared.upgrade.outgrows(version)) => Ok(()),
             };
             shared.health.standing.disconnect(from, connection.id).await?;

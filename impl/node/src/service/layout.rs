@@ -1,24 +1,33 @@
 //! A request about the layout to this node.
 
 use super::connection::Shared;
+use super::from_peer::FromPeer;
 use katakv_common::stream::WriteHalf;
 use katakv_common::wire::greeting::UPGRADES;
 use katakv_common::wire::{Error, LAYOUT_FOLLOWS, LAYOUT_WAIT, LayoutChange, UpgradeReply, frame};
 use katakv_core::Refusal;
-use katakv_net::bounds::LAST_WORDS_TIMEOUT;
+use katakv_net::bounds::{HELLO_TIMEOUT, LAST_WORDS_TIMEOUT};
 use katakv_net::exchange::Reader;
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
 /// The layout. It waits for one that is `later_than` that version, but not for long.
 pub(super) async fn layout(shared: &Shared, later_than: Option<u64>) -> UpgradeReply {
-    let news = shared.layout.until(|layout| later_than < Some(layout.version()));
+    let news = shared
+        .cluster
+        .known
+        .until(|layout| later_than < Some(layout.version()));
     tokio::select! {
         biased;
         _ = timeout(LAYOUT_WAIT, news) => {}
         () = shared.closing.begun() => {}
     }
-    UpgradeReply::Layout(shared.config.cluster, shared.layout.now().clone().into())
+    // A layout does not name its founding, so the caller could not tell this one from that of its cluster.
+    if shared.health.standing.is_outnumbered() {
+        let why = "its peers have another history, so its layout may not be theirs";
+        return UpgradeReply::Failed(Error::unanswered(why, false));
+    }
+    UpgradeReply::Layout(shared.config.cluster, shared.cluster.known.now().clone().into())
 }
 
 /// Has the worker make the change, if it leads.
@@ -39,10 +48,18 @@ pub(super) async fn change(shared: &Shared, change: LayoutChange) -> Result<Upgr
     )
 }
 
-/// Tells a peer that it is removed. It has no other way to find out.
+/// Tells a peer that it is removed. It has no other way to find out. A stranger only has the id of the removed node, and
+/// would believe it, too.
 pub(super) async fn tell_removed((mut reader, mut writer): (Reader, WriteHalf), shared: &Shared) {
+    let Ok(Ok(Some(first))) = timeout(HELLO_TIMEOUT, FromPeer::read(&mut reader)).await else {
+        return;
+    };
+    if matches!(first, FromPeer::Introduction(theirs) if shared.health.standing.conflicts_with(&theirs.origin))
+    {
+        return;
+    }
     let mut bytes = vec![LAYOUT_FOLLOWS];
-    frame::encode_as(UPGRADES, &mut bytes, &*shared.layout.now());
+    frame::encode_as(UPGRADES, &mut bytes, &*shared.cluster.known.now());
     let tell = async {
         writer.write_all(&bytes).await?;
         // To close with unread bytes would reset the connection, and the layout might be lost.

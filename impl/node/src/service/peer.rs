@@ -1,15 +1,16 @@
 //! A peer's connection to this node: its messages go to the partition worker.
 
 use super::connection::Shared;
+use super::from_peer::FromPeer;
 use crate::peer_connection::message_bytes;
 use crate::peers::peers_of;
 use crate::snapshots::IncomingPart;
 use katakv_common::stream::WriteHalf;
-use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, UPGRADES};
-use katakv_common::wire::health::ANSWER_FOLLOWS;
+use katakv_common::wire::greeting::{BOOTSTRAPS, UPGRADES};
+use katakv_common::wire::health::{ANSWER_FOLLOWS, HealthQuestion};
 use katakv_common::wire::limits::{self, LimitError, kib};
-use katakv_common::wire::{Introduction, NodeFrame, PeerNews, PeerNote, SnapshotPart, Starts, frame};
-use katakv_core::{EntryId, Message, NodeId, PARTITIONS};
+use katakv_common::wire::{NodeFrame, SnapshotPart, Starts, frame};
+use katakv_core::{EntryId, Message, NodeId, Origin, PARTITIONS, WireVersion};
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;
 use katakv_net::handle::{CloseReason, ConnectionHandle};
@@ -42,6 +43,14 @@ impl InboundPeers {
     }
 }
 
+/// The node at the other end of a connection.
+#[derive(Clone, Copy)]
+pub(crate) struct Peer {
+    pub(crate) id: NodeId,
+    /// The version that its cluster uses.
+    pub(crate) uses: WireVersion,
+}
+
 /// The way back to a peer. The reader of its messages and the sender of receipts share it.
 struct WayBack {
     writer: sync::Mutex<WriteHalf>,
@@ -55,16 +64,27 @@ impl WayBack {
         let mut writer = self.writer.lock().await;
         writer.write_u8(self.is_low.load(Ordering::Relaxed).into()).await
     }
+
+    /// Tells the peer `from` how this node is.
+    async fn answer(&self, question: HealthQuestion, from: NodeId, shared: &Shared) -> io::Result<()> {
+        let mut bytes = vec![ANSWER_FOLLOWS];
+        frame::encode_as(UPGRADES, &mut bytes, &shared.health.answer(question));
+        self.writer.lock().await.write_all(&bytes).await?;
+        let peer = shared.peer_connections.get(from);
+        peer.inspect(|peer| peer.link.lock().note_question());
+        Ok(())
+    }
 }
 
 /// Reads until the peer closes the connection or sends something invalid. Tells the peer when this node's
 /// disk is nearly full, and when it has space again, and answers its questions about this node's health.
 pub(crate) async fn read(
     (reader, writer): (Reader, WriteHalf),
-    from: NodeId,
+    peer: Peer,
     connection: &Arc<ConnectionHandle>,
     shared: &Shared,
 ) -> Result<(), ConnectionError> {
+    let from = peer.id;
     shared.peers.set(from, connection);
     shared.inbox.connected(from);
     let back = WayBack {
@@ -73,7 +93,7 @@ pub(crate) async fn read(
     };
     tokio::select! {
         biased;
-        read = read_frames(reader, &back, from, connection, shared) => read,
+        read = read_frames(reader, &back, peer, connection, shared) => read,
         Err(error) = seldom(send_receipts(&back, from, connection, shared)) => Err(error.into()),
     }
 }
@@ -95,70 +115,73 @@ async fn send_receipts(
     }
 }
 
+/// A peer has said what its directory is, or has shown that it cannot. Unless it is a stranger, this node adopts its version.
+async fn meet(
+    peer: Peer,
+    introduction: (Option<Origin>, bool),
+    connection: &ConnectionHandle,
+    shared: &Shared,
+) -> io::Result<()> {
+    let ((origin, has_changed), standing) = (introduction, &shared.health.standing);
+    let has_begun = has_changed || peer.uses >= BOOTSTRAPS;
+    standing.hear(peer.id, connection.id, origin, has_begun).await?;
+    if standing.is_stranger(peer.id) {
+        return Ok(());
+    }
+    let adopted = shared.upgrade.change(move |state| state.adopt(peer.uses)).await;
+    adopted.map_err(io::Error::other)
+}
+
 async fn read_frames(
     mut reader: Reader,
     back: &WayBack,
-    from: NodeId,
+    peer: Peer,
     connection: &Arc<ConnectionHandle>,
     shared: &Shared,
 ) -> Result<(), ConnectionError> {
     let (mut is_peer, mut is_introduced) = (false, false);
     let mut starts = Starts::default();
-    let standing = &shared.health.standing;
-    let hear = |origin, has_changed| standing.hear(from, connection.id, origin, has_changed);
+    let (from, standing) = (peer.id, &shared.health.standing);
     while connection.inflow.next_frame(&mut reader).await? {
-        let frame: NodeFrame = match frame::decode_buffered(&mut reader, frame::FRAME_BYTES_MAX) {
-            Some(frame) => frame.map_err(frame::FrameError::from)?,
-            None => match frame::read_any(&mut reader, frame::FRAME_BYTES_MAX).await? {
-                Some(frame) if frame.version >= FOUNDINGS => {
-                    let news = match frame.version {
-                        FOUNDINGS => PeerNews::Introduction(frame.decode_as(FOUNDINGS)?),
-                        _ => frame.decode_as(BOOTSTRAPS)?,
-                    };
-                    match news {
-                        PeerNews::Introduction(Introduction { origin, has_changed }) => {
-                            hear(Some(origin), has_changed).await?;
-                            is_introduced = true;
-                        }
-                        PeerNews::Starts(named) => starts = named,
-                    }
-                    continue;
-                }
-                Some(frame) if frame.version == UPGRADES => {
-                    let note = frame.decode_as(UPGRADES)?;
-                    // A program that cannot introduce itself begins with its layout, if that has changed.
-                    if !std::mem::replace(&mut is_introduced, true) {
-                        hear(None, !matches!(note, PeerNote::Health(_))).await?;
-                    }
-                    match note {
-                        PeerNote::Health(question) => {
-                            let mut bytes = vec![ANSWER_FOLLOWS];
-                            frame::encode_as(UPGRADES, &mut bytes, &shared.health.answer(question));
-                            back.writer.lock().await.write_all(&bytes).await?;
-                            let peer = shared.peer_connections.get(from);
-                            peer.inspect(|peer| peer.link.lock().note_question());
-                        }
-                        _ if standing.is_stranger(from) => {}
-                        PeerNote::Layout(layout) => shared.layout.merge(&layout),
-                        PeerNote::WholeLayout(whole) => shared.layout.merge(&whole.into_layout()),
-                    }
-                    continue;
-                }
-                Some(frame) => frame.decode_as(FIRST)?,
-                None => break,
-            },
+        let Some(frame) = FromPeer::read(&mut reader).await? else {
+            break;
         };
-        // Its connection stays, because a new one would say the same.
-        if is_introduced && !standing.admits(from) {
+        let is_message = matches!(frame, FromPeer::Node(_));
+        // The connection of a peer that is refused stays, because a new one would say the same.
+        if is_message && is_introduced && !standing.admits(from) {
             continue;
         }
-        is_peer = is_peer || peers_of(&shared.config, &shared.layout.now()).contains(&from);
-        if !is_peer {
-            return Err(ConnectionError::NotAPeer(from));
+        if is_message && !is_peer {
+            is_peer = peers_of(&shared.config, &shared.cluster.known.now()).contains(&from);
+            if !is_peer {
+                return Err(ConnectionError::NotAPeer(from));
+            }
         }
-        if !std::mem::replace(&mut is_introduced, true) {
-            hear(None, false).await?;
+        if let Some(introduction) = frame.introduction(is_introduced) {
+            meet(peer, introduction, connection, shared).await?;
+            is_introduced = true;
+            if is_message && !standing.admits(from) {
+                continue;
+            }
         }
+        let frame = match frame {
+            FromPeer::Node(frame) => frame,
+            FromPeer::Introduction(_) => continue,
+            FromPeer::Starts(named) => {
+                starts = named;
+                continue;
+            }
+            FromPeer::Health(question) => {
+                back.answer(question, from, shared).await?;
+                continue;
+            }
+            FromPeer::Layout(layout) => {
+                if !standing.is_stranger(from) {
+                    shared.cluster.known.merge(&layout);
+                }
+                continue;
+            }
+        };
         let is_low = shared.disk_space.is_low();
         if back.is_low.swap(is_low, Ordering::Relaxed) != is_low {
             back.send_disk_state().await?;

@@ -5,7 +5,7 @@ use super::connection::Shared;
 use super::layout;
 use katakv_common::security::Holder;
 use katakv_common::wire::greeting::{Release, SPOKEN};
-use katakv_common::wire::{Error, NodeVersions, Role, UpgradeFrame, UpgradeReply, UpgradeRequest};
+use katakv_common::wire::{Error, NodeVersions, Outlook, Role, UpgradeFrame, UpgradeReply, UpgradeRequest};
 use std::sync::atomic::Ordering;
 
 /// Executes the request. After one about upgrades, the reply has the node's versions.
@@ -39,6 +39,7 @@ pub(super) async fn execute(
             let own = shared.health.standing.hindrances(shared.config.id);
             return Ok(UpgradeReply::Hindrances(vec![own]));
         }
+        UpgradeRequest::Outlooks => return Ok(UpgradeReply::Outlooks(vec![outlook(shared).await])),
         UpgradeRequest::Layout { later_than } => return Ok(layout::layout(shared, later_than).await),
         UpgradeRequest::Change(change) => {
             as_admin()?;
@@ -61,4 +62,15 @@ pub(super) async fn execute(
             .each_ref()
             .map(|count| count.load(Ordering::Relaxed)),
     )))
+}
+
+/// If the workers do not answer, the node is reported to lead nothing.
+async fn outlook(shared: &Shared) -> Outlook {
+    let reports = shared.inbox.reports().await.unwrap_or_default().into_iter();
+    let followers = reports.filter_map(|report| Some((report.status.partition, report.unfit_followers?)));
+    Outlook {
+        node: shared.config.id,
+        peers: shared.health.obstacles().collect(),
+        followers: followers.collect(),
+    }
 }

@@ -3,73 +3,108 @@
 //!
 //! The placement says who should lead each partition (`Placement::leaders`), so nodes need not agree on it. Any
 //! other leader transfers its leadership once it has led for a while. Clients wait for a moment, as for every
-//! leadership transfer.
+//! leadership transfer. So the balancer passes over a node that has had trouble lately, or loses what it gets.
 
-use super::leaders::Leaders;
-use super::transfer_leadership::cannot_lead;
-use crate::driver::{Driver, Replica};
-use crate::health::{Health, PeerHealth};
-use katakv_common::placement::KnownLayout;
-use katakv_core::{Log, NodeId, Partition};
+use super::Worker;
+use crate::error::ServeError;
+use katakv_core::{NodeId, Partition};
 use katakv_platform::Mechanism;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// The pause between two partitions, so that most of them are always available.
 const PAUSE: Duration = Duration::from_secs(1);
-
-/// How many entries the next leader may lack. Writes wait while it catches up.
-pub(super) const ENTRIES_BEHIND_MAX: u64 = 100;
+/// For how long a node must have been fit and in reach, unless the balancer's own delay is shorter.
+const STABLE_FOR: Duration = Duration::from_secs(10);
+/// How often the wait doubles for a node that loses its leaderships again and again.
+const DOUBLINGS_MAX: u32 = 4;
 
 /// When a worker transfers leadership to another node.
 #[derive(Debug)]
 pub(super) struct Balance {
     /// How long it has led before. `None` is never.
     after: Option<Duration>,
-    layout: KnownLayout,
     next: Instant,
+    /// The partitions that the balancer has given away lately: to whom, and when.
+    given: BTreeMap<Partition, (NodeId, Instant)>,
+    backoffs: BTreeMap<NodeId, Backoff>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Backoff {
+    /// The node gets nothing before this time.
+    until: Option<Instant>,
+    doublings: u32,
+    /// When the wait was doubled last. All that the node had got by then counts as one loss.
+    doubled: Option<Instant>,
 }
 
 impl Balance {
-    pub(super) fn new(after: Option<Duration>, layout: KnownLayout) -> Balance {
+    pub(super) fn new(after: Option<Duration>) -> Balance {
         Balance {
             after,
-            layout,
             next: Instant::now(),
+            given: BTreeMap::new(),
+            backoffs: BTreeMap::new(),
         }
-    }
-
-    /// A partition to transfer now, and the node that should lead it and can.
-    pub(super) fn next_transfer(
-        &mut self,
-        driver: &Driver,
-        health: &Health,
-        leaders: &mut Leaders,
-    ) -> Option<(Partition, NodeId)> {
-        let now = Instant::now();
-        let after = self.after.filter(|_| self.next <= now)?;
-        self.next = now + PAUSE.min(after);
-        let wanted = self.layout.now().placement().leaders();
-        let (partition, to) = driver.partitions().find_map(|partition| {
-            let to = wanted[usize::from(partition.0)];
-            let is_settled = leaders.since(partition) + after <= now;
-            (is_settled && health.of(to) == PeerHealth::Fit && can_transfer(driver.node(partition), to))
-                .then_some((partition, to))
-        })?;
-        // If it does not succeed, the next attempt comes as late as this one.
-        leaders.renew(partition, now);
-        Mechanism::Balanced.reached();
-        tracing::info!(%partition, %to, "transferring leadership, to balance the nodes");
-        Some((partition, to))
     }
 }
 
-/// Whether `node` leads, and `to` could go on at once.
-pub(super) fn can_transfer(node: &Replica, to: NodeId) -> bool {
-    let matched = node.progress_of(to).map(|progress| progress.matched);
-    node.serving()
-        && node.members().moving.is_none()
-        && node.transfer_target().is_none()
-        && cannot_lead(node, to).is_none()
-        && matched.is_some_and(|matched| matched.0 + ENTRIES_BEHIND_MAX >= node.log().last().index.0)
+impl Worker {
+    /// Transfers a partition that another node should lead, and can.
+    pub(super) fn balance_leaders(&mut self) -> Result<(), ServeError> {
+        let now = Instant::now();
+        let Some(after) = self.balance.after.filter(|_| self.balance.next <= now) else {
+            return Ok(());
+        };
+        self.balance.next = now + PAUSE.min(after);
+        self.back_off(after, now);
+        let wanted = self.moves.layout.now().placement().leaders();
+        for partition in self.driver.partitions() {
+            let to = wanted[usize::from(partition.0)];
+            let node = self.driver.node(partition);
+            let is_free =
+                node.serving() && node.members().moving.is_none() && node.transfer_target().is_none();
+            let until = self.balance.backoffs.get(&to).and_then(|backoff| backoff.until);
+            let is_due = self.leaders.since(partition) + after <= now && until <= Some(now);
+            if is_free && is_due && self.obstacles(partition, to).is_empty() {
+                self.balance.given.insert(partition, (to, now));
+                Mechanism::Balanced.reached();
+                tracing::info!(%partition, %to, "transferring leadership, to balance the nodes");
+                return self.begin_transfer(partition, Some(to));
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes which nodes have trouble, and which have not kept a leadership for twice the time `after`.
+    fn back_off(&mut self, after: Duration, now: Instant) {
+        let Balance { given, backoffs, .. } = &mut self.balance;
+        for (peer, _) in self.health.obstacles() {
+            let backoff = backoffs.entry(peer).or_default();
+            backoff.until = backoff.until.max(Some(now + after.min(STABLE_FOR)));
+        }
+        given.retain(|partition, (to, at)| {
+            let node = self.driver.node(*partition);
+            let backoff = backoffs.entry(*to).or_default();
+            let is_lost = node
+                .transfer_target()
+                .or(node.leader())
+                .is_some_and(|leader| leader != *to);
+            if backoff.doubled > Some(*at) {
+                return false;
+            }
+            if is_lost {
+                backoff.doubled = Some(now);
+                backoff.doublings = DOUBLINGS_MAX.min(backoff.doublings + 1);
+                backoff.until = Some(now + after * (1 << backoff.doublings));
+            } else if now >= *at + 2 * after {
+                backoff.doublings = backoff.doublings.saturating_sub(1);
+            } else {
+                return true;
+            }
+            false
+        });
+    }
 }

@@ -6,13 +6,14 @@ use super::ttl::stamp_ttls;
 use crate::bounds;
 use crate::driver::HandleError;
 use crate::error::ServeError;
+use crate::gather::Report;
 use crate::inbox::Event;
 use crate::metrics::Kind;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots::PageRequest;
 use crate::worker::deferred::DeferredRequest;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
-use katakv_common::wire::{ClientReply, ClientRequest, PeerFrame};
+use katakv_common::wire::{ClientReply, ClientRequest, PartitionStatus, PeerFrame};
 use katakv_core::{
     Bytes, EntryId, Envelope, Input, Log, Message, NodeId, Partition, Refusal, RequestBody, SnapshotData,
     Violation,
@@ -72,10 +73,7 @@ impl Worker {
             Event::Gather(gather) => {
                 let mut partitions = self.driver.status();
                 partitions.retain(|status| !self.has_left(status.partition));
-                for status in &mut partitions {
-                    status.leader_for_ms = self.leaders.since(status.partition).elapsed().as_millis() as u64;
-                }
-                gather.add(partitions);
+                gather.add(partitions.into_iter().map(|status| self.report(status)).collect());
                 Ok(())
             }
             Event::Page { request, reply } => {
@@ -92,6 +90,16 @@ impl Worker {
                 Ok(())
             }
             Event::Stop => unreachable!("the loop ends on it"),
+        }
+    }
+
+    /// Adds to a replica's status what needs a clock.
+    fn report(&mut self, mut status: PartitionStatus) -> Report {
+        status.leader_for_ms = self.leaders.since(status.partition).elapsed().as_millis() as u64;
+        Report {
+            unfit_followers: self.unfit_followers(status.partition),
+            has_caught_up: self.has_caught_up(status.partition),
+            status,
         }
     }
 
@@ -112,8 +120,7 @@ impl Worker {
             self.discard_snapshot(&frame);
             return Ok(());
         }
-        let applied = self.driver.node(frame.partition).applied().index;
-        self.leaders.lags[usize::from(frame.partition.0)].hear(&frame.message, applied);
+        self.note_own_lag(frame.partition, &frame.message);
         let must_drop = |frame: &PeerFrame| {
             let epoch = self.driver.node(frame.partition).epoch();
             self.disk_space.must_drop(&frame.message, epoch)
@@ -244,8 +251,7 @@ impl Worker {
     fn is_current(&self, partition: Partition) -> bool {
         let node = self.driver.node(partition);
         let is_in_touch = node.leader().is_some() || self.leaders.had_one_lately(partition);
-        let lags = self.leaders.lags[usize::from(partition.0)].is_far(node.applied().index);
-        is_in_touch && (node.serving() || !lags) && !self.health.leaves_work_to(node.peers())
+        is_in_touch && !self.is_late(partition) && !self.health.leaves_work_to(node.peers())
     }
 
     /// Takes a new snapshot here, because its epoch history is in the log. Its pages are read elsewhere.

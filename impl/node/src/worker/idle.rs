@@ -114,7 +114,7 @@ impl PacedTimers {
         timer: Timer,
         health: &Health,
     ) -> Option<Input> {
-        let (now, election_min) = (Instant::now(), self.timers.election_min());
+        let (now, election_min) = (Instant::now(), self.timers.timing().election_min);
         let stretch = &mut self.stretches[usize::from(partition.0)];
         let mut needed = health.time_needed(replica, timer);
         if health.waits_for_link(replica, timer, stretch.since, election_min) {
@@ -126,6 +126,11 @@ impl PacedTimers {
                 .postpone_election(partition, stretch.since + needed, now);
         }
         input
+    }
+
+    /// The time between two heartbeats of a partition that is not idle.
+    pub(super) fn heartbeat(&self) -> Duration {
+        self.timers.timing().heartbeat
     }
 
     /// When the next timer fires.

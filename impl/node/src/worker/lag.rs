@@ -1,72 +1,118 @@
-//! Whether a follower keeps up with what its leader has committed.
+//! How far replicas are behind: a worker's own ones, and the followers of those that lead. The core's `takeover`
+//! says what follows from that.
 
+use super::Worker;
 use crate::bounds;
-use katakv_core::{Index, Message};
-use tokio::time::Instant;
+use crate::driver::committed_bytes_after;
+use katakv_core::takeover::{Follower, Lag, Obstacle};
+use katakv_core::{Epoch, Index, Message, NodeId, Partition, Timer};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
-/// Of one replica.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Lag {
-    /// The oldest commit index that it has heard of and not applied, and when it heard of it.
-    awaited: Option<(Index, Instant)>,
-    /// Whether it has applied the one before in time. After a start it has yet to show that.
-    has_kept_up: bool,
+/// The lags in one partition.
+#[derive(Debug, Default)]
+pub(super) struct Lags {
+    own: Lag,
+    /// Whether the replica has kept up with a leader at some time since the node started.
+    has_caught_up: bool,
+    /// Of the followers in this epoch, if the replica leads it.
+    followers: BTreeMap<NodeId, Lag>,
+    epoch: Epoch,
 }
 
-impl Lag {
-    /// A message has come, when the replica had `applied` so much.
-    pub(super) fn hear(&mut self, message: &Message, applied: Index) {
-        let commit = match message {
-            Message::Append { commit, .. } => *commit,
-            Message::Snapshot { snapshot, .. } => snapshot.last().index,
+impl Worker {
+    /// The replica of `partition` is about to get `message`.
+    pub(super) fn note_own_lag(&mut self, partition: Partition, message: &Message) {
+        let (epoch, commit) = match message {
+            Message::Append { epoch, commit, .. } => (*epoch, *commit),
+            Message::Snapshot { epoch, snapshot } => (*epoch, snapshot.last().index),
             _ => return,
         };
-        if let Some((_, since)) = self.awaited.take_if(|(awaited, _)| *awaited <= applied) {
-            self.has_kept_up = since.elapsed() < bounds::CURRENT_FOR;
+        let node = self.driver.node(partition);
+        // A deposed leader, or one whose barrier is not committed, may know far less than is committed.
+        let is_current = !node.is_recalling() && [node.epoch(), node.applied().epoch] == [epoch; 2];
+        let applied = node.applied().index;
+        let now_ms = self.health.clock.steady_ms();
+        let lags = &mut self.lags[usize::from(partition.0)];
+        lags.own
+            .note(commit, applied, now_ms, bounds::CURRENT_FOR.as_millis() as u64);
+        lags.has_caught_up |= is_current && !lags.own.is_late(applied, now_ms);
+    }
+
+    /// Whether the replica may lack what was committed long ago.
+    pub(super) fn is_late(&self, partition: Partition) -> bool {
+        let node = self.driver.node(partition);
+        let lag = self.lags[usize::from(partition.0)].own;
+        !node.serving() && lag.is_late(node.applied().index, self.health.clock.steady_ms())
+    }
+
+    /// Whether the replica has caught up since the node started. A high load cannot undo that.
+    pub(super) fn has_caught_up(&self, partition: Partition) -> bool {
+        self.lags[usize::from(partition.0)].has_caught_up || self.driver.node(partition).serving()
+    }
+
+    /// A leader does this with each heartbeat, and before it judges its followers.
+    pub(super) fn note_lags_of_followers(&mut self, partition: Partition) {
+        let node = self.driver.node(partition);
+        if !node.serving() {
+            return;
         }
-        self.has_kept_up |= commit <= applied;
-        // With the lower one, a message that is refused has no lasting effect.
-        let (awaited, since) = self.awaited.unwrap_or_else(|| (commit, Instant::now()));
-        self.awaited = (commit > applied).then_some((awaited.min(commit), since));
+        let within = self.pause_max(partition);
+        let now_ms = self.health.clock.steady_ms();
+        let lags = &mut self.lags[usize::from(partition.0)];
+        lags.has_caught_up = true;
+        if std::mem::replace(&mut lags.epoch, node.epoch()) != node.epoch() {
+            lags.followers.clear();
+        }
+        for (peer, progress) in node.followers() {
+            let lag = lags.followers.entry(peer).or_default();
+            lag.note(node.commit(), progress.matched, now_ms, within.as_millis() as u64);
+        }
     }
 
-    /// Whether it may lack what was committed long ago.
-    pub(super) fn is_far(&self, applied: Index) -> bool {
-        let awaited = self.awaited.filter(|(awaited, _)| *awaited > applied);
-        awaited.is_some_and(|(_, since)| !self.has_kept_up || since.elapsed() >= bounds::CURRENT_FOR)
+    /// For how long writes may wait for a follower that takes over. The core waits as long for the target of a
+    /// transfer if it counts every heartbeat. On slow disks and links that time grows.
+    pub(super) fn pause_max(&self, partition: Partition) -> Duration {
+        let node = self.driver.node(partition);
+        let heartbeat = self
+            .timers
+            .heartbeat()
+            .max(self.health.time_needed(node, Timer::Heartbeat));
+        heartbeat.saturating_mul(node.config().limits.transfer_heartbeats.saturating_add(1))
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use katakv_core::{EntryId, Epoch};
-    use tokio::time::advance;
-
-    fn hear(lag: &mut Lag, commit: u64, applied: u64) -> bool {
-        let heartbeat = Message::Append {
-            epoch: Epoch(1),
-            prev: EntryId::ZERO,
-            commit: Index(commit),
-            entries: Vec::new().into(),
-            durable: Index::ZERO,
+    /// What the leader of `partition` holds against the replica at `peer`, the worst first.
+    fn obstacles_of_replica(
+        &self,
+        partition: Partition,
+        peer: NodeId,
+    ) -> impl Iterator<Item = Obstacle> + use<> {
+        let node = self.driver.node(partition);
+        let progress = node.progress_of(peer).filter(|_| node.members().counts(peer));
+        let matched = progress.map_or(Index::ZERO, |progress| progress.matched);
+        let lag = self.lags[usize::from(partition.0)].followers.get(&peer);
+        let follower = Follower {
+            progress,
+            bytes_behind: committed_bytes_after(node, matched),
+            is_late: lag.is_some_and(|lag| lag.is_late(matched, self.health.clock.steady_ms())),
         };
-        lag.hear(&heartbeat, Index(applied));
-        lag.is_far(Index(applied))
+        follower.obstacles()
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_follower_is_far_behind_after_a_start_and_while_it_applies_late() {
-        let lag = &mut Lag::default();
-        assert!(hear(lag, 5, 4), "nobody knows how long it was down");
-        assert!(!lag.is_far(Index(5)));
-        assert!(!hear(lag, 7, 5), "a busy follower is always a little behind");
-        advance(bounds::CURRENT_FOR).await;
-        assert!(hear(lag, 90, 6));
-        assert!(hear(lag, 99, 7), "that came late, so this may as well");
-        assert!(!hear(lag, 99, 99));
-        hear(lag, u64::MAX, 99);
-        advance(bounds::CURRENT_FOR).await;
-        assert!(!hear(lag, 99, 99));
+    /// All that keeps `peer` from leading `partition` in place of this node, the worst first.
+    pub(super) fn obstacles(&mut self, partition: Partition, peer: NodeId) -> Vec<Obstacle> {
+        self.note_lags_of_followers(partition);
+        let of_replica = self.obstacles_of_replica(partition, peer);
+        let mut obstacles = Vec::from_iter(of_replica.chain(self.health.obstacle(peer)));
+        obstacles.sort();
+        obstacles
+    }
+
+    /// If the replica serves: each follower that cannot take over, whatever its links are like.
+    pub(super) fn unfit_followers(&mut self, partition: Partition) -> Option<Vec<(NodeId, Obstacle)>> {
+        self.note_lags_of_followers(partition);
+        let node = self.driver.node(partition);
+        let judged = |peer| Some((peer, self.obstacles_of_replica(partition, peer).next()?));
+        node.serving().then(|| node.peers().filter_map(judged).collect())
     }
 }

@@ -1,6 +1,5 @@
 //! Reports who leads: to the log and the metrics of this node, and to routers that watch for elections.
 
-use super::lag::Lag;
 use crate::bounds;
 use crate::driver::Driver;
 use crate::metrics::Metrics;
@@ -16,8 +15,6 @@ use tokio::time::Instant;
 /// Who leads the partitions of one worker, as it has reported it last.
 pub(super) struct Leaders {
     reported: [ReportedLeader; PARTITIONS as usize],
-    /// How far each replica is behind its leader.
-    pub(super) lags: [Lag; PARTITIONS as usize],
     watchers: Arc<Watchers>,
     /// The first worker also answers the watchers that have waited long enough.
     is_first: bool,
@@ -43,7 +40,6 @@ impl Leaders {
         };
         Leaders {
             reported: [none; PARTITIONS as usize],
-            lags: Default::default(),
             watchers,
             is_first,
         }
@@ -60,11 +56,6 @@ impl Leaders {
             since, has_had_one, ..
         } = self.reported[usize::from(partition.0)];
         has_had_one && since.elapsed() < bounds::CURRENT_FOR
-    }
-
-    /// The partition's leader counts as new.
-    pub(super) fn renew(&mut self, partition: Partition, now: Instant) {
-        self.reported[usize::from(partition.0)].since = now;
     }
 
     /// A router waits for news of elections.

@@ -6,16 +6,19 @@ use crate::driver::Driver;
 use crate::error::ServeError;
 use katakv_common::wire::Starts;
 use katakv_core::{
-    Envelope, Incarnation, Incarnations, Input, Message, NodeId, PARTITIONS, Partition, Regroup, Sound, Timer,
+    Envelope, Incarnation, Incarnations, Input, Joined, Message, NodeId, Partition, Sound, Startup, Timer,
 };
+use rand::Rng;
 use std::sync::atomic::Ordering;
 
 #[derive(Debug)]
 pub(super) struct Lives {
-    /// The partitions whose replicas are still in doubt, and whether each had an empty disk.
-    in_doubt: Vec<(Partition, bool)>,
-    /// By partition: whether its replica was told to name the log in its votes.
-    names_votes: [bool; PARTITIONS as usize],
+    /// The partitions whose replicas still recall, and whether each had an empty disk.
+    recalling: Vec<(Partition, bool)>,
+    /// See [`Startup::start_id`].
+    start_id: u64,
+    /// As the node has said last. It changes only once.
+    joined: Joined,
     has_said_that_it_is_late: bool,
     incarnations: Incarnations,
 }
@@ -24,8 +27,9 @@ impl Lives {
     pub(super) fn new(driver: &Driver, incarnation: Incarnation) -> Lives {
         let with_disk = |partition| (partition, driver.node(partition).is_new());
         Lives {
-            in_doubt: driver.partitions().map(with_disk).collect(),
-            names_votes: Default::default(),
+            recalling: driver.partitions().map(with_disk).collect(),
+            start_id: katakv_platform::rng().random(),
+            joined: Joined::NotYet,
             has_said_that_it_is_late: false,
             incarnations: Incarnations::new(incarnation),
         }
@@ -61,27 +65,32 @@ impl Worker {
 
     /// Gives the replicas what the node has decided. It comes before the messages that the decision has let in.
     pub(super) fn follow_standing(&mut self) -> Result<(), ServeError> {
+        if self.lives.joined == Joined::NotYet {
+            self.lives.joined = self.health.standing.joined();
+        }
         for partition in self.driver.partitions() {
-            let (standing, replica) = (&self.health.standing, self.driver.node(partition));
-            let names_votes = &mut self.lives.names_votes[usize::from(partition.0)];
-            let has_begun = || standing.is_successor() || !self.moves.layout.now().is_as_founded(partition);
-            let arrival = match replica.is_new() {
-                true if has_begun() => Some(Regroup::Begun),
-                true if standing.is_founder() => Some(Regroup::Founder),
-                _ => None,
-            };
-            let inputs = [
-                arrival.map(Input::Regroup),
-                (standing.uses_foundings.load(Ordering::Relaxed) && !std::mem::replace(names_votes, true))
-                    .then_some(Input::Regroup(Regroup::NameVotes)),
-                (standing.stops(partition) && replica.leader() == Some(replica.id()))
-                    .then_some(Input::StepDown),
-            ];
-            for input in inputs.into_iter().flatten() {
-                self.handle(partition, input)?;
+            self.start_replica(partition, false)?;
+            let replica = self.driver.node(partition);
+            if self.health.standing.stops(partition) && replica.leader() == Some(replica.id()) {
+                self.handle(partition, Input::StepDown)?;
             }
         }
         Ok(())
+    }
+
+    /// Tells the replica of `partition` what the core says it has to know. `is_added`: it has just come to this node.
+    pub(super) fn start_replica(&mut self, partition: Partition, is_added: bool) -> Result<(), ServeError> {
+        let replica = self.driver.node(partition);
+        let startup = Startup {
+            start_id: self.lives.start_id,
+            is_added,
+            names_votes: self.health.standing.uses_foundings.load(Ordering::Relaxed),
+            joined: self.lives.joined,
+            // Only a new replica needs this, so other iterations are spared the lock.
+            has_changed: replica.is_new() && !self.moves.layout.now().is_as_founded(partition),
+        };
+        let mut inputs = startup.inputs(replica);
+        inputs.try_for_each(|input| self.handle(partition, Input::Regroup(input)))
     }
 
     /// A timer has fired. A replica that must not go on only asks again, if it has a question.
@@ -90,6 +99,8 @@ impl Worker {
         let missing: Vec<NodeId> = match () {
             () if standing.stops(partition) => Vec::new(),
             () if replica.is_new() && !standing.lets_new_replicas_go_on() => replica.unanswered().collect(),
+            // A restored replica must not enter an epoch before it knows whether it is a founder's.
+            () if self.lives.joined == Joined::NotYet && standing.is_restored() => Vec::new(),
             () => {
                 let input = self.timers.input(partition, replica, timer, &self.health);
                 input.map_or(Ok(()), |input| self.handle(partition, input))?;
@@ -101,10 +112,10 @@ impl Worker {
         (missing.into_iter()).try_for_each(|peer| self.handle(partition, Input::Connected { peer }))
     }
 
-    /// Says whom the replicas in doubt wait for, and once if the cluster had begun without this directory.
-    pub(super) fn report_doubts(&mut self) {
+    /// Says whom the recalling replicas wait for, and once if the cluster had begun without this directory.
+    pub(super) fn report_recalls(&mut self) {
         let mut is_late = false;
-        self.lives.in_doubt.retain(|(partition, was_new)| {
+        self.lives.recalling.retain(|(partition, was_new)| {
             let (replica, mut awaited) = (self.driver.node(*partition), self.health.standing.awaited.lock());
             is_late |= *was_new && !replica.membership().is_voter();
             match replica.is_recalling() && self.moves.layout.now().holds(replica.id(), *partition) {

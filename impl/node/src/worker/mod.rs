@@ -15,7 +15,7 @@
 //! `start.rs` starts the workers. `timers.rs` are the replicas' timers, `ttl.rs` expires keys, and
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
-//! `lag.rs` knows whether a follower is far behind. `stretch.rs` lengthens timeouts on slow disks and links.
+//! `lag.rs` knows which replicas are far behind. `stretch.rs` lengthens timeouts on slow disks and links.
 //! `lives.rs` holds back replicas that may not go on.
 //! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
 //! `wrong_copies.rs` corrects damaged copies of the layout.
@@ -65,7 +65,7 @@ use backpressure::Backpressure;
 use balance::Balance;
 use compaction::CompactionProgress;
 use idle::PacedTimers;
-use katakv_core::{Input, Partition, Request, Role};
+use katakv_core::{Input, PARTITIONS, Partition, Request, Role};
 use katakv_storage::wal::WalHandle;
 use leaders::Leaders;
 use repeated_acks::RepeatedAcks;
@@ -98,6 +98,8 @@ struct Worker {
     alarm: Pin<Box<Sleep>>,
     log_spans: LogSpans,
     leaders: Leaders,
+    lags: [lag::Lags; PARTITIONS as usize],
+    pauses: [Option<transfer_leadership::Pause>; PARTITIONS as usize],
     balance: Balance,
     compaction: CompactionProgress,
     disk_space: Arc<DiskSpace>,
@@ -119,7 +121,7 @@ impl Worker {
         let (index, metrics) = (self.index, Arc::clone(&self.metrics));
         // Empty between two iterations; it keeps its memory.
         let mut events = Vec::new();
-        self.allow_moves()?;
+        self.follow_standing()?;
         loop {
             let received = self.wait_for_events(&mut events);
             metrics.progress.wait(index, received).await;
@@ -267,9 +269,11 @@ impl Worker {
         let (now, mut has_fired) = (Instant::now(), false);
         while let Some((partition, timer)) = self.timers.pop_due(now) {
             self.fire(partition, timer)?;
+            self.note_lags_of_followers(partition);
+            self.bound_pause(partition)?;
             has_fired = true;
         }
-        self.report_doubts();
+        self.report_recalls();
         Ok(has_fired)
     }
 

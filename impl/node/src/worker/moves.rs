@@ -12,8 +12,7 @@ use katakv_common::wire::greeting::FOUNDINGS;
 use katakv_common::wire::{Error, LayoutChange, UpgradeReply};
 use katakv_core::node_list::NodeList;
 use katakv_core::{Index, Input, NodeId, PARTITIONS, Partition, Refusal, Regroup};
-use katakv_platform::{self as platform, Mechanism};
-use rand::Rng;
+use katakv_platform::Mechanism;
 use std::sync::atomic::Ordering;
 
 /// What a worker keeps about moves.
@@ -22,8 +21,6 @@ pub(super) struct Moves {
     pub(super) layout: KnownLayout,
     /// By partition: the last group that it has put into the layout.
     published: [Index; PARTITIONS as usize],
-    /// See `Node::allow_moves`.
-    start_id: u64,
     pub(super) held: HeldAppends,
 }
 
@@ -33,20 +30,11 @@ impl Moves {
             layout,
             held,
             published: Default::default(),
-            start_id: platform::rng().random(),
         }
     }
 }
 
 impl Worker {
-    /// The first input of each replica.
-    pub(super) fn allow_moves(&mut self) -> Result<(), ServeError> {
-        let start_id = self.moves.start_id;
-        let mut partitions = self.driver.partitions();
-        partitions
-            .try_for_each(|partition| self.handle(partition, Input::Regroup(Regroup::Allow { start_id })))
-    }
-
     /// Whether there is a replica of `partition` here. It makes one if the layout says that the partition comes to this node.
     pub(super) fn take_up(&mut self, partition: Partition) -> Result<bool, ServeError> {
         if !self.driver.has(partition)
@@ -56,8 +44,7 @@ impl Worker {
             Mechanism::TakenUp.reached();
             tracing::info!(%partition, "a partition comes to this node");
             self.recorder.added(partition, self.driver.node(partition));
-            let start_id = self.moves.start_id;
-            self.handle(partition, Input::Regroup(Regroup::Join { start_id }))?;
+            self.start_replica(partition, true)?;
         }
         Ok(self.driver.has(partition))
     }

@@ -156,9 +156,9 @@ pub(super) fn open(
     } = context;
     let count = inbox.workers();
     let mut outputs = Vec::new();
-    let (driver, wal) = Driver::open(&config.data, config.driver(), &mut outputs)?;
+    let (driver, wal, origin) = Driver::start(&config.data, config.driver(), &mut outputs)?;
     let links = (inbox.clone(), peer_connections.clone(), layout.clone());
-    health.standing.open(&config, &driver, links)?;
+    health.standing.open(&config, origin, links);
     let directory = Arc::new(DirectoryWatch::begin(config.data.clone()));
     let incarnation = Incarnation(platform::rng().random());
     let usage = Arc::new(WalUsage::new(count, config.checkpoint_bytes, wal.bytes()));
@@ -219,7 +219,9 @@ pub(super) fn open(
         alarm: Box::pin(sleep_until(now)),
         log_spans: LogSpans::default(),
         leaders: Leaders::new(Arc::clone(&watchers), index == 0),
-        balance: Balance::new(config.balance_after, layout.clone()),
+        lags: Default::default(),
+        pauses: Default::default(),
+        balance: Balance::new(config.balance_after),
         compaction: CompactionProgress::new(Arc::clone(&usage)),
         disk_space: Arc::clone(&disk_space),
         health: Arc::clone(&health),

@@ -89,9 +89,8 @@ impl Timers {
         self.deadlines[usize::from(partition.0)] = Some((deadline, Timer::Election, Pace::Normal));
     }
 
-    /// The shortest election timeout.
-    pub(super) fn election_min(&self) -> Duration {
-        self.timing.election_min
+    pub(super) fn timing(&self) -> Timing {
+        self.timing
     }
 
     /// Whether the partition's next heartbeat comes at the pace of an idle one.

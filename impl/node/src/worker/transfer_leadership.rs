@@ -1,17 +1,72 @@
-//! Lets another node lead: when this node is about to stop, is sick or leads too much, and when an operator asks for it.
+//! Lets another node lead: when this node is about to stop or is sick, and when an operator asks for it.
+//!
+//! A leader accepts no writes during a transfer. So a transfer begins only when its target has caught up, and the
+//! pause has a bound by the clock.
 
 use super::Worker;
 use crate::error::ServeError;
-use crate::health::PeerHealth;
 use crate::reply_slot::ReplySlot;
 use katakv_common::wire::{ClientReply, Elections, Error};
-use katakv_core::{Input, Node, NodeId, Partition, Refusal};
+use katakv_core::takeover::Obstacle;
+use katakv_core::{EntryId, Epoch, Input, Log, NodeId, Partition, Refusal};
 use katakv_platform::Mechanism;
+use std::cmp::Reverse;
+use std::time::Duration;
+use tokio::time::Instant;
 
-/// How many heartbeats the next leader may have missed.
-pub(super) const MISSED_HEARTBEATS_MAX: u32 = 2;
+/// An operator who has not asked again for so long has given up.
+const ASKED_EVERY: Duration = Duration::from_secs(1);
+/// While an operator's transfer fails again and again, writes pause for at most one in so many parts of the time.
+const PAUSE_SHARE: u32 = 4;
+
+/// The latest transfer that this node has begun in a partition.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pause {
+    epoch: Epoch,
+    to: NodeId,
+    began: Instant,
+    /// When an operator has last asked for the transfer.
+    asked: Option<Instant>,
+}
 
 impl Worker {
+    pub(super) fn begin_transfer(
+        &mut self,
+        partition: Partition,
+        to: Option<NodeId>,
+    ) -> Result<(), ServeError> {
+        self.handle(partition, Input::Transfer { to })?;
+        let node = self.driver.node(partition);
+        self.pauses[usize::from(partition.0)] = node.transfer_target().map(|to| Pause {
+            epoch: node.epoch(),
+            to,
+            began: Instant::now(),
+            asked: None,
+        });
+        Ok(())
+    }
+
+    /// Ends a transfer whose time is up. The core counts heartbeats, but those do not count while a link has a
+    /// backlog.
+    pub(super) fn bound_pause(&mut self, partition: Partition) -> Result<(), ServeError> {
+        let target = self.driver.node(partition).transfer_target();
+        let Some(Pause { began, asked, .. }) = target.and_then(|to| self.pause(partition, to)) else {
+            return Ok(());
+        };
+        let is_given_up = asked.is_some_and(|asked| asked.elapsed() >= ASKED_EVERY);
+        if is_given_up || began.elapsed() >= self.pause_max(partition) {
+            let to = Some(self.driver.id());
+            self.handle(partition, Input::Transfer { to })?;
+        }
+        Ok(())
+    }
+
+    /// The latest transfer, if it is of this epoch and has the target `to`.
+    fn pause(&self, partition: Partition, to: NodeId) -> Option<Pause> {
+        let epoch = self.driver.node(partition).epoch();
+        self.pauses[usize::from(partition.0)].filter(|pause| (pause.epoch, pause.to) == (epoch, to))
+    }
+
     /// While the node is stopping, transfers the leadership of all its partitions. This includes partitions
     /// that it comes to lead by then, and those whose target did not take over.
     pub(super) fn transfer_leadership(&mut self) -> Result<(), ServeError> {
@@ -23,8 +78,9 @@ impl Worker {
             let node = self.driver.node(partition);
             leads |= node.leader() == Some(node.id());
             if node.serving() && node.transfer_target().is_none() {
-                let to = self.successor(partition);
-                self.handle(partition, Input::Transfer { to })?;
+                // The node stops anyway, so a slow successor is better than none.
+                let to = self.successor(partition, |obstacle| !obstacle.rules_out());
+                self.begin_transfer(partition, to)?;
             }
         }
         if !leads {
@@ -33,51 +89,48 @@ impl Worker {
         Ok(())
     }
 
-    /// While the node is sick, gives each partition that it leads to a fit replica, if there is one.
+    /// While the node is sick, gives each partition that it leads to a fit replica, if there is one. A transfer
+    /// that fails begins again at once: further writes would only lengthen the queue of a slow disk.
     pub(super) fn hand_over_if_sick(&mut self) -> Result<(), ServeError> {
         if self.health.ailment().is_none() {
             return Ok(());
         }
+        let log_hangs = self.health.log_hangs();
+        let is_bearable = |obstacle| match obstacle {
+            Obstacle::Lossy => true,
+            Obstacle::Behind { .. } | Obstacle::Congested => log_hangs,
+            _ => false,
+        };
         for partition in self.driver.partitions() {
-            let node = self.driver.node(partition);
-            let Some(to) = self.successor(partition) else {
+            let Some(to) = self.successor(partition, is_bearable) else {
                 continue;
             };
-            if self.health.log_hangs() {
+            let node = self.driver.node(partition);
+            if log_hangs {
                 Mechanism::SteppedDown.reached();
                 self.handle(partition, Input::StepDown)?;
             } else if node.serving() && node.transfer_target().is_none() {
                 Mechanism::HandedOver.reached();
-                self.handle(partition, Input::Transfer { to: Some(to) })?;
+                self.begin_transfer(partition, Some(to))?;
             }
         }
         Ok(())
     }
 
-    /// If this node leads: of the fit followers that can lead, the one with most of the log.
-    fn successor(&self, partition: Partition) -> Option<NodeId> {
-        let node = self.driver.node(partition);
-        let mut followers: Vec<_> = node.followers().collect();
-        followers.retain(|(peer, _)| {
-            self.health.of(*peer) == PeerHealth::Fit && cannot_lead(node, *peer).is_none()
-        });
+    /// If this node leads: the follower with the fewest obstacles, and then with most of the log.
+    fn successor(&mut self, partition: Partition, is_bearable: impl Fn(Obstacle) -> bool) -> Option<NodeId> {
+        let followers = self.driver.node(partition).followers();
+        let mut followers = Vec::from_iter(followers.map(|(peer, progress)| (peer, progress.matched)));
         // Of two equal ones, each gets half of the partitions.
         if partition.0 % 2 == 1 {
             followers.reverse();
         }
-        let best = followers.into_iter().max_by_key(|(_, progress)| progress.matched);
-        best.map(|(peer, _)| peer)
-    }
-
-    /// Transfers a partition that another node should lead.
-    pub(super) fn balance_leaders(&mut self) -> Result<(), ServeError> {
-        match self
-            .balance
-            .next_transfer(&self.driver, &self.health, &mut self.leaders)
-        {
-            Some((partition, to)) => self.handle(partition, Input::Transfer { to: Some(to) }),
-            None => Ok(()),
-        }
+        let ranked = followers.into_iter().filter_map(|(peer, matched)| {
+            let obstacles = self.obstacles(partition, peer);
+            let rank = (Reverse(obstacles.len()), matched);
+            obstacles.into_iter().all(&is_bearable).then_some((peer, rank))
+        });
+        ranked.max_by_key(|(_, rank)| *rank).map(|(peer, _)| peer)
     }
 
     /// An operator wants `to` to lead. The client repeats this request until `to` leads. So a transfer that
@@ -104,85 +157,44 @@ impl Worker {
             reply_slot.reply(Refusal::NotServing);
             return Ok(());
         }
-        let why = match self.health.of(to) {
-            PeerHealth::Sick(ailment) if self.health.ailment().is_none() => {
-                Some(format!("is sick: {ailment}"))
+        let is_under_way = node.transfer_target() == Some(to);
+        let mut must_wait = self.has_just_failed(partition, to);
+        for obstacle in self.obstacles(partition, to) {
+            match obstacle {
+                Obstacle::Lossy => {}
+                Obstacle::Sick(_) if self.health.ailment().is_some() => {}
+                Obstacle::Behind { .. } | Obstacle::Congested | Obstacle::Silent => must_wait = true,
+                _ => {
+                    let attempts = format!("{to} {obstacle}, says {}", self.driver.id());
+                    reply_slot.send(ClientReply::Failed(Error::Unavailable { attempts }));
+                    return Ok(());
+                }
             }
-            _ => cannot_lead(node, to).map(str::to_owned),
-        };
-        if let Some(why) = why {
-            let attempts = format!("{to} {why}, says {}", node.id());
-            reply_slot.send(ClientReply::Failed(Error::Unavailable { attempts }));
-            return Ok(());
         }
-        if node.transfer_target() != Some(to) {
-            self.handle(partition, Input::Transfer { to: Some(to) })?;
+        if !is_under_way {
+            if must_wait {
+                let applied = self.last_entry_of(partition, to).unwrap_or_default();
+                reply_slot.reply(Refusal::NotCaughtUp { applied });
+                return Ok(());
+            }
+            self.begin_transfer(partition, Some(to))?;
+        }
+        if let Some(pause) = &mut self.pauses[usize::from(partition.0)] {
+            pause.asked = Some(Instant::now());
         }
         reply_slot.reply(Refusal::TransferringLeadership { to });
         Ok(())
     }
-}
 
-/// Why `to` cannot lead now. During a transfer the leader accepts no writes, so it should not start one in
-/// vain.
-pub(super) fn cannot_lead<L, S>(node: &Node<L, S>, to: NodeId) -> Option<&'static str> {
-    if node.leader() != Some(node.id()) {
-        return None;
+    fn has_just_failed(&self, partition: Partition, to: NodeId) -> bool {
+        let pause = self.pause(partition, to);
+        pause.is_some_and(|pause| pause.began.elapsed() / PAUSE_SHARE < self.pause_max(partition))
     }
-    let Some(progress) = node.progress_of(to).filter(|_| node.members().counts(to)) else {
-        return Some("does not hold it");
-    };
-    if progress.matched < progress.promoted_at {
-        return Some("is being rebuilt, and is not a voter yet");
-    }
-    (progress.missed_heartbeats > MISSED_HEARTBEATS_MAX).then_some("has missed several heartbeats")
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use katakv_core::{Config, Epoch, Index, Limits, MemLog, MemStore, Message, Sound, Timer, recover, step};
-
-    /// Writes wait during a transfer, so none begins in vain.
-    #[test]
-    fn a_node_that_is_being_rebuilt_or_does_not_answer_cannot_lead() {
-        let limits = Limits {
-            pre_vote: false,
-            ..Limits::default()
-        };
-        let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), limits);
-        let (log, store) = (MemLog::default(), MemStore::default());
-        let mut node = recover(config, [], log, store, &mut Vec::new()).unwrap();
-        let epoch = Epoch(1);
-        let learner = Message::LearnerAppended {
-            epoch,
-            rebuild_id: 7,
-            reached: Index::ZERO,
-        };
-        let receive = |from, message| Input::Receive {
-            from: NodeId(from),
-            message,
-        };
-        for input in [
-            Input::Timeout(Timer::Election),
-            Input::Synced(1),
-            receive(1, Message::Vote { epoch }),
-            receive(2, learner),
-        ] {
-            step(&Sound, &mut node, input, &mut Vec::new());
-        }
-        assert_eq!(cannot_lead(&node, NodeId(1)), None);
-        let rebuilt = cannot_lead(&node, NodeId(2));
-        assert_eq!(rebuilt, Some("is being rebuilt, and is not a voter yet"));
-        for _ in 0..=MISSED_HEARTBEATS_MAX {
-            step(
-                &Sound,
-                &mut node,
-                Input::Timeout(Timer::Heartbeat),
-                &mut Vec::new(),
-            );
-        }
-        let silent = cannot_lead(&node, NodeId(1));
-        assert_eq!(silent, Some("has missed several heartbeats"));
+    /// The last entry that a follower is known to have.
+    fn last_entry_of(&self, partition: Partition, follower: NodeId) -> Option<EntryId> {
+        let node = self.driver.node(partition);
+        let matched = node.progress_of(follower)?.matched;
+        Some(EntryId::new(node.log().epoch_at(matched)?, matched))
     }
 }

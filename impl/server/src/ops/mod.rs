@@ -1,5 +1,6 @@
 //! For operators: metrics, health checks and the status page over HTTP (`http`), the state of a cluster
-//! (`status.rs`), changes of its nodes (`layout`), and backups (`backup`).
+//! (`status.rs`), whether it can do without a node (`takeover.rs`),
+//! changes of its nodes (`layout`), and backups (`backup`).
 
 pub mod backup;
 pub(crate) mod http;
@@ -7,6 +8,8 @@ pub(crate) mod http;
 pub mod layout;
 #[doc(hidden)]
 pub mod status;
+#[doc(hidden)]
+pub mod takeover;
 
 use std::ffi::OsStr;
 use std::io;

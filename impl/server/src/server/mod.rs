@@ -42,6 +42,7 @@ pub use katakv_node::error::ServeError;
 use crate::ops::http::{self, HttpState, NodeProbe};
 use crate::ops::report_ready;
 use katakv_client::client::{ClientOptions, Cluster, ReadPreference};
+use katakv_common::connection::endpoint::CONNECTIONS_MAX;
 use katakv_common::wire::greeting::UPGRADES;
 use katakv_common::{Address, security};
 use katakv_net::accept;
@@ -154,7 +155,7 @@ async fn run(
     let cluster = Cluster::new(config.nodes.clone(), options)
         .with_cluster_id(config.cluster)
         .with_join(join.clone());
-    // For the status page, and for clients of Redis. What the node asks on its own account needs no role.
+    // For the probes, forwarded requests and clients of Redis. What the node asks on its own account needs no role.
     let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
     cluster.known.merge(&layout);
     let disk_space = DiskSpace::of(&config.data, config.disk_reserve_bytes);
@@ -181,8 +182,11 @@ async fn run(
     let http_listeners = Listener::bind_all(&config.http).await?;
     let redis_listeners = Listener::bind_all(&config.redis).await?;
     let (snapshots, queues) = snapshots::channels();
-    // Only commands of Redis are sent to other nodes.
-    let outgoing = config.redis.as_ref().map_or(0, |_| cluster.connections_max());
+    // Commands of Redis go to all other nodes. Forwarded requests go to the one that some clients cannot reach.
+    let outgoing = config
+        .redis
+        .as_ref()
+        .map_or(CONNECTIONS_MAX, |_| cluster.connections_max());
     let connections = config.connections.within_open_files(outgoing);
     let capacity = Arc::new(Capacity::new(connections, metrics.bounds.clone()));
     let context = WorkerContext {
@@ -307,7 +311,7 @@ async fn run(
         admission: Admission::default(),
         peers: InboundPeers::default(),
         peer_connections,
-        layout: cluster.known.clone(),
+        cluster,
         upgrade,
         closing: closing.clone(),
     });

@@ -48,7 +48,8 @@ pub(crate) struct BackupArgs {
 ///
 /// The backup has everything in the node's log and store, also writes that were never acknowledged. The command prints
 /// for each partition what may be missing, and changes nothing in DIR. Go on with `katakv restore`, under a new cluster
-/// id. Name all nodes that are left: each partition is taken from the one that has most of it.
+/// id. Name all nodes that are left: each partition is taken from the one that has most of it. If the directories are
+/// of several histories, as after a second founding, the command lists them and ends with code 2.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -66,13 +67,14 @@ pub(crate) struct RecoverArgs {
 /// Create a node's data directory from a backup, or verify a backup
 ///
 /// To restore a cluster, run this once for each node, with the same backup and the same new cluster id,
-/// before you start any of them. Checks the checksums of the backup, and of the new directory. Without
-/// --data, it only checks the backup.
+/// before you start any of them. The nodes then found their cluster, as new nodes do. A node that is restored later
+/// begins as a learner. The command checks the checksums of the backup, and of the new directory. Without --data, it only
+/// checks the backup.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
   katakv restore ./monday                                   checks the backup
-  katakv restore ./monday --id 0 --data ./node0 --cluster 0000000000000002")]
+  katakv restore ./monday --id 0 --data ./node0 --cluster 0000000000000002 --wait-for-all")]
 pub(crate) struct RestoreArgs {
     /// The backup
     #[arg(value_name = "DIR")]
@@ -90,6 +92,9 @@ pub(crate) struct RestoreArgs {
     /// rejected [default: that of the configuration file, or 0000000000000001]
     #[arg(long, value_name = "HEX", requires = "data")]
     cluster: Option<ClusterId>,
+    /// Found the cluster only together with all other nodes, as `katakv init --wait-for-all` does
+    #[arg(long, requires = "data")]
+    wait_for_all: bool,
 }
 
 pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
@@ -159,7 +164,8 @@ pub(crate) fn restore(args: RestoreArgs) -> Result<Code, CliError> {
         limits: Limits::default(),
         wal: WalConfig::default(),
     };
-    print_manifest(backup::restore(&args.dir, &directory::resolved(&data), config))
+    let data = directory::resolved(&data);
+    print_manifest(backup::restore_with(&args.dir, &data, config, args.wait_for_all))
 }
 
 fn print_manifest(manifest: Result<Manifest, BackupError>) -> Result<Code, CliError> {

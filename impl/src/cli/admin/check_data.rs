@@ -2,7 +2,9 @@
 
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_node::driver::{Inspection, OpenError, PartitionInspection, inspect, owner_of};
+use katakv_node::driver::{
+    Driver, Inspection, OpenError, PartitionInspection, founding_file, inspect, owner_of,
+};
 use katakv_storage::store::StoreError;
 use katakv_storage::wal::WalError;
 use std::fmt::Write;
@@ -10,7 +12,7 @@ use std::path::PathBuf;
 
 /// Check the disk of a stopped node
 ///
-/// Reads the whole log and every key. Checks the checksums, the order of the records, that log and store
+/// Reads the whole log and every key. Checks that no file is missing, the checksums, the order of the records, that log and store
 /// belong together, and that each key's version is in the history of its partition. Exit code 7 if something
 /// is damaged.
 #[derive(Debug, clap::Args)]
@@ -26,6 +28,17 @@ pub(crate) struct Args {
 pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     let inspection = inspect(&args.data).map_err(failure)?;
     print::result(report(&inspection))?;
+    match Driver::check_directory(&args.data) {
+        // A copy can be checked, too.
+        Err(OpenError::Copy { .. }) => {
+            print::note("this directory is a copy, or was set aside: a node starts from it only with --moved")
+        }
+        // `inspect` has found all other parts. The library alone writes neither `origin` nor `founding`.
+        Err(OpenError::MissingPart { .. }) if matches!(founding_file::read(&args.data), Ok(None)) => {
+            print::note("this directory lacks the file `origin`: a node does not start from it as it is")
+        }
+        checked => checked.map_err(failure)?,
+    }
     match inspection.is_valid() {
         true => Ok(Code::Ok),
         false => Err(CliError::new(
@@ -41,6 +54,7 @@ pub(super) fn failure(error: OpenError) -> CliError {
         error,
         OpenError::NoSuchDirectory { .. }
             | OpenError::Directory { .. }
+            | OpenError::NotInitialized { .. }
             | OpenError::Wal(WalError::Io { .. } | WalError::InUse { .. } | WalError::UnknownVersion { .. })
             | OpenError::Store(StoreError::Thread(_))
     ) || matches!(&error, OpenError::Store(error) if error.is_other_format());

@@ -7,8 +7,9 @@ use katakv_core::{NodeId, Partition};
 
 /// Make another node the leader of a partition
 ///
-/// The leader brings the node up to date and lets it campaign; writes wait for that long. Prints the epoch of
-/// the new leader. The choice is not stored: it leads until the next election, or until the nodes spread the leaders
+/// The node first catches up, while writes go on. Then it campaigns, and writes wait for a moment. Prints the
+/// epoch of the new leader.
+/// The choice is not stored: it leads until the next election, or until the nodes spread the leaders
 /// evenly again (`balance_after_ms` in the configuration). Exit code 5 if the node did not become the leader in time:
 /// then the old leader keeps leading.
 #[derive(Debug, clap::Args)]

@@ -18,7 +18,7 @@ use katakv_storage::disk::directory;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
-  katakv init --id 0 --data ./node0
+  katakv init --wait-for-all --id 0 --data ./node0
   katakv serve --id 0 --data ./node0 --node ...")]
 pub(crate) struct InitArgs {
     #[command(flatten)]
@@ -27,16 +27,16 @@ pub(crate) struct InitArgs {
     credentials: CredentialsArgs,
     /// Found a new cluster only when all other nodes have said that they are new, too
     ///
-    /// Without this, new nodes begin after five seconds if they have two replicas of every partition. A node that they
-    /// have not heard may have the only data left.
-    /// Use it wherever a script runs `init` on each empty disk.
+    /// Without this, new nodes begin after five seconds if they have two replicas of every partition, and the others cannot
+    /// be reached. If one of those has the only data left, a second, empty cluster begins beside it.
     #[arg(long)]
     wait_for_all: bool,
 }
 
 /// Replace the data directory of a node whose data is lost or damaged
 ///
-/// Stop the node first. Its old data is kept in DIR.lost-1, or in DIR/lost-1 if DIR is a mount point.
+/// Stop the node first. Its old data is kept in DIR.lost-1, or in DIR/lost-1 if DIR is a mount point. No node starts
+/// from there without --moved.
 /// Then start the node as usual: it copies its
 /// data from the other nodes, and votes again when it has all of it (see `katakv status`). Rebuild one node at
 /// a time: the others must have all their data.
@@ -78,6 +78,12 @@ pub(crate) fn init(args: InitArgs) -> Result<Code, CliError> {
     init(&config.data, config.driver()).map_err(CliError::failed)?;
     keep_nodes(&config, has_joined)?;
     print::note(format_args!("created {} in {}", config.id, config.data.display()));
+    if !args.wait_for_all && !has_joined {
+        print::note(
+            "without --wait-for-all, new nodes wait only five seconds for a node that cannot be reached. If that node has the \
+             only data left, they found a second, empty cluster",
+        );
+    }
     Ok(Code::Ok)
 }
 

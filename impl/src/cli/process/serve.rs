@@ -27,7 +27,7 @@ use std::time::Duration;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example, the first of three nodes:
-  katakv init --id 0 --data ./node0           (once)
+  katakv init --wait-for-all --id 0 --data ./node0           (once)
   katakv serve --id 0 --data ./node0 --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103
 The second one, with a file (`katakv config` prints an example):
   katakv serve --config cluster.toml --id 1 --data ./node1")]
@@ -73,7 +73,7 @@ pub(crate) struct Args {
     disk_reserve_mib: Option<u32>,
     #[command(flatten)]
     security: ServerSecurityArgs,
-    /// Accept a data directory that was copied here. Only if the node has not run anywhere since: the copy must
+    /// Accept a data directory that was copied here, or set aside by `katakv rebuild`. Only if the node has not run anywhere since: the copy must
     /// have all that the node has promised
     #[arg(long)]
     moved: bool,

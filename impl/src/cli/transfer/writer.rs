@@ -25,7 +25,7 @@ pub(super) struct Writer {
     /// How many records were left out, because their deadlines had passed.
     expired: usize,
     /// How many were in writes with an unknown outcome.
-    in_doubt: usize,
+    undecided: usize,
 }
 
 /// What became of the records of one partition.
@@ -49,7 +49,7 @@ impl Writer {
             size: (0, 0),
             progress: Progress::new("imported"),
             expired: 0,
-            in_doubt: 0,
+            undecided: 0,
         }
     }
 
@@ -74,7 +74,7 @@ impl Writer {
             self.progress.add(counts.written);
             if let Some((error, records)) = counts.failed {
                 if matches!(error, Error::OutcomeUnknown { .. }) {
-                    self.in_doubt += records;
+                    self.undecided += records;
                 }
                 let why = format!(
                     "one write of {records} keys has failed: {error}\n\
@@ -89,8 +89,8 @@ impl Writer {
     /// What it has done.
     pub(super) fn summary(&self) -> String {
         let mut summary = self.progress.text();
-        if self.in_doubt > 0 {
-            summary += &format!("; {} more may have been written", self.in_doubt);
+        if self.undecided > 0 {
+            summary += &format!("; {} more may have been written", self.undecided);
         }
         if self.expired > 0 {
             summary += &format!("; left out {} that had expired", self.expired);

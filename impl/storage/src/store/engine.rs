@@ -1,7 +1,8 @@
 //! The storage engine: the rows of all partitions of a node, in one LSM tree.
 //!
 //! Each write to the tree is atomic and durable. So after a crash the data and the applied positions of all
-//! partitions are those of the same flush.
+//! partitions are those of the same flush. Large values get no files of their own, because deleting them would
+//! then not free the disk.
 
 use super::changes::Changes;
 use super::error::StoreError;

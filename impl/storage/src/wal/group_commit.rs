@@ -2,7 +2,8 @@
 //! has a thread of its own, because a sync blocks.
 //!
 //! While a sync runs, submissions queue up. When it returns, all of them form the next group. So a slower
-//! disk or a higher load makes groups larger, and not syncs more frequent.
+//! disk or a higher load makes groups larger, and not syncs more frequent. Waiting for more records gives no
+//! more writes a second. The thread keeps its usual scheduling: `SCHED_BATCH` halves them beside busy processes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

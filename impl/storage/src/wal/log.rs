@@ -265,7 +265,7 @@ impl Wal {
             identity: self.identity,
             first_lsn: self.appended_through.next(),
         };
-        segment.begin(&header, version)?;
+        segment.begin(&self.directory, &header, version)?;
         self.segment = segment;
         Mechanism::Rotation.reached();
         Ok(())

@@ -30,7 +30,8 @@
 //! file's metadata. A record lies in one segment. To *rotate*, the log syncs the old segment, writes and
 //! syncs the header of the next one, and only then appends records there. Recovery relies on two
 //! consequences: a segment whose successor has a header is valid to its end, and where there is a record
-//! there was a synced header.
+//! there was a synced header. The file of the next segment is created, empty, before a segment gets its first record. So if the
+//! newest segment is lost or emptied, the log has a gap, and does not merely look shorter.
 //!
 //! A write that a power failure interrupts may ruin every block that it touches. So **no write covers a block with
 //! synced records**: after each sync the rest of the block stays empty, and the next group begins in a new one. The
@@ -73,7 +74,7 @@
 //! # Limits
 //! - Damage to a group that was synced just before a crash, and not sealed, looks like a torn tail. It is cut, and
 //!   [`TornTail`] reports it unless only zeros are left. Replication has to make up for it.
-//! - The log does not detect the loss of the newest segment file, or of the whole directory.
+//! - The log detects the loss of any one segment with records, but not that of its two newest files, or of the whole directory.
 //! - A disk whose blocks are larger than 4 KiB must not ruin the parts of them that are not written.
 //!
 //! # Where things are

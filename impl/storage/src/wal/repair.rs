@@ -1,5 +1,5 @@
 //! Repairs the files after a scan that found a valid log: cuts the torn tail, syncs the records that stay,
-//! and removes a segment without a header. A crash may interrupt any step: then the next scan comes to the
+//! and empties the segment after it. A crash may interrupt any step: then the next scan comes to the
 //! same result.
 
 use super::directory::Directory;
@@ -26,16 +26,17 @@ pub(super) fn repair(
 ) -> Result<Segment, WalError> {
     // First, because the copy needs its room.
     if let Some(number) = headerless {
-        let file = directory.segment_path(number);
-        disk().remove_file(&file).map_err(WalError::io("remove", &file))?;
+        Segment::reserve(directory, number)?;
     }
-    let kept = tail
-        .map(|tail| repair_tail(directory, tail, layout))
-        .transpose()?;
-    // Also for the process before this one: it may have died after it created a file and before it synced the
-    // name.
-    directory.sync()?;
-    if let Some(segment) = kept {
+    if let Some(tail) = tail {
+        let segment = repair_tail(directory, tail, layout)?;
+        // Also for the process before this one: it may have died after it created a file and before it synced the
+        // name.
+        directory.sync()?;
+        // Only now is the tail's header sure to be on the disk, and a segment with a successor must have one.
+        if headerless.is_none() {
+            Segment::reserve(directory, segment.number + 1)?;
+        }
         return Ok(segment);
     }
     let mut segment = Segment::create(directory, 1, layout)?;
@@ -44,7 +45,7 @@ pub(super) fn repair(
         identity,
         first_lsn: Lsn(1),
     };
-    segment.begin(&header, VERSION)?;
+    segment.begin(directory, &header, VERSION)?;
     Ok(segment)
 }
 

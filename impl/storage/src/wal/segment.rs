@@ -1,4 +1,5 @@
-//! One segment file that is open for appending.
+//! One segment file that is open for appending. Files are not used again: their syncs would be no faster, and
+//! recovery would meet old records.
 
 use std::path::PathBuf;
 
@@ -22,18 +23,27 @@ pub(super) struct Segment {
 }
 
 impl Segment {
-    /// Creates the file, full of zeros, and syncs it and its name. It has no header yet, so recovery ignores
-    /// it. If the disk is full, nothing stays there, so it can be tried again.
+    /// Makes the file of a segment that is not in use yet empty, or creates it, durably. The file of the next segment always
+    /// exists, so that the loss of the newest one with records leaves a gap.
+    pub(super) fn reserve(directory: &Directory, number: u64) -> Result<(), WalError> {
+        let path = directory.segment_path(number);
+        let reserved = disk().open(&path, Mode::Create).and_then(|file| file.sync_all());
+        reserved.map_err(WalError::io("create", &path))?;
+        directory.sync()
+    }
+
+    /// Fills the file with zeros, and syncs it and its name. It has no header yet, so recovery ignores
+    /// it. If the disk is full, the file is left empty, so it can be tried again.
     pub(super) fn create(directory: &Directory, number: u64, layout: Layout) -> Result<Segment, WalError> {
         let (path, bytes) = (directory.segment_path(number), layout.file_bytes);
-        let created = disk().open(&path, Mode::CreateNew);
+        let created = disk().open(&path, Mode::Create);
         let writer = BlockWriter::new(created.map_err(WalError::io("create", &path))?, &[], layout);
         // Writes zeros instead of only setting the length. The first sync of a block without content would
         // have to update the file's metadata, which preallocation is there to avoid.
         let filled = writer.fill_with_zeros(disk().preallocated(bytes));
         if let Err(error) = filled.and_then(|()| writer.file.sync_all()) {
-            // If it cannot be removed, the next attempt fails.
-            let _ = disk().remove_file(&path);
+            // This only gives the space back. The next attempt empties the file, too.
+            let _ = disk().open(&path, Mode::Create);
             return Err(WalError::io("preallocate", &path)(error));
         }
         directory.sync()?;
@@ -74,7 +84,12 @@ impl Segment {
 
     /// Makes a created segment part of the log. The header is synced before any record follows: so an
     /// unreadable header with records after it can only be damage.
-    pub(super) fn begin(&mut self, header: &Header, version: u32) -> Result<(), WalError> {
+    pub(super) fn begin(
+        &mut self,
+        directory: &Directory,
+        header: &Header,
+        version: u32,
+    ) -> Result<(), WalError> {
         assert_eq!(self.end(), 0, "a segment gets one header");
         assert_eq!(
             self.number, header.segment,
@@ -82,7 +97,8 @@ impl Segment {
         );
         self.version = version;
         self.flush(&header.encode_as(version))?;
-        self.sync()
+        self.sync()?;
+        Segment::reserve(directory, self.number + 1)
     }
 
     /// Where the next flush goes.

@@ -26,17 +26,19 @@ impl Wal {
             .map_err(WalError::io("write", &file))
     }
 
-    /// Whether `dir` has a segment. It changes and locks nothing.
+    /// Whether `dir` has a log, and [`Wal::open`] would not begin a new one. It changes and locks nothing.
     ///
     /// # Errors
     /// `UnknownVersion` if the first one is of another format. Damage is left to [`Wal::open`].
     #[doc(hidden)]
     pub fn exists(dir: &Path) -> Result<bool, WalError> {
-        let Some(&first) = segments(dir).unwrap_or_default().first() else {
+        let numbers = segments(dir).unwrap_or_default();
+        let Some(&first) = numbers.first() else {
             return Ok(false);
         };
         match headers::read(&segment_path(dir, first), &(VERSION_2..=VERSION)) {
             Err(error @ WalError::UnknownVersion { .. }) => Err(error),
+            Ok(None) => Ok(numbers != [1]),
             _ => Ok(true),
         }
     }

@@ -1,8 +1,8 @@
 //! Leadership transfer on an operator's request.
 //!
-//! The client finds the leader as for a write, and asked to transfer its leadership. Then its target is asked
-//! whether it leads, until it does. A leader that has not heard the target for a while refuses. One that
-//! waits for the target in vain gives up, serves on, and is asked again until the deadline.
+//! The client finds the leader as for a write, and asks it to transfer its leadership. Then the target is asked
+//! whether it leads, until it does. A leader that has not heard the target for a while refuses. If the target is
+//! behind, or does not take over in time, the leader serves on, and is asked again until the deadline.
 
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
@@ -10,7 +10,7 @@ use crate::client::routing::leader_cache::LeaderSearch;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::Backoff;
 use katakv_common::wire::{ClientReply, ClientRequest, Elections, Error};
-use katakv_core::{Epoch, NodeId, Partition};
+use katakv_core::{Epoch, NodeId, Partition, Refusal};
 
 impl Cluster {
     /// Makes `to` the leader of `partition`. Returns once it serves.
@@ -33,12 +33,14 @@ impl Cluster {
         let mut backoff = Backoff::new(self.options.timeout);
         let mut search = LeaderSearch::new(replicas, self.leaders.get(partition));
         let mut attempts = Attempts::default();
+        let mut transferring = None;
         while backoff.remaining().is_some() {
             let Some(node) = search.next() else {
                 if !self.is_heard() {
                     self.look_elsewhere(partition).await;
                 }
                 backoff.wait().await;
+                transferring = None;
                 search.next_round();
                 continue;
             };
@@ -53,8 +55,20 @@ impl Cluster {
                     }
                 }
                 Ok(ClientReply::Partition(response)) => match response.refused() {
+                    // The leader says this about the target.
+                    Some(refusal @ Refusal::NotCaughtUp { .. }) if node != to && replicas.contains(&node) => {
+                        search.wait_for(node);
+                        attempts.record(to, AttemptError::Refused(refusal));
+                        continue;
+                    }
                     Some(refusal) => {
                         search.follow(node, &refusal);
+                        // The leader gives up if it is not asked again soon, and the third replica may be silent.
+                        if let Some(leader) = transferring.take() {
+                            search.wait_for(leader);
+                        } else if refusal == (Refusal::TransferringLeadership { to }) {
+                            transferring = Some(node);
+                        }
                         AttemptError::Refused(refusal)
                     }
                     None => AttemptError::UnexpectedReply,

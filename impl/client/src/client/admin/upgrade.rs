@@ -27,6 +27,7 @@ impl Cluster {
                 return self.finish_upgrade(Some(node)).await.map(UpgradeReply::Cluster);
             }
             UpgradeRequest::Hindrances => return Ok(UpgradeReply::Hindrances(self.hindrances().await)),
+            UpgradeRequest::Outlooks => return Ok(UpgradeReply::Outlooks(self.outlooks().await)),
             UpgradeRequest::Layout { .. } => self.refresh_layout().await?,
             UpgradeRequest::Change(change) => self.change_layout(change).await?,
             UpgradeRequest::Promise(_) | UpgradeRequest::Use(_) => {

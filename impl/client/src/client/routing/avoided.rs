@@ -37,6 +37,14 @@ impl Avoided {
         };
         self.0.lock().insert(node, (standing, Instant::now() + PAUSE));
     }
+
+    /// `node` is out of reach. If that is news, it is asked for its status without a pause: it may only have a new address.
+    pub(super) fn note_out_of_reach(&self, node: NodeId) {
+        let mut avoided = self.0.lock();
+        if !matches!(avoided.get(&node), Some((Standing::Silent, _))) {
+            avoided.insert(node, (Standing::Silent, Instant::now()));
+        }
+    }
 }
 
 impl Cluster {
@@ -83,5 +91,16 @@ mod tests {
         assert_eq!(avoided(), [true, false, false]);
         tokio::time::advance(PAUSE).await;
         assert_eq!(avoided(), [false; 3]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_the_first_miss_of_a_leader_is_checked_at_once() {
+        let avoided = Avoided::default();
+        let first = Instant::now();
+        for _ in 0..2 {
+            avoided.note_out_of_reach(NodeId(1));
+            assert_eq!(avoided.0.lock()[&NodeId(1)], (Standing::Silent, first));
+            tokio::time::advance(PAUSE).await;
+        }
     }
 }

@@ -4,6 +4,7 @@
 //! the cluster's id.
 
 use super::avoided::Avoided;
+use super::detours::Detours;
 use super::leader_cache::LeaderCache;
 use super::nearest::Nearest;
 use super::routes::Routes;
@@ -19,7 +20,8 @@ use katakv_common::timeout::Timeout;
 use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, WrongCluster,
 };
-use katakv_core::{NodeId, Partition, RequestBody};
+use katakv_core::{NodeId, PARTITIONS, Partition, RequestBody};
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -49,6 +51,9 @@ pub struct Cluster {
     /// What is known of distances, if reads prefer the nearest replica.
     pub(crate) nearest: Option<Arc<Nearest>>,
     pub(super) avoided: Arc<Avoided>,
+    pub(super) detours: Arc<Detours>,
+    /// How many session reads each partition has had. Its followers get them in turn.
+    pub(super) reads: Arc<[AtomicUsize; PARTITIONS as usize]>,
 }
 
 /// Whose access token goes with the requests.
@@ -82,6 +87,8 @@ impl Cluster {
             caller: Caller::Own,
             nearest,
             avoided: Arc::default(),
+            detours: Arc::default(),
+            reads: Arc::default(),
         }
     }
 

@@ -111,6 +111,8 @@ impl Cluster {
 
     async fn ask_at(&self, address: &Address, request: UpgradeRequest, within: Timeout) -> Option<Answer> {
         let credentials = self.routes.credentials.as_ref();
+        // The greeting takes a round trip of its own.
+        let within = within.with_wait(SILENCE);
         find::ask_stranger(address, self.id(), credentials, request, within)
             .await
             .ok()

@@ -87,7 +87,7 @@ impl LeaderSearch {
 
     /// `node` leads but cannot accept the write yet. Nobody else can, so the round ends, and the next one
     /// begins there.
-    fn wait_for(&mut self, node: NodeId) {
+    pub(crate) fn wait_for(&mut self, node: NodeId) {
         self.hint = Some(node);
         self.asked = [true; REPLICAS + 1];
     }
@@ -121,6 +121,13 @@ impl LeaderSearch {
             let before = std::mem::replace(&mut self.replicas, replicas);
             let was_asked = |node: &NodeId| before.iter().zip(self.asked).any(|each| each == (node, true));
             self.asked = std::array::from_fn(|place| self.replicas.get(place).is_some_and(was_asked));
+        }
+    }
+
+    /// Lets `node` be asked once more in this round, because there is another way to it now.
+    pub(crate) fn ask_again(&mut self, node: NodeId) {
+        if let Some(place) = self.replicas.iter().position(|replica| *replica == node) {
+            self.asked[place] = false;
         }
     }
 

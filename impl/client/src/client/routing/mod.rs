@@ -2,6 +2,7 @@
 //!
 //! - `cluster.rs`: the nodes, and who answers what. A router's requests come in here, too;
 //! - `to_leader.rs` and `to_replicas.rs`: the two ways to get an answer; `answers.rs` says what is one;
+//! - `detours.rs`: the way to a leader that only its peers can reach;
 //! - `one_node.rs` and `all_nodes.rs`: a request to one node, and to each;
 //! - `leader_cache.rs` with `watch_elections.rs`: who leads; `read_preference.rs` with `nearest.rs`,
 //!   `latency.rs` and `probe.rs`: which replica to read from;
@@ -12,6 +13,7 @@ mod all_nodes;
 pub(crate) mod answers;
 mod avoided;
 pub(crate) mod cluster;
+mod detours;
 mod follow;
 pub(crate) mod latency;
 pub(crate) mod leader_cache;

@@ -13,7 +13,7 @@ use katakv_common::connection::versions::Answer;
 use katakv_common::timeout::Timeout;
 use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, Error, Response, Status, UpgradeReply, UpgradeRequest,
-    WrongCluster,
+    WrongCluster, forward,
 };
 use katakv_core::{NodeId, Partition, RequestBody};
 
@@ -43,7 +43,9 @@ impl Cluster {
             .await
     }
 
-    pub(crate) async fn call_within(
+    /// As [`Cluster::call`], with another timeout.
+    #[doc(hidden)]
+    pub async fn call_within(
         &self,
         node: NodeId,
         request: ClientRequest,
@@ -54,13 +56,18 @@ impl Cluster {
             self.keep_following();
         }
         let endpoint = self.endpoint(node)?;
+        let forwarded_to = forward::leader(&request);
         let reply = endpoint
             .call(self.id(), self.token(&endpoint), request, within)
             .await;
         if reply.is_err() && endpoint.take_loss() {
             self.routes.discard_silent(within);
         }
-        self.check_sender(node, &endpoint, reply)
+        let sender = match &reply {
+            Ok(ClientReply::Partition(response)) if Some(response.node) == forwarded_to => response.node,
+            _ => node,
+        };
+        self.check_sender(sender, &endpoint, reply)
             .map_err(AttemptError::Failed)
     }
 
@@ -116,7 +123,12 @@ impl Cluster {
             body: body.clone(),
             wait_ms,
         };
-        match self.call_within(node, request, within).await? {
+        self.response(body, self.call_within(node, request, within).await?)
+    }
+
+    /// A replica's answer to `body`, if `reply` is one.
+    pub(super) fn response(&self, body: &RequestBody, reply: ClientReply) -> Result<Response, AttemptError> {
+        match reply {
             ClientReply::Partition(response) if answers(body, &response.reply) => {
                 self.check_cluster(response.cluster)?;
                 response

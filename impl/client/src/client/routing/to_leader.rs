@@ -11,16 +11,18 @@
 //! that the outcome is unknown.
 //!
 //! A read may be sent again whatever became of it. So a leader that stays silent, because it is cut off or
-//! stopped, is not waited for longer than a replica that has to catch up.
+//! stopped, is not waited for longer than a replica that has to catch up. If only this process cannot reach
+//! the leader, another replica forwards the request: see `detours.rs`.
 
 use super::cluster::Cluster;
 use super::leader_cache::LeaderSearch;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
-use katakv_common::connection::backoff::Backoff;
+use katakv_common::connection::backoff::{Backoff, SILENCE};
 use katakv_common::connection::calls::CallError;
-use katakv_common::wire::{Error, Response};
+use katakv_common::wire::{Error, Response, forward};
 use katakv_core::{Partition, Refusal, Reply, RequestBody};
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 impl Cluster {
     /// Has the leader of `partition` answer.
@@ -49,6 +51,9 @@ impl Cluster {
             search
         });
         let mut is_heard = false;
+        // The nodes that this process has just failed to reach.
+        let mut out_of_reach = BTreeSet::new();
+        let wait_ms = forward::wait_ms(wait_ms, None);
         let mut attempts = Attempts::default();
         // What the attempts so far have left behind.
         let (mut maybe_applied, mut undecided) = (false, None::<Response>);
@@ -74,16 +79,19 @@ impl Cluster {
             };
             // Its entry, if a leader has named one, and no other attempt can have left another.
             let mut named = None;
+            let via = self.detour(partition, node);
             // It is sent only once, so not to a node that is silent already.
             let probe = backoff.attempt(node);
             if !repeatable
                 && let Err(
                     silence @ AttemptError::Failed(CallError::TimedOut { .. } | CallError::Unreachable(_)),
-                ) = Box::pin(self.status_within(node, probe)).await
+                ) = Box::pin(self.status_within(via.unwrap_or(node), probe)).await
             {
                 backoff.note_failure(node, probe);
                 self.avoided.note(node, Some(&silence));
                 self.leaders.set(partition, None);
+                self.detours.forget(partition, node);
+                out_of_reach.insert(node);
                 attempts.record(node, silence);
                 continue;
             }
@@ -93,7 +101,11 @@ impl Cluster {
                 left
             };
             let attempt = backoff.attempt(node).with_wait(wait);
-            let error = match self.ask(node, partition, body, wait_ms, attempt).await {
+            let (node, result) = match via {
+                Some(via) => Box::pin(self.ask_through(via, node, partition, body, wait_ms, attempt)).await,
+                None => (node, self.ask(node, partition, body, wait_ms, attempt).await),
+            };
+            let error = match result {
                 // It says that nothing was changed, which may be wrong for an earlier attempt.
                 Err(AttemptError::Rejected(error)) if !maybe_applied => {
                     return Err(error);
@@ -119,13 +131,28 @@ impl Cluster {
                     }
                 },
             };
+            // A leader that is silent only once may be busy, and a detour would add to the load.
+            if let AttemptError::Failed(failure) = &error
+                && (!failure.maybe_applied() || backoff.silence_of(node) > SILENCE)
+            {
+                out_of_reach.insert(node);
+            }
             match &error {
                 AttemptError::Refused(refusal) => {
                     is_heard = true;
+                    out_of_reach.remove(&node);
                     self.follow_refusal(node, partition, &error).await;
                     search.regroup(self.known.now().holders(partition));
                     if let Some(leader) = search.follow(node, refusal) {
                         self.leaders.set(partition, leader);
+                    }
+                    if let Refusal::NotLeader { leader: Some(leader) } = *refusal
+                        && via.is_none()
+                        && out_of_reach.contains(&leader)
+                    {
+                        self.avoided.note_out_of_reach(leader);
+                        self.detours.set(partition, leader, node);
+                        search.ask_again(leader);
                     }
                 }
                 AttemptError::Failed(_) if attempt.has_run_long() => {

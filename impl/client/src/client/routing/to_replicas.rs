@@ -2,7 +2,7 @@
 //!
 //! The preferred replica is asked first, then the others. The leader is last: it has the most to do, and it
 //! has caught up when nobody else has. Each may wait for a bounded time. After the last one, the next round
-//! begins, until the deadline.
+//! begins, until the deadline. Without a preference, the followers get the session reads in turn.
 //!
 //! A replica that is sick or cut off may be far behind. In the first round it is told to refuse a session's read, unless
 //! no other one is left to ask. It is avoided for a while then, as one that does not answer is.
@@ -15,8 +15,12 @@ use katakv_common::read_preference::ReadPreference;
 use katakv_common::timeout::Timeout;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_common::wire::{Error, Response};
-use katakv_core::{EntryId, Fate, NodeId, Partition, REPLICAS, Reply, RequestBody};
+use katakv_core::{Fate, NodeId, Partition, REPLICAS, Reply, RequestBody};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
+
+/// A follower gets so many reads of a partition in a row, so that they can share a step and a packet.
+const READS_PER_TURN: usize = 16;
 
 impl Cluster {
     /// Has any replica of `partition` answer.
@@ -31,7 +35,7 @@ impl Cluster {
         let mut is_first_round = true;
         loop {
             let (mut undecided, mut is_heard) = (None::<Response>, false);
-            let order = self.order(partition, body.seen().unwrap_or_default()).await;
+            let order = self.order(partition, body).await;
             let mut order = order.map(|node| (self.standing(node), node));
             order.sort_by_key(|(standing, _)| *standing);
             for (place, (_, node)) in order.into_iter().enumerate() {
@@ -93,14 +97,22 @@ impl Cluster {
     }
 
     /// The replicas of `partition`, in the order in which they are asked.
-    async fn order(&self, partition: Partition, seen: EntryId) -> [NodeId; REPLICAS] {
+    async fn order(&self, partition: Partition, body: &RequestBody) -> [NodeId; REPLICAS] {
+        let seen = body.seen().unwrap_or_default();
         let replicas = self.known.now().replicas(partition);
         let first = match (self.options.prefer, &self.nearest) {
             (ReadPreference::Node(node), _) => Some(node),
             (_, Some(nearest)) => Box::pin(self.nearest(nearest, (partition, replicas), seen)).await,
             (_, None) => None,
         };
-        order(replicas, first, self.leaders.get(partition))
+        let leader = self.leaders.get(partition);
+        let mut order = order(replicas, first, leader);
+        if first.is_none() && matches!(body, RequestBody::Read { .. }) {
+            let followers = REPLICAS - usize::from(leader.is_some());
+            let reads = self.reads[usize::from(partition.0)].fetch_add(1, Ordering::Relaxed);
+            order[..followers].rotate_left(reads / READS_PER_TURN % followers);
+        }
+        order
     }
 }
 

@@ -79,9 +79,10 @@ impl RouterClient {
                 versions.router = Some(router);
                 Ok(UpgradeReply::Cluster(versions))
             }
-            Ok(Answer::Reply(_, reply @ (UpgradeReply::Layout(..) | UpgradeReply::Hindrances(_)))) => {
-                Ok(reply)
-            }
+            Ok(Answer::Reply(
+                _,
+                reply @ (UpgradeReply::Layout(..) | UpgradeReply::Hindrances(_) | UpgradeReply::Outlooks(_)),
+            )) => Ok(reply),
             Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => Err(error),
             Ok(Answer::Reply(..)) => Err(failed(&AttemptError::UnexpectedReply, false)),
             Ok(Answer::Silence) => {

@@ -213,14 +213,6 @@ fn a_directory_whose_making_was_interrupted_is_made_again_and_a_whole_one_is_not
         Driver::check_directory(&dir),
         Err(OpenError::NotInitialized { .. })
     ));
-    // The last step fails.
-    let in_the_way = dir.join("origin.unfinished");
-    fs::create_dir(&in_the_way).unwrap();
-    assert!(matches!(
-        Driver::init(&dir, config()),
-        Err(OpenError::Directory { .. })
-    ));
-    fs::remove_dir(&in_the_way).unwrap();
     Driver::init(&dir, config()).unwrap();
     Driver::check_directory(&dir).unwrap();
 }

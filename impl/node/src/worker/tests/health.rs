@@ -201,13 +201,13 @@ async fn a_replica_gets_nothing_from_or_for_an_earlier_start() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_another_founding() {
-    use katakv_core::{Bootstrap, Founding, Origin, Pending};
+    use katakv_core::{Bootstrap, Founding, Joined, Origin, Pending};
     let single = SingleWorker::leading().await;
     let (standing, [one, other]) = (&single.worker.health.standing, FOLLOWERS);
     // The followers found a cluster without this node. The id of the founding is `id`.
     let founded = |id| {
         let mut nodes = FOLLOWERS.map(|node| {
-            let bootstrap = Bootstrap::new(node, [[0, 1, 2].map(NodeId)], false, id);
+            let bootstrap = Bootstrap::new(node, [[0, 1, 2].map(NodeId)], 7, false, id);
             Founding::new(Origin::Pending(Pending::new(node.0.into(), 7, false)), bootstrap)
         });
         for (from, to) in [(1, 0), (0, 1), (1, 0)] {
@@ -219,25 +219,29 @@ async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_an
     };
     assert!(!standing.admits(one) && standing.waits().unwrap().contains("when n1, n2 can be reached"));
     standing.hear(one, 0, founded(1), true).await.unwrap();
-    let stored = crate::driver::founding_file::open(single._data_dir.path(), &single.worker.driver);
+    let stored = crate::driver::founding_file::read(single._data_dir.path());
     assert!(matches!(
         stored,
-        Ok(Origin::Committed {
+        Ok(Some(Origin::Committed {
             is_founder: false,
             ..
-        })
+        }))
     ));
-    assert!(standing.is_successor() && !standing.is_founder() && !standing.lets_new_replicas_go_on());
+    assert!(standing.joined() == Joined::Later && !standing.lets_new_replicas_go_on());
     for (id, is_stranger) in [(2, true), (1, false)] {
         standing.hear(other, 0, founded(id), true).await.unwrap();
         assert_eq!(
             [
                 standing.is_stranger(other),
                 !standing.admits(other),
-                standing.stops(P)
+                standing
+                    .hindrances(one)
+                    .waits
+                    .is_some_and(|why| why.contains("refuses n2"))
             ],
             [is_stranger; 3]
         );
+        assert!(!standing.stops(P));
         assert!(standing.admits(one) && !standing.is_stranger(one));
     }
 }

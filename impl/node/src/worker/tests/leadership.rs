@@ -1,8 +1,6 @@
 //! Who hears of elections, and when a leader lets another node lead.
 
 use super::*;
-use crate::worker::balance::ENTRIES_BEHIND_MAX;
-use crate::worker::transfer_leadership::MISSED_HEARTBEATS_MAX;
 use katakv_common::wire::Elections;
 use katakv_core::Epoch;
 
@@ -27,32 +25,6 @@ async fn a_node_that_stops_begins_each_leadership_transfer_once() {
     single.iterate([]);
     let asks = |frame: &&PeerFrame| matches!(frame.message, Message::TimeoutNow { .. });
     assert_eq!(single.sent().iter().filter(asks).count(), 1);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_follower_that_has_missed_several_heartbeats_cannot_lead() {
-    let mut single = SingleWorker::leading().await;
-    for missed in 0..=MISSED_HEARTBEATS_MAX + 1 {
-        let can_lead = balance::can_transfer(single.worker.driver.node(P), FOLLOWERS[1]);
-        assert_eq!(can_lead, missed <= MISSED_HEARTBEATS_MAX, "{missed}");
-        single.input(P, Input::Timeout(Timer::Heartbeat));
-        single.acknowledge(P, &FOLLOWERS[..1]).await;
-    }
-}
-
-/// Writes would wait until it has caught up.
-#[tokio::test(start_paused = true)]
-async fn leadership_is_not_transferred_to_a_follower_that_is_far_behind() {
-    let mut single = SingleWorker::leading().await;
-    for (writes, can_lead) in [(ENTRIES_BEHIND_MAX, true), (1, false)] {
-        single.iterate((0..writes).map(|_| request(P, write(put(P, 1))).0));
-        single.acknowledge(P, &FOLLOWERS[..1]).await;
-        assert_eq!(
-            balance::can_transfer(single.worker.driver.node(P), FOLLOWERS[1]),
-            can_lead
-        );
-        assert!(balance::can_transfer(single.worker.driver.node(P), FOLLOWERS[0]));
-    }
 }
 
 #[tokio::test(start_paused = true)]

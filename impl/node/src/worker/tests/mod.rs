@@ -7,6 +7,7 @@ mod leadership;
 mod maintenance;
 mod moves;
 mod requests;
+mod takeovers;
 
 use super::start::{WorkerContext, open};
 use super::*;
@@ -16,11 +17,11 @@ use crate::peer_connection::PeerConnection;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots;
 use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame};
+use katakv_core::Refusal;
 use katakv_core::{
     AckLevel, Bytes, Entry, EntryId, Epoch, Index, Log, Message, NodeId, Op, Payload, Reply, RequestBody,
     Timer,
 };
-use katakv_core::{PARTITIONS, Refusal};
 use katakv_net::handle::ConnectionHandle;
 use katakv_net::replies::ReplyPermit;
 use std::net::SocketAddr;

@@ -81,6 +81,13 @@ impl Manifest {
         text
     }
 
+    /// The checksum of what a directory begins with that is restored from this backup, under a placement with the checksum
+    /// `placement`. It differs from that of an empty directory.
+    pub(super) fn basis(&self, placement: u32) -> u32 {
+        let basis = crc32c::crc32c_append(placement, self.body().as_bytes());
+        basis.wrapping_add((basis == placement).into())
+    }
+
     /// Writes the manifest, durably and atomically.
     pub(super) fn store(&self, dir: &Path) -> Result<(), BackupError> {
         let body = self.body();

@@ -13,12 +13,13 @@
 //! own in its last line. The manifest is written last and renamed when it is complete. So an interrupted
 //! backup has none.
 //!
-//! `create.rs` makes a backup of a cluster, and `recover.rs` of stopped nodes. `restore.rs` verifies and restores it. `files.rs` and `manifest.rs` have the
+//! `create.rs` makes a backup of a cluster, and `recover.rs` of stopped nodes, which `histories.rs` compares. `restore.rs` verifies and restores it. `files.rs` and `manifest.rs` have the
 //! formats. `repartition.rs` converts data from before 0.1.0, whose keys were in other partitions.
 
 mod create;
 mod error;
 mod files;
+mod histories;
 mod manifest;
 mod recover;
 mod repartition;
@@ -29,4 +30,6 @@ pub use error::BackupError;
 pub use manifest::{Manifest, PartitionManifest};
 pub use recover::{Missing, RecoverError, Recovered, Source, recover};
 pub use repartition::repartition;
+#[doc(hidden)]
+pub use restore::restore_with;
 pub use restore::{restore, verify};

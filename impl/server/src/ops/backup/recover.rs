@@ -5,11 +5,12 @@
 
 use super::create::Unfinished;
 use super::files::Writer;
-use super::{BackupError, Manifest, PartitionManifest};
+use super::{BackupError, Manifest, PartitionManifest, histories};
 use katakv_common::placement::Layout;
 use katakv_core::{
     AckLevel, EntryId, EpochHistory, Log, NodeId, Partition, Recovery, Store, Survivor, salvage,
 };
+use katakv_node::driver::data_dir::may_be_set_aside;
 use katakv_node::driver::replica_log::ReplicaLog;
 use katakv_node::driver::{OpenError, StoppedNode, layout_file, owner_of};
 use katakv_storage::disk::directory;
@@ -37,6 +38,14 @@ pub enum RecoverError {
     Mixed { one: String, other: String },
     #[error("{} is in the data directory, which is to stay as it is. Put the backup somewhere else", .0.display())]
     Inside(PathBuf),
+    /// The directories of each history, in words.
+    #[error(
+        "the directories are of {} histories, one a line:\n  {}\nName the directories of one history. Each history can go into a \
+         backup of its own",
+        .0.len(),
+        .0.join("\n  ")
+    )]
+    Histories(Vec<String>),
 }
 
 /// What the backup of a partition may lack.
@@ -132,10 +141,10 @@ pub fn recover(nodes: &[PathBuf], dir: &Path, done: impl FnMut(Recovered)) -> Re
         }
         let node = StoppedNode::read(data)?;
         let (cluster, id) = node.owner();
-        if let Some((other, _)) = stopped
-            .iter()
-            .find(|(other, _)| other.owner().0 != cluster || other.owner().1 == id)
-        {
+        let are_both_current = |other: &Path| !may_be_set_aside(data) && !may_be_set_aside(other);
+        if let Some((other, _)) = stopped.iter().find(|(other, path)| {
+            other.owner().0 != cluster || (other.owner().1 == id && are_both_current(path))
+        }) {
             let [one, other] = [other, &node].map(|node| owner_of(node.identity()));
             return Err(RecoverError::Mixed { one, other });
         }
@@ -150,6 +159,7 @@ pub fn recover(nodes: &[PathBuf], dir: &Path, done: impl FnMut(Recovered)) -> Re
         stopped.push((node, data));
     }
     let (cluster, _) = stopped.first().ok_or(RecoverError::NoNode)?.0.owner();
+    histories::check(&stopped)?;
     let unfinished = Unfinished::claim(dir)?;
     let copies = dir.join("stores.unfinished");
     let partitions = write(&mut stopped, &copies, dir, done);
@@ -177,6 +187,7 @@ impl Replica {
             .iter()
             .map(|layout| (layout.changed_at(self.partition), layout.members(self.partition)));
         survivor.heard = heard.max();
+        survivor.is_set_aside = may_be_set_aside(&self.data);
         survivor
     }
 }
@@ -188,11 +199,11 @@ fn write(
     mut done: impl FnMut(Recovered),
 ) -> Result<Vec<PartitionManifest>, RecoverError> {
     let (mut replicas, mut layouts) = (Vec::new(), Vec::new());
-    for (stopped, data) in nodes {
+    for (place, (stopped, data)) in nodes.iter_mut().enumerate() {
         // A damaged file is no reason to leave the data behind.
         layouts.extend(layout_file::read(data).ok().flatten().map(|saved| saved.layout));
         let (store, node) = (data.join("store"), stopped.owner().1);
-        let copy = copies.join(node.to_string());
+        let copy = copies.join(place.to_string());
         copy_all(&store, &copy).map_err(BackupError::io("copy", &store))?;
         let (stores, partitions) = Stores::open(&copy, stopped.identity()).map_err(OpenError::from)?;
         let stores = Arc::new(stores);
@@ -244,7 +255,7 @@ fn write_partition(
             source: None,
         });
     };
-    let winner = replicas.into_iter().find(|replica| replica.node == kept.node);
+    let winner = replicas.into_iter().nth(kept.place);
     let winner = winner.expect("it is one of them");
     let (node, committed) = (winner.node, winner.store.applied());
     let missing = match kept.has_writes_at {

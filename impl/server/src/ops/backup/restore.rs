@@ -4,7 +4,7 @@ use super::manifest::FORMAT;
 use super::{BackupError, Manifest, PartitionManifest, files, repartition};
 use katakv_codec as codec;
 use katakv_core::{Base, HardState, Record, Snapshot, SnapshotData};
-use katakv_node::driver::{Driver, DriverConfig, OpenError, data_dir};
+use katakv_node::driver::{Driver, DriverConfig, OpenError, data_dir, founding_file};
 use katakv_storage::disk::directory;
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;
@@ -26,24 +26,41 @@ pub fn verify(backup: &Path) -> Result<Manifest, BackupError> {
 /// or not exist. Restore all nodes of a cluster from the same backup. The cluster may get a new id: then
 /// sessions of the old cluster get an error instead of wrong answers.
 ///
+/// The restored nodes found their cluster as new nodes do. A directory that is restored after that begins as a learner.
+///
 /// A backup from before 0.1.0 is converted first, which needs as much space again in `data`. The result is the
 /// manifest of the converted one.
 ///
 /// # Errors
 /// [`BackupError`]. Then `data` is as it was. If the process is killed, no node serves from `data`, and this may be called again.
 pub fn restore(backup: &Path, data: &Path, config: DriverConfig) -> Result<Manifest, BackupError> {
+    restore_with(backup, data, config, false)
+}
+
+/// As [`restore`]. With `waits_for_all`, the node founds its cluster only together with all other nodes.
+#[doc(hidden)]
+pub fn restore_with(
+    backup: &Path,
+    data: &Path,
+    config: DriverConfig,
+    waits_for_all: bool,
+) -> Result<Manifest, BackupError> {
     // Checks the whole backup before it writes anything.
     let manifest = verify(backup)?;
-    if !data_dir::is_vacant(data).map_err(BackupError::io("list", data))? {
+    if !data_dir::is_vacant(data)? {
         return Err(BackupError::NotEmpty { dir: data.to_owned() });
     }
     let is_former = Manifest::load_with_format(backup)?.1 < FORMAT;
     let fill = |backup: &Path, manifest: Manifest| {
         write(backup, &manifest, data, config)?;
         compare(&manifest, data, config)?;
+        if waits_for_all {
+            Driver::wait_for_all(data)?;
+        }
         Ok(manifest)
     };
-    data_dir::make(data, || {
+    let origin = founding_file::new_origin(manifest.basis(config.placement.checksum()), false);
+    data_dir::make(data, &origin, || {
         if !is_former {
             return fill(backup, manifest);
         }
@@ -88,7 +105,7 @@ fn write(backup: &Path, manifest: &Manifest, dir: &Path, config: DriverConfig) -
     for (partition, record) in records {
         wal.append(partition, &record)?;
     }
-    wal.sync()?;
+    wal.seal()?;
     Ok(())
 }
 

@@ -2,15 +2,16 @@
 //! Prometheus, and `/livez`, `/readyz` and `/stopz` for whatever starts and stops processes.
 //!
 //! A node is alive unless a worker or its disk has hung for long. It is ready if it is not sick, if it knows a leader of
-//! each partition, so that it can serve clients or send them to the right node, and if its replicas count. It may stop if
-//! the other replicas of its partitions are fit and count. A router is ready once a node has answered it, and may always
-//! stop. What is alive and not ready should not be restarted for that.
+//! each partition, so that it can serve clients or send them to the right node, and if its replicas count and have caught
+//! up since it started. It may stop if the other replicas of each of its partitions can commit together at once. A router is
+//! ready once a node has answered it, and may always stop. What is alive and not ready should not be restarted for that.
 
 mod node;
 
 pub(crate) use node::NodeProbe;
 
 use super::status;
+use super::takeover::Reports;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, HeaderValue};
@@ -21,7 +22,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use katakv_client::client::Cluster;
 use katakv_common::security::Credentials;
 use katakv_common::stream::{self, Socket};
-use katakv_common::wire::{ClientReply, ClientRequest};
+use katakv_common::wire::{ClusterStatus, Outlook};
 use katakv_core::NodeId;
 use katakv_net::accept;
 use katakv_net::capacity::counters::{Bound, BoundCounters};
@@ -169,13 +170,11 @@ impl HttpState {
         {
             return as_json(json.clone());
         }
-        let status = match self.cluster.send(None, ClientRequest::Status).await {
-            Ok(ClientReply::ClusterStatus(status)) => status,
-            Ok(_) => return text(StatusCode::BAD_GATEWAY, "a node has answered something else"),
-            Err(error) => return text(StatusCode::BAD_GATEWAY, error.to_string()),
-        };
+        let (status, outlooks) = self.ask_nodes().await;
+        let layout = self.cluster.layout();
         let mut json = status::json(&status);
-        status::add_layout(&mut json, Some(&self.cluster.layout()));
+        status::add_layout(&mut json, Some(&layout));
+        Reports::new(&status, &outlooks).add_json(&mut json, Some(&layout));
         json["process"] = match &self.node {
             Some((id, _)) => id.to_string().into(),
             None => "router".into(),
@@ -201,12 +200,12 @@ impl HttpState {
         }
         // Anybody may ask, so the nodes are asked by one at a time.
         let _one_at_a_time = self.last_status.lock().await;
-        match self.cluster.send(None, ClientRequest::Status).await {
-            Ok(ClientReply::ClusterStatus(status)) => {
-                node::why_needed(*own, &self.cluster.layout().placement(), &status)
-            }
-            _ => Some("the other nodes cannot be asked".to_owned()),
-        }
+        let (status, outlooks) = self.ask_nodes().await;
+        Reports::new(&status, &outlooks).why_needed(*own, &self.cluster.layout())
+    }
+
+    async fn ask_nodes(&self) -> (ClusterStatus, Vec<Outlook>) {
+        tokio::join!(biased; self.cluster.cluster_status(), self.cluster.outlooks())
     }
 
     async fn why_not_ready(&self) -> Option<String> {

@@ -1,15 +1,12 @@
 //! What a node answers.
 
-use katakv_common::placement::{Layout, Placement};
-use katakv_common::wire::{ClusterStatus, PartitionStatus};
+use katakv_common::placement::Layout;
+use katakv_core::takeover::Obstacle;
 use katakv_core::{NodeId, Partition};
-use katakv_node::bounds;
-use katakv_node::health::{Health, PeerHealth};
-use katakv_node::inbox::Inbox;
+use katakv_node::health::Health;
+use katakv_node::inbox::{Inbox, Report};
 use katakv_node::metrics::Metrics;
 use std::sync::Arc;
-use tokio::sync::oneshot;
-use tokio::time::timeout;
 
 #[derive(Clone)]
 pub(crate) struct NodeProbe {
@@ -28,30 +25,30 @@ impl NodeProbe {
         ailment.map(|ailment| ailment.to_string())
     }
 
-    /// A peer that is not fit, if there is one. The cluster needs this node then.
+    /// A peer that is sick or silent, if there is one. The cluster needs this node then, whatever the others report.
     pub(super) fn unfit_peer(&self, own: NodeId, layout: &Layout) -> Option<String> {
         let shares = |peer| {
             Partition::all().any(|partition| layout.holds(own, partition) && layout.holds(peer, partition))
         };
-        self.health
-            .peers()
-            .filter(|(peer, _)| shares(*peer))
-            .find_map(|(peer, health)| match health {
-                PeerHealth::Fit => None,
-                PeerHealth::Sick(ailment) => Some(format!("{peer} is sick: {ailment}")),
-                PeerHealth::Silent => Some(format!("{peer} does not answer")),
-            })
+        let is_unfit = |obstacle| matches!(obstacle, Obstacle::Sick(_) | Obstacle::Silent);
+        let mut obstacles = self.health.obstacles();
+        let (peer, obstacle) = obstacles.find(|(peer, obstacle)| shares(*peer) && is_unfit(*obstacle))?;
+        Some(format!("{peer} {obstacle}"))
     }
 
     /// Resolves when the node has read its data, and serves.
     pub(crate) async fn started(&self) {
-        while self.gather().await.is_none() {}
+        while self.inbox.reports().await.is_none() {}
     }
 
     /// The metrics, if the workers answer in time.
     pub(super) async fn metrics(&self) -> Option<String> {
         self.metrics.stands(&self.health.standing);
-        Some(self.metrics.text(&self.gather().await?))
+        let reports = self.inbox.reports().await?.into_iter();
+        Some(
+            self.metrics
+                .text(&Vec::from_iter(reports.map(|report| report.status))),
+        )
     }
 
     /// Why the node should get no requests, if so.
@@ -67,116 +64,54 @@ impl NodeProbe {
             Some(cause) => format!("{why}. This node {cause}"),
             None => why,
         };
-        match self.gather().await {
+        match self.inbox.reports().await {
             Some(partitions) => why_not_ready(&partitions).map(with_cause),
             None => Some("the workers do not answer".to_owned()),
         }
     }
-
-    /// The state of the node's partitions, if the workers answer in time.
-    async fn gather(&self) -> Option<Vec<PartitionStatus>> {
-        let (sender, receiver) = oneshot::channel();
-        self.inbox.gather(|partitions| {
-            // After the timeout nobody receives it.
-            let _ = sender.send(partitions);
-        });
-        timeout(bounds::GATHER_TIMEOUT, receiver).await.ok()?.ok()
-    }
 }
 
-/// A partition that would have no majority without the node `own`, if there is one.
-pub(super) fn why_needed(own: NodeId, placement: &Placement, status: &ClusterStatus) -> Option<String> {
-    let mut held = crate::ops::status::partitions(status).filter(|of| placement.holds(own, of.partition));
-    held.find_map(|of| {
-        let counts = |peer: &NodeId| {
-            of.replicas
-                .get(usize::from(peer.0))
-                .copied()
-                .flatten()
-                .is_some_and(PartitionStatus::counts)
-        };
-        let mut peers = placement
-            .replicas(of.partition)
-            .into_iter()
-            .filter(|peer| *peer != own);
-        let peer = peers.find(|peer| !counts(peer))?;
-        Some(format!(
-            "{peer} does not answer, or does not count in {} yet",
-            of.partition
-        ))
-    })
-}
-
-fn why_not_ready(partitions: &[PartitionStatus]) -> Option<String> {
-    let list = |concerned: fn(&PartitionStatus) -> bool| {
-        let concerned = partitions.iter().filter(|status| concerned(status));
-        let concerned: Vec<String> = concerned.map(|status| status.partition.to_string()).collect();
-        (!concerned.is_empty()).then(|| concerned.join(", "))
+fn why_not_ready(replicas: &[Report]) -> Option<String> {
+    let list = |why: &str, concerned: fn(&Report) -> bool| {
+        let concerned = replicas.iter().filter(|replica| concerned(replica));
+        let concerned = Vec::from_iter(concerned.map(|replica| replica.status.partition.to_string()));
+        (!concerned.is_empty()).then(|| format!("{why}: {}", concerned.join(", ")))
     };
-    let leaderless = list(|status| status.leader.is_none());
-    if let Some(leaderless) = leaderless {
-        return Some(format!("these partitions have no known leader: {leaderless}"));
-    }
-    let not_counting = list(|status| !status.counts())?;
-    Some(format!(
-        "the replicas of these partitions do not count yet, as `katakv status` explains: {not_counting}"
-    ))
+    let leaderless = "these partitions have no known leader";
+    let not_counting = "the replicas of these partitions do not count yet, as `katakv status` explains";
+    let behind = "the replicas of these partitions have not caught up since this node started";
+    list(leaderless, |replica| replica.status.leader.is_none())
+        .or_else(|| list(not_counting, |replica| !replica.status.counts()))
+        .or_else(|| list(behind, |replica| !replica.has_caught_up))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::{ClusterId, DiskUsage, Status};
+    use katakv_common::wire::PartitionStatus;
     use katakv_core::{Epoch, Membership, Partition};
+    use katakv_node::bounds;
+    use tokio::time::timeout;
 
     #[test]
-    fn a_node_is_not_ready_before_its_replicas_count() {
-        let mut partitions: Vec<_> = Partition::all()
-            .map(|partition| PartitionStatus::example(partition, Epoch(1)))
-            .collect();
-        let why = why_not_ready(&partitions).unwrap();
+    fn a_node_is_not_ready_before_its_replicas_count_and_have_caught_up() {
+        let mut replicas = Vec::from_iter(Partition::all().map(|partition| Report {
+            status: PartitionStatus::example(partition, Epoch(1)),
+            has_caught_up: true,
+            unfit_followers: None,
+        }));
+        let why = why_not_ready(&replicas).unwrap();
         assert!(why.contains("no known leader: p0, p1"), "{why}");
-        for status in &mut partitions {
-            status.leader = Some(NodeId(1));
+        for replica in &mut replicas {
+            replica.status.leader = Some(NodeId(1));
         }
-        assert_eq!(why_not_ready(&partitions), None);
-        partitions[3].recalling = true;
-        partitions[7].membership = Membership::Learner { rebuild_id: 1 };
-        let why = why_not_ready(&partitions).unwrap();
+        assert_eq!(why_not_ready(&replicas), None);
+        replicas[5].has_caught_up = false;
+        assert!(why_not_ready(&replicas).unwrap().ends_with("started: p5"));
+        replicas[3].status.recalling = true;
+        replicas[7].status.membership = Membership::Learner { rebuild_id: 1 };
+        let why = why_not_ready(&replicas).unwrap();
         assert!(why.ends_with("explains: p3, p7"), "{why}");
-    }
-
-    #[test]
-    fn a_node_is_needed_while_a_peer_of_one_of_its_own_partitions_does_not_count() {
-        let placement = Placement::spread(5).unwrap();
-        let status = |learner: Option<(u8, u8)>, silent: Option<u8>| {
-            let node = |id: u8| {
-                let replica = |partition: Partition| PartitionStatus {
-                    recalling: learner == Some((id, partition.0)),
-                    ..PartitionStatus::example(partition, Epoch(1))
-                };
-                (silent != Some(id)).then(|| Status {
-                    cluster: ClusterId(1),
-                    node: NodeId(id),
-                    disk_usage: DiskUsage::default(),
-                    partitions: placement.partitions_of(NodeId(id)).map(replica).collect(),
-                })
-            };
-            let (nodes, failures) = ((0..5).map(node).collect(), Vec::new());
-            why_needed(NodeId(0), &placement, &ClusterStatus { nodes, failures })
-        };
-        assert_eq!(placement.replicas(Partition(2)), [1, 2, 3].map(NodeId));
-        for not_its_own in [None, Some((1, 2)), Some((0, 1))] {
-            assert_eq!(status(not_its_own, None), None);
-        }
-        for (learner, silent, why) in [
-            (Some((2, 1)), None, "n2 p1"),
-            (Some((4, 9)), None, "n4 p9"),
-            (None, Some(1), "n1 p0"),
-        ] {
-            let found = status(learner, silent).unwrap();
-            assert!(why.split(' ').all(|word| found.contains(word)), "{found}");
-        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,15 +1,17 @@
 //! What a command has seen of the cluster, and why a move cannot be made now.
 
 use super::command::Failure::{self, Refused};
+use crate::ops::takeover::Reports;
 use katakv_common::placement::{Layout, Plan, PlannedMove};
 use katakv_common::wire::greeting::FOUNDINGS;
-use katakv_common::wire::{ClusterStatus, ClusterVersions, Status};
-use katakv_core::{Ailment, NodeId, Partition};
+use katakv_common::wire::{ClusterStatus, ClusterVersions, Outlook, Status};
+use katakv_core::{Ailment, Move, NodeId, Partition};
 
 pub(super) struct Seen {
     /// After the steps so far. In a dry run it has the node that would be added.
     pub(super) layout: Layout,
     pub(super) status: ClusterStatus,
+    pub(super) outlooks: Vec<Outlook>,
     pub(super) versions: ClusterVersions,
     /// In a dry run: the node that would be waited for.
     pub(super) awaited: Option<NodeId>,
@@ -20,6 +22,7 @@ impl Seen {
         Seen {
             layout,
             status: ClusterStatus::default(),
+            outlooks: Vec::new(),
             versions: ClusterVersions::of(Vec::new(), Vec::new()),
             awaited: None,
         }
@@ -75,7 +78,22 @@ impl Seen {
         why.map_or(Ok(()), |why| Err(Refused(why)))
     }
 
-    /// Why a move cannot be made now. Of the new group, the newcomer and one of a majority of the old one are a majority.
+    /// Why the replicas that a move leaves could not commit together. A node that has yet to start has no links.
+    pub(super) fn why_needed(&self, PlannedMove { partition, from, to }: PlannedMove) -> Option<String> {
+        self.status_of(to)?;
+        let is_joint = true;
+        let members = self
+            .layout
+            .members(partition)
+            .with_move(Some(Move { from, to, is_joint }));
+        let reports = Reports::new(&self.status, &self.outlooks);
+        let missing = reports.missing_after_move(partition, members.finished(), to)?;
+        Some(format!(
+            "{partition} could not commit without {from}, because {missing}. `katakv status` names bad links"
+        ))
+    }
+
+    /// Why a move cannot be made now.
     pub(super) fn why_not(&self, PlannedMove { partition, to, .. }: PlannedMove) -> Option<String> {
         let is_silent = self.status_of(to).is_none() && self.awaited != Some(to);
         let silent = || {

@@ -25,6 +25,9 @@ const SHOWN_EVERY: Duration = Duration::from_secs(2);
 /// For how long a step may be stuck before the command gives up, unless the client's timeout is longer.
 const STUCK_MAX: Duration = Duration::from_secs(20);
 
+/// How long nodes that run may take to connect to each other.
+const CONNECTS_WITHIN: Duration = Duration::from_secs(5);
+
 /// How long a node that holds nothing any more gets to remove its data, before it is removed from the cluster.
 const CLEANS_UP_WITHIN: Duration = Duration::from_secs(5);
 
@@ -68,7 +71,10 @@ impl<'a> Work<'a> {
     }
 
     async fn look(&mut self) -> Result<(), Failure> {
-        let (status, versions) = tokio::join!(biased; self.client.status(), self.client.versions());
+        let client = &self.client;
+        let (status, versions, outlooks) =
+            tokio::join!(biased; client.status(), client.versions(), client.outlooks());
+        self.seen.outlooks = outlooks;
         (self.seen.status, self.seen.versions) = (status?, versions?);
         Ok(())
     }
@@ -161,7 +167,9 @@ impl<'a> Work<'a> {
     /// Marks `node` as leaving, moves all that it holds to `heir` or to others, and removes it.
     pub(super) async fn retire(&mut self, node: NodeId, heir: Option<NodeId>) -> Result<(), Failure> {
         // What is not possible leaves no mark.
-        self.seen.plan_to_empty(node, heir)?;
+        for planned in self.seen.plan_to_empty(node, heir)?.moves {
+            self.wait_until_spared(planned).await?;
+        }
         if !self.options.dry_run {
             self.allow_changes().await?;
             let is_noted = |layout: &Layout| {
@@ -213,6 +221,7 @@ impl<'a> Work<'a> {
         }
         for (done, planned) in plan.moves.iter().enumerate() {
             let began = Instant::now();
+            self.wait_until_spared(*planned).await?;
             if self.options.dry_run {
                 (self.options.result)(format!("would move {planned}"));
                 continue;
@@ -220,6 +229,19 @@ impl<'a> Work<'a> {
             self.make_move(*planned).await?;
             let (done, all, seconds) = (done + 1, plan.moves.len(), began.elapsed().as_secs_f64());
             (self.options.result)(format!("{done} of {all}: moved {planned} in {seconds:.1} s"));
+        }
+        Ok(())
+    }
+
+    /// Waits until the partition can do without the replica that leaves. A new node needs a moment to connect.
+    async fn wait_until_spared(&mut self, planned: PlannedMove) -> Result<(), Failure> {
+        let began = Instant::now();
+        while let Some(why) = self.seen.why_needed(planned) {
+            if began.elapsed() >= CONNECTS_WITHIN {
+                return Err(Refused(why));
+            }
+            sleep(PAUSE_MAX).await;
+            self.look().await?;
         }
         Ok(())
     }

@@ -262,7 +262,7 @@ pub(super) fn node_with(connections: ConnectionBounds, inbox: Inbox) -> Arc<Shar
         peers: InboundPeers::default(),
         health: Arc::default(),
         peer_connections: [Arc::new(PeerConnection::new(NodeId(1)))].into_iter().collect(),
-        layout: katakv_common::placement::KnownLayout::new(&[nobody; 3].into()),
+        cluster: katakv_client::client::Cluster::new([nobody; 3], Default::default()),
         upgrade: Upgrade::fixed_at(FIRST),
         closing: Closing::default(),
     })

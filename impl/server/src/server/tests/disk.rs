@@ -264,7 +264,7 @@ fn only_the_disks_of_a_partitions_own_replicas_matter_to_its_writes() {
     let peers = peers.map(|peer| Arc::new(PeerConnection::connected(peer, replicas.contains(&peer))));
     let node = Arc::get_mut(&mut shared).unwrap();
     node.config.nodes.placement = placement;
-    node.layout = katakv_common::placement::KnownLayout::new(&node.config.nodes);
+    node.cluster.known = katakv_common::placement::KnownLayout::new(&node.config.nodes);
     node.peer_connections = peers.into_iter().collect();
     let has_room = |op| {
         let level = AckLevel::Quorum;

@@ -14,6 +14,7 @@ mod requests;
 mod rolling_restart;
 mod security;
 mod snapshots;
+mod strangers;
 mod ttl;
 mod upgrade;
 mod workers;

@@ -9,8 +9,10 @@ use katakv_common::security::{Credentials, Holder, SecuritySettings};
 use katakv_common::session::Session;
 use katakv_common::stream::{self, Socket};
 use katakv_common::timeout::Timeout;
+use katakv_common::wire::greeting::{FIRST, SPOKEN};
 use katakv_common::wire::{ClientRequest, Hello, NodeFrame, PeerFrame, Role, SnapshotFrame, SnapshotPart};
 use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Partition};
+use katakv_node::driver::version_file;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -266,9 +268,14 @@ async fn only_an_admin_finishes_an_upgrade() {
     let cluster = start().await;
     let denied = super::upgrade::finish(&client(&cluster, "write")).await;
     assert_eq!(denied, Err(Error::PermissionDenied { needed: Role::Admin }));
-    assert!(!cluster.data_dir.path().join("0/version").exists());
+    let promised = || {
+        version_file::read(&cluster.data_dir.path().join("0"))
+            .unwrap()
+            .promised
+    };
+    assert_eq!(promised(), FIRST);
     super::upgrade::finish(&client(&cluster, "admin")).await.unwrap();
-    assert!(cluster.data_dir.path().join("0/version").exists());
+    assert_eq!(promised(), SPOKEN.newest);
     cluster.stop_all().await;
 }
 
@@ -296,5 +303,43 @@ async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them_afte
         Err(Error::PermissionDenied { needed: Role::Admin })
     );
     assert!(matches!(change("admin").await, Err(Error::Invalid(why)) if why.contains("upgrade finish")));
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_replica_forwards_a_request_with_the_token_of_its_caller_and_no_other_rights() {
+    let cluster = start().await;
+    let without_leader = async |name: &str| {
+        let mut session = Session::default();
+        let written = guarded(client(&cluster, "write").put(&mut session, KEY, "v", AckLevel::Quorum)).await;
+        let leader = written.unwrap().node;
+        let mut addrs = cluster.addrs;
+        addrs[usize::from(leader.0)].set_port(1);
+        let credentials = Credentials::open(dir(&cluster, name)).unwrap();
+        (
+            leader,
+            client::Client::with_nodes(addrs, options()).with_credentials(credentials),
+        )
+    };
+    assert_eq!(put(&without_leader("write").await.1).await, Ok(()));
+    let (_, reader) = without_leader("read").await;
+    assert_eq!(get(&reader).await, Ok(Some("v".to_owned())));
+    let needed = Role::Write;
+    assert_eq!(put(&reader).await, Err(Error::PermissionDenied { needed }));
+
+    // A certificate cannot be passed on. The write succeeds only if another node is elected meanwhile.
+    fs::remove_file(dir(&cluster, "admin").join("token")).unwrap();
+    let (leader, admin) = without_leader("admin").await;
+    let admin = admin.with_timeout(Duration::from_secs(1));
+    match admin
+        .put(&mut Session::default(), KEY, "w", AckLevel::Quorum)
+        .await
+    {
+        Ok(written) => assert_ne!(written.node, leader),
+        Err(error) => assert!(
+            matches!(error, Error::Unavailable { .. } | Error::OutcomeUnknown { .. }),
+            "{error}"
+        ),
+    }
     cluster.stop_all().await;
 }

@@ -102,5 +102,5 @@ async fn what_a_peer_has_sent_on_a_replaced_connection_is_ignored() {
     inbox.stop();
     guarded(running).await.unwrap();
     let partitions = status.await.unwrap();
-    assert_eq!(partitions[usize::from(P.0)].epoch, Epoch(3));
+    assert_eq!(partitions[usize::from(P.0)].status.epoch, Epoch(3));
 }

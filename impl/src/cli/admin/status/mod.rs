@@ -7,8 +7,10 @@ use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::{former, print};
 use katakv_client::client::Error;
+use katakv_common::placement::Layout;
 use katakv_common::wire::Hindrances;
 use katakv_server::ops::status;
+use katakv_server::ops::takeover::Reports;
 use serde_json::Value;
 use std::time::Instant;
 
@@ -16,8 +18,9 @@ use std::time::Instant;
 ///
 /// The table has four positions of each replica: the last entry in its log, the last one on disk, the last
 /// one that it knows to be committed, and the last one applied. Below are the disk use of each node, the
-/// followers that are behind, and acknowledged entries that only the leader has, what moves, and which nodes wait or have stopped. Last come the program of
-/// each node, the nodes that are sick, and what an upgrade waits for. Exit code 5 if no node answers.
+/// followers that are behind, and acknowledged entries that only the leader has, what moves, which nodes wait
+/// or have stopped, the bad links, and how many more nodes may fail. Last come the program of each node,
+/// the nodes that are sick, and what an upgrade waits for. Exit code 5 if no node answers.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -50,12 +53,15 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     if cluster.nodes.iter().all(Option::is_none) {
         return Err(no_answer(&cluster.failures.join("; ")));
     }
-    let (known, hindrances) = tokio::join!(client.versions(), client.hindrances());
+    let (known, hindrances, outlooks) =
+        tokio::join!(client.versions(), client.hindrances(), client.outlooks());
+    let reports = Reports::new(&cluster, &outlooks);
     if args.json {
         let mut json = status::json(&cluster);
         versions::add_json(&mut json, known.as_ref().ok());
         add_hindrances(&mut json, &hindrances);
         status::add_layout(&mut json, layout.as_ref());
+        reports.add_json(&mut json, layout.as_ref());
         former::add_status_keys(&mut json);
         return print::result(json);
     }
@@ -64,11 +70,25 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         |known| versions::table(&known),
     );
     print::result(format_args!(
-        "{}{}\n{}",
+        "{}{}{}\n{}",
         table::of(&cluster, layout.as_ref()),
         hindrances.iter().flat_map(lines).collect::<String>(),
+        tolerance(reports, layout.as_ref()),
         versions.trim_end()
     ))
+}
+
+/// The bad links, and how many more nodes may fail.
+fn tolerance(reports: Reports<'_>, layout: Option<&Layout>) -> String {
+    let links = reports
+        .bad_links()
+        .into_iter()
+        .map(|link| format!("bad link: {link}\n"));
+    let tolerance = layout.map(|layout| match reports.why_no_tolerance(layout) {
+        None => "\nfailure tolerance: 1 more node may fail\n".to_owned(),
+        Some(why) => format!("\nfailure tolerance: 0 more nodes may fail; {why}\n"),
+    });
+    links.chain(tolerance).collect()
 }
 
 /// `stopped: n0 has stopped p3 ...`

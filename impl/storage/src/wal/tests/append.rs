@@ -111,7 +111,7 @@ fn nothing_stays_of_a_segment_for_which_there_is_no_room() {
     }
     let test_dir = TestDirectory::new(1 << 20);
     assert!(test_dir.try_open().is_err());
-    assert!(!test_dir.segment(1).exists());
+    assert_eq!(fs::read(test_dir.segment(1)).unwrap(), []);
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn other_files_are_ignored() {
         fs::write(test_dir.dir().join(name), b"not the log's").unwrap();
     }
     assert_eq!(test_dir.records(), records(0..3));
-    assert_eq!(test_dir.files().len(), 5);
+    assert_eq!(test_dir.files().len(), 6);
 }
 
 /// A log whose flushes and syncs go to a device. `/dev/full` refuses every flush; `/dev/null` accepts it, and
@@ -258,6 +258,7 @@ fn a_new_segment_has_all_its_blocks() {
 fn a_segment_that_cannot_be_created_poisons_the_log() {
     let test_dir = TestDirectory::new(200);
     let (mut wal, _, _) = test_dir.open();
+    fs::remove_file(test_dir.segment(2)).unwrap();
     fs::create_dir(test_dir.segment(2)).unwrap();
     let error = (0..100).find_map(|_| wal.append(0, b"fill the segment").err());
     assert!(

@@ -261,3 +261,19 @@ fn damage_to_the_last_group_looks_like_a_torn_tail() {
     assert_eq!(replayed, records(0..4));
     assert_eq!(report.torn_tail.unwrap().offset, last_group[1].start);
 }
+
+#[test]
+fn the_loss_of_any_segment_with_records_is_noticed_although_it_is_the_newest() {
+    for count in [1, 12] {
+        let log = TestDirectory::new(200);
+        let newest = log.write_synced(0..count).last().unwrap().segment;
+        let whole = log.files();
+        for segment in (1..=newest).map(|number| log.segment(number)) {
+            super::truncate(&segment, 0);
+            log.refuses();
+            log.restore(&whole);
+        }
+        std::fs::remove_file(log.segment(newest)).unwrap();
+        assert!(matches!(log.refuses(), WalError::MissingSegment { .. }));
+    }
+}

@@ -123,3 +123,22 @@ async fn a_change_that_no_leader_makes_fails_in_the_end() {
             .is_err()
     );
 }
+
+#[test]
+fn a_replica_does_not_leave_two_that_cannot_hear_each_other() {
+    use katakv_core::takeover::Obstacle::{Lossy, Silent};
+    for (states, obstacle, is_needed) in [
+        ("++-+", Silent, true),
+        ("++-+", Lossy, false),
+        ("++++", Silent, false),
+        ("++-r", Lossy, false),
+    ] {
+        let mut seen = work(true, states).seen;
+        seen.outlooks.push(katakv_common::wire::Outlook {
+            node: NodeId(0),
+            peers: vec![(MOVE.to, obstacle)],
+            followers: Vec::new(),
+        });
+        assert_eq!(seen.why_needed(MOVE).is_some(), is_needed, "{states} {obstacle}");
+    }
+}

@@ -1,21 +1,23 @@
 //! Where this node stands in its cluster: of which founding it is, whom its replicas wait for, and whether it has met another
-//! history. The core's [`Founding`] decides. This makes that durable, tells the peers, and explains it to the operator.
+//! history. The core's [`Founding`] decides. This makes that durable and tells the peers, and `words.rs` explains it to the
+//! operator.
+
+mod words;
 
 use crate::config::ServerConfig;
-use crate::driver::{Driver, OpenError, founding_file};
+use crate::driver::{Driver, founding_file};
 use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
 use crate::peers::Peers;
 use crate::upgrade::Upgrade;
 use katakv_common::placement::KnownLayout;
+use katakv_common::wire::Introduction;
 use katakv_common::wire::greeting::BOOTSTRAPS;
-use katakv_common::wire::{Hindrances, Introduction};
-use katakv_core::{Bootstrap, Founding, NodeId, Origin, Partition};
+use katakv_core::{Bootstrap, Founding, Joined, NodeId, Origin, Partition};
 use katakv_platform::{Watched, blocking};
 use parking_lot::Mutex;
 use rand::Rng;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Display;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -36,7 +38,7 @@ pub struct Standing {
     is_stopped: AtomicBool,
     /// Whether the node uses version 14: votes name their log, and the list of nodes has remarks.
     pub uses_foundings: AtomicBool,
-    /// For each replica in doubt: who has not answered.
+    /// For each recalling replica: who has not answered.
     pub(crate) awaited: Mutex<BTreeMap<Partition, Vec<NodeId>>>,
 }
 
@@ -57,13 +59,14 @@ impl Standing {
     pub(crate) fn open(
         &self,
         config: &ServerConfig,
-        driver: &Driver,
+        origin: Origin,
         (inbox, peers, layout): (Inbox, Peers, KnownLayout),
-    ) -> Result<(), OpenError> {
-        let origin = founding_file::open(&config.data, driver)?;
-        let groups = Partition::all().map(|partition| config.nodes.placement.replicas(partition));
+    ) {
+        let placement = config.nodes.placement;
+        let groups = Partition::all().map(|partition| placement.replicas(partition));
         let waits_for_all = Driver::waits_for_all(&config.data);
-        let bootstrap = Bootstrap::new(config.id, groups, waits_for_all, katakv_platform::rng().random());
+        let random = katakv_platform::rng().random();
+        let bootstrap = Bootstrap::new(config.id, groups, placement.checksum(), waits_for_all, random);
         let founding = Founding::new(origin, bootstrap);
         self.opened.get_or_init(|| Opened {
             own: config.id,
@@ -74,7 +77,6 @@ impl Standing {
             founding: Watched::new(founding),
             changing: Default::default(),
         });
-        Ok(())
     }
 
     fn ask<T>(&self, question: impl FnOnce(&Founding) -> T) -> Option<T> {
@@ -99,17 +101,32 @@ impl Standing {
         self.ask(|founding| founding.strangers().any(|stranger| stranger == peer)) == Some(true)
     }
 
-    /// Whether replicas with an empty disk become learners.
-    pub(crate) fn is_successor(&self) -> bool {
-        self.ask(Founding::is_successor) == Some(true)
+    /// Whether the node has met a peer of another founding.
+    pub(crate) fn knows_stranger(&self) -> bool {
+        self.ask(|founding| founding.strangers().next().is_some()) == Some(true)
     }
 
-    /// Whether replicas with an empty disk stay voters.
-    pub(crate) fn is_founder(&self) -> bool {
-        self.ask(Founding::is_founder) == Some(true)
+    /// Whether a directory with this `origin` is of another founding.
+    pub(crate) fn conflicts_with(&self, origin: &Origin) -> bool {
+        self.ask(|founding| founding.origin().conflicts_with(origin)) == Some(true)
     }
 
-    /// Whether replicas with an empty disk get election timeouts, if the node knows neither.
+    /// See [`Founding::is_outnumbered`].
+    pub(crate) fn is_outnumbered(&self) -> bool {
+        self.ask(Founding::is_outnumbered) == Some(true)
+    }
+
+    /// How the directory has come to its cluster.
+    pub(crate) fn joined(&self) -> Joined {
+        self.ask(Founding::joined).unwrap_or(Joined::NotYet)
+    }
+
+    /// Whether the directory has the data of a backup, and belongs to no founding yet.
+    pub(crate) fn is_restored(&self) -> bool {
+        self.ask(Founding::is_restored) == Some(true)
+    }
+
+    /// Whether replicas with an empty disk get election timeouts.
     pub(crate) fn lets_new_replicas_go_on(&self) -> bool {
         self.ask(Founding::lets_new_replicas_go_on).unwrap_or(true)
     }
@@ -117,22 +134,30 @@ impl Standing {
     /// Whether the replica of `partition` must do nothing.
     pub(crate) fn stops(&self, partition: Partition) -> bool {
         self.is_stopped.load(Ordering::Acquire)
-            && self
-                .ask(|founding| founding.stopped_by(partition))
-                .flatten()
-                .is_some()
+            && self.ask(|founding| founding.stops(partition)) == Some(true)
     }
 
-    /// A peer has introduced itself on `connection`. `None`: its program cannot.
+    /// A peer has introduced itself on `connection`. `None`: its program cannot. `has_begun` is as in [`Founding::hear`].
     pub(crate) async fn hear(
         self: &Arc<Self>,
         peer: NodeId,
         connection: u64,
         origin: Option<Origin>,
-        has_changed: bool,
+        has_begun: bool,
     ) -> io::Result<()> {
-        self.change(move |founding| founding.hear(peer, connection, origin.clone(), has_changed))
+        self.change(move |founding| founding.hear(peer, connection, origin.clone(), has_begun))
             .await
+    }
+
+    /// This node has tried to connect to `peer`. `is_listening`: something has accepted the connection.
+    pub(crate) async fn dial(self: &Arc<Self>, peer: NodeId, is_listening: bool) {
+        if self.joined() == Joined::NotYet
+            && let Err(error) = self
+                .change(move |founding| founding.dial(peer, is_listening))
+                .await
+        {
+            tracing::warn!(%error, "cannot found the cluster yet");
+        }
     }
 
     /// A connection of `peer` has ended.
@@ -198,7 +223,7 @@ impl Standing {
 
     fn update(&self, change: impl FnOnce(&mut Founding)) {
         let Some(opened) = self.opened.get() else { return };
-        let before = self.stopped();
+        let before = self.stopped().or_else(|| self.refuses());
         opened.founding.change(|founding| {
             let origin = founding.origin().clone();
             change(founding);
@@ -210,11 +235,11 @@ impl Standing {
                     .iter()
                     .for_each(|peer| peer.introduce(&introduction));
             }
-            let is_stopped = Partition::all().any(|partition| founding.stopped_by(partition).is_some());
+            let is_stopped = Partition::all().any(|partition| founding.stops(partition));
             self.is_stopped.store(is_stopped, Ordering::Release);
             true
         });
-        match self.stopped() {
+        match self.stopped().or_else(|| self.refuses()) {
             same if same == before => {}
             Some(why) => tracing::error!("this node {why}"),
             None => tracing::info!("no peer has another history any more"),
@@ -252,42 +277,6 @@ impl Standing {
             }
         }
     }
-
-    /// For `katakv status`.
-    pub(crate) fn hindrances(&self, node: NodeId) -> Hindrances {
-        let (waits, stopped) = (self.waits(), self.stopped());
-        Hindrances { node, waits, stopped }
-    }
-
-    /// Whom the node or its replicas wait for, if anybody. The subject of the sentence is the node.
-    pub fn waits(&self) -> Option<String> {
-        let opened = self.opened.get()?;
-        let founding = opened.founding.now();
-        if !founding.origin().is_decided() {
-            return Some(waits_for_founding(&founding, opened.own));
-        }
-        let awaited = self.awaited.lock();
-        let peers = list(BTreeSet::from_iter(awaited.values().flatten().copied()))?;
-        Some(format!(
-            "does not count in {} until {peers} says what it had promised. Start that node; one that is being rebuilt \
-             cannot say it. If two disks of a partition are lost for good, use `katakv recover`",
-            list(awaited.keys())?
-        ))
-    }
-
-    /// Which partitions it has stopped and why, if any. The subject of the sentence is the node.
-    pub fn stopped(&self) -> Option<String> {
-        let opened = self.opened.get()?;
-        let founding = opened.founding.now();
-        let by = |partition| founding.stopped_by(partition);
-        let peers = BTreeSet::from_iter(Partition::all().filter_map(by).chain(founding.strangers()));
-        let (peers, own) = (list(peers)?, opened.own);
-        Some(format!(
-            "has stopped {} and keeps its data, because {peers} has another history than {own}. Keep a copy of all directories: \
-             `katakv recover` reads either history. Then rebuild the nodes of the wrong one; if one stays away, restart the others",
-            list(Partition::all().filter(|partition| by(*partition).is_some()))?
-        ))
-    }
 }
 
 impl Opened {
@@ -297,36 +286,4 @@ impl Opened {
             has_changed: self.layout.now().version() > 0,
         }
     }
-}
-
-/// Why the node `own` knows no founding yet. The subject of the sentence is the node.
-fn waits_for_founding(founding: &Founding, own: NodeId) -> String {
-    if founding.origin().in_version_14() == Some(Origin::Joining) {
-        return "has no data, and waits to be reached by a node that has. Start the other nodes".to_owned();
-    }
-    if let Some(joining) = list(founding.joining()) {
-        return format!(
-            "is new, but {joining} says that the cluster has begun. Start a node that has its data. If there is none, \
-             empty all directories and run `katakv init` on each"
-        );
-    }
-    if let Some(misplaced) = list(founding.misplaced()) {
-        return format!(
-            "is new, and {misplaced} has another placement than {own}. Give all nodes the same configuration"
-        );
-    }
-    match list(founding.silent()) {
-        Some(silent) => {
-            format!(
-                "is new, and founds a cluster when {silent} can be reached, unless there is one already. Start the missing nodes"
-            )
-        }
-        None => "is new, and founds a cluster as soon as all nodes can reach each other".to_owned(),
-    }
-}
-
-/// `n1, n2`, unless there is none.
-fn list(all: impl IntoIterator<Item: Display>) -> Option<String> {
-    let all = Vec::from_iter(all.into_iter().map(|one| one.to_string()));
-    (!all.is_empty()).then(|| all.join(", "))
 }

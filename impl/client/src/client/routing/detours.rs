@@ -1,0 +1,75 @@
+//! The way to a leader that this process cannot reach, while the other replicas can.
+//!
+//! If a replica names a leader that has just been out of reach, that replica is asked to forward the request. Later
+//! operations take the same *detour* until the leader answers directly again, or until the detour fails.
+
+use super::avoided::Standing;
+use super::cluster::Cluster;
+use katakv_common::connection::attempts::AttemptError;
+use katakv_common::connection::calls::CallError;
+use katakv_common::timeout::Timeout;
+use katakv_common::wire::{ClientReply, ClientRequest, Error, Response, forward};
+use katakv_core::{NodeId, Partition, RequestBody};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+
+/// For a partition and its leader: the replica that forwards.
+#[derive(Debug, Default)]
+pub(super) struct Detours(Mutex<BTreeMap<(Partition, NodeId), NodeId>>);
+
+impl Detours {
+    pub(super) fn set(&self, partition: Partition, leader: NodeId, via: NodeId) {
+        self.0.lock().insert((partition, leader), via);
+    }
+
+    pub(super) fn forget(&self, partition: Partition, leader: NodeId) {
+        self.0.lock().remove(&(partition, leader));
+    }
+}
+
+impl Cluster {
+    /// The replica through which `leader` is asked, if it is not asked directly.
+    pub(super) fn detour(&self, partition: Partition, leader: NodeId) -> Option<NodeId> {
+        let via = *self.detours.0.lock().get(&(partition, leader))?;
+        if self.standing(leader) == Standing::Silent {
+            return Some(via);
+        }
+        self.detours.forget(partition, leader);
+        None
+    }
+
+    /// Asks `leader` through `via`. Also returns whose result that is, since `via` may answer for its own replica.
+    pub(super) async fn ask_through(
+        &self,
+        via: NodeId,
+        leader: NodeId,
+        partition: Partition,
+        body: &RequestBody,
+        wait_ms: u32,
+        within: Timeout,
+    ) -> (NodeId, Result<Response, AttemptError>) {
+        let request = ClientRequest::Partition {
+            partition,
+            body: body.clone(),
+            wait_ms: forward::wait_ms(wait_ms, Some(leader)),
+        };
+        let reply = self.call_within(via, request, within).await;
+        let is_forwarded = matches!(&reply, Ok(ClientReply::Partition(response)) if response.node == leader);
+        if !is_forwarded {
+            self.detours.forget(partition, leader);
+        }
+        match reply {
+            Ok(ClientReply::Failed(Error::OutcomeUnknown { attempts, .. })) => {
+                let why = format!("{via} has forwarded the request: {attempts}");
+                (
+                    leader,
+                    Err(AttemptError::Failed(CallError::Broken { sent: true, why })),
+                )
+            }
+            Ok(reply) if is_forwarded => (leader, self.response(body, reply)),
+            Ok(reply) => (via, self.response(body, reply)),
+            // The silence may be that of either node.
+            Err(error) => (leader, Err(error)),
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! The frames that a peer sends, whatever their version. No other code that receives them knows in which version they came.
+
+use katakv_common::placement::Layout;
+use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, UPGRADES};
+use katakv_common::wire::health::HealthQuestion;
+use katakv_common::wire::{Introduction, NodeFrame, PeerNews, PeerNote, Starts, frame};
+use katakv_core::Origin;
+use katakv_net::error::ConnectionError;
+use katakv_net::exchange::Reader;
+
+/// One frame after the hello.
+pub(super) enum FromPeer {
+    /// A message of the protocol, or a part of a snapshot.
+    Node(NodeFrame),
+    Introduction(Introduction),
+    Starts(Starts),
+    Health(HealthQuestion),
+    Layout(Box<Layout>),
+}
+
+impl FromPeer {
+    /// The next frame. `None` if the connection has ended.
+    pub(super) async fn read(reader: &mut Reader) -> Result<Option<FromPeer>, ConnectionError> {
+        if let Some(frame) = frame::decode_buffered(reader, frame::FRAME_BYTES_MAX) {
+            return Ok(Some(FromPeer::Node(frame.map_err(frame::FrameError::from)?)));
+        }
+        let Some(frame) = frame::read_any(reader, frame::FRAME_BYTES_MAX).await? else {
+            return Ok(None);
+        };
+        Ok(Some(match frame.version {
+            UPGRADES => match frame.decode_as(UPGRADES)? {
+                PeerNote::Health(question) => FromPeer::Health(question),
+                PeerNote::Layout(layout) => FromPeer::Layout(layout),
+                PeerNote::WholeLayout(whole) => FromPeer::Layout(Box::new(whole.into_layout())),
+            },
+            FOUNDINGS => FromPeer::Introduction(frame.decode_as(FOUNDINGS)?),
+            version if version >= BOOTSTRAPS => match frame.decode_as(BOOTSTRAPS)? {
+                PeerNews::Introduction(introduction) => FromPeer::Introduction(introduction),
+                PeerNews::Starts(starts) => FromPeer::Starts(starts),
+            },
+            _ => FromPeer::Node(frame.decode_as(FIRST)?),
+        }))
+    }
+
+    /// The peer's origin, and whether its layout has changed, if this frame tells. A program that cannot introduce itself tells
+    /// by its first frame: it has no origin, and begins with its layout if that has changed.
+    pub(super) fn introduction(&self, is_introduced: bool) -> Option<(Option<Origin>, bool)> {
+        match self {
+            FromPeer::Introduction(Introduction { origin, has_changed }) => {
+                Some((Some(origin.clone()), *has_changed))
+            }
+            FromPeer::Starts(_) => None,
+            _ if is_introduced => None,
+            frame => Some((None, matches!(frame, FromPeer::Layout(_)))),
+        }
+    }
+}

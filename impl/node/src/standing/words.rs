@@ -1,0 +1,110 @@
+//! What keeps a node from its work, for the log, `/readyz` and `katakv status`. The subject of each sentence is the node.
+
+use super::Standing;
+use katakv_common::wire::Hindrances;
+use katakv_core::{Founding, NodeId, Origin, Partition};
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
+impl Standing {
+    /// For `katakv status`.
+    pub(crate) fn hindrances(&self, node: NodeId) -> Hindrances {
+        let stopped = self.stopped();
+        let refuses = self.refuses().filter(|_| stopped.is_none());
+        let waits = self.waits().into_iter().chain(refuses);
+        let waits = waits.reduce(|waits, refuses| format!("{waits}. It also {refuses}"));
+        Hindrances { node, waits, stopped }
+    }
+
+    /// Whom the node or its replicas wait for, if anybody.
+    pub fn waits(&self) -> Option<String> {
+        let opened = self.opened.get()?;
+        let founding = opened.founding.now();
+        if !founding.origin().is_decided() {
+            let is_stopped = founding.strangers().next().is_some();
+            return (!is_stopped).then(|| waits_for_founding(&founding, opened.own));
+        }
+        let awaited = self.awaited.lock();
+        let peers = list(BTreeSet::from_iter(awaited.values().flatten().copied()))?;
+        Some(format!(
+            "does not count in {} until {peers} says what it had promised. Start that node; one that is being rebuilt \
+             cannot say it. If two disks of a partition are lost for good, use `katakv recover`",
+            list(awaited.keys())?
+        ))
+    }
+
+    /// Which peers have another history, if any.
+    pub(super) fn refuses(&self) -> Option<String> {
+        let strangers = self.ask(|founding| list(founding.strangers()))??;
+        Some(format!(
+            "refuses {strangers}, which has another history. Keep a copy of that directory: it may have the only copy of \
+             earlier writes, and `katakv recover` reads it. Then rebuild {strangers}"
+        ))
+    }
+
+    /// Which partitions it has stopped and why, if any.
+    pub fn stopped(&self) -> Option<String> {
+        let opened = self.opened.get()?;
+        let founding = opened.founding.now();
+        let peers = Partition::all().flat_map(|partition| founding.stopped_by(partition));
+        let peers = list(BTreeSet::from_iter(peers))?;
+        let partitions = list(Partition::all().filter(|partition| founding.stops(*partition)))?;
+        let own = opened.own;
+        let why = if founding.is_restored() {
+            format!(
+                "the cluster of {peers} has begun, and is not known to have begun with the backup of {own}. To replace \
+                 one node, use `katakv rebuild`"
+            )
+        } else {
+            format!(
+                "{peers} has another history than {own}. Keep a copy of all directories: `katakv recover` reads either \
+                 history. Then rebuild the nodes of the wrong one; if they stay away, restart the others"
+            )
+        };
+        Some(format!(
+            "has stopped {partitions} and keeps its data, because {why}"
+        ))
+    }
+}
+
+/// Why the node `own` knows no founding yet.
+fn waits_for_founding(founding: &Founding, own: NodeId) -> String {
+    if founding.origin().in_version_14() == Some(Origin::Joining) {
+        return "has no data, and waits to be reached by a node that has. Start the other nodes".to_owned();
+    }
+    let is = if founding.is_restored() {
+        "is restored"
+    } else {
+        "is new"
+    };
+    if let Some(misplaced) = list(founding.misplaced()) {
+        return format!(
+            "{is}, and {misplaced} has another placement than {own}, or another backup. Give all nodes the same \
+             configuration, and restore all or none of them"
+        );
+    }
+    if let Some(joining) = list(founding.joining()) {
+        return format!(
+            "{is}, but {joining} says that the cluster has begun. Start a node that has its data. If there is none, \
+             empty all directories and run `katakv init` or `katakv restore` on each"
+        );
+    }
+    if let Some(mute) = list(founding.mute()) {
+        return format!(
+            "{is}, and founds no cluster, because {mute} accepts connections and has not said that it is new. If that node \
+             has the cluster's data, tell it the address of {own} with `katakv node address`"
+        );
+    }
+    match list(founding.silent()) {
+        Some(silent) => format!(
+            "{is}, and founds a cluster when {silent} can be reached, unless there is one already. Start the missing nodes"
+        ),
+        None => format!("{is}, and founds a cluster as soon as all nodes can reach each other"),
+    }
+}
+
+/// `n1, n2`, unless there is none.
+fn list(all: impl IntoIterator<Item: Display>) -> Option<String> {
+    let all = Vec::from_iter(all.into_iter().map(|one| one.to_string()));
+    (!all.is_empty()).then(|| all.join(", "))
+}

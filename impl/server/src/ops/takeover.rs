@@ -1,0 +1,281 @@
+//! Whether the cluster can do without a node: the core's judgement, applied to what the nodes report.
+
+use super::status::{PartitionView, partitions};
+use katakv_common::placement::Layout;
+use katakv_common::wire::{ClusterStatus, Outlook};
+use katakv_core::takeover::{Awaited, BYTES_BEHIND_MAX, Obstacle, awaited};
+use katakv_core::{Members, NodeId, Partition};
+use serde_json::{Value, json};
+
+/// How many committed entries a follower of an older program may lack. Its status has no bytes for compacted ones.
+const ENTRIES_BEHIND_MAX: u64 = 8;
+
+/// What the nodes have reported. A program before 0.5.0 has no outlook, so only its status counts.
+#[derive(Clone, Copy)]
+pub struct Reports<'a> {
+    status: &'a ClusterStatus,
+    outlooks: &'a [Outlook],
+}
+
+impl<'a> Reports<'a> {
+    pub fn new(status: &'a ClusterStatus, outlooks: &'a [Outlook]) -> Reports<'a> {
+        Reports { status, outlooks }
+    }
+
+    /// Why some partition would pause without `node`, if one would.
+    pub fn why_needed(self, node: NodeId, layout: &Layout) -> Option<String> {
+        let mut held = partitions(self.status).filter(|of| layout.holds(node, of.partition));
+        held.find_map(|mut of| {
+            // A later epoch of the node itself leaves with it. It may even be one of another history.
+            let others = (0..)
+                .zip(&of.replicas)
+                .filter(|(id, _)| *id != usize::from(node.0));
+            let counted = others.filter_map(|(_, replica)| *replica).chain(of.led);
+            of.epoch = counted.map(|replica| replica.epoch).max().unwrap_or_default();
+            let partition = of.partition;
+            let of_replica = |member| self.of_replica(&of, member);
+            let of_link = |from, to| self.of_link(from, to);
+            match awaited(layout.members(partition), Some(node), of_replica, of_link) {
+                Some(awaited) => Some(format!("{partition} needs {node}, because {awaited}")),
+                // Only a leader knows who has caught up.
+                None => self
+                    .unfit_followers(&of)
+                    .is_none()
+                    .then(|| format!("{partition} has no leader")),
+            }
+        })
+    }
+
+    /// Why the cluster might pause if one more node failed. With three replicas it never tolerates any two.
+    pub fn why_no_tolerance(self, layout: &Layout) -> Option<String> {
+        layout.nodes().find_map(|node| self.why_needed(node, layout))
+    }
+
+    /// Whom `partition` would wait for in vain once it has these `members`. The `newcomer` gets the log before that.
+    /// Lag does not count: every commit is on one of the two replicas that stay.
+    pub(super) fn missing_after_move(
+        self,
+        partition: Partition,
+        members: Members,
+        newcomer: NodeId,
+    ) -> Option<Awaited> {
+        let of = partitions(self.status).nth(partition.0.into())?;
+        let of_replica = |member| own_obstacle(&of, member).filter(|_| member != newcomer);
+        let of_link = |from, to| self.of_link(from, to).filter(|obstacle| obstacle.rules_out());
+        awaited(members, None, of_replica, of_link)
+    }
+
+    /// The bad links between nodes that both run.
+    pub fn bad_links(self) -> Vec<Awaited> {
+        let mut links = Vec::new();
+        for outlook in self.outlooks {
+            for &(node, obstacle) in &outlook.peers {
+                let is_up = self
+                    .status
+                    .nodes
+                    .get(usize::from(node.0))
+                    .is_some_and(Option::is_some);
+                if is_up && node != outlook.node && !matches!(obstacle, Obstacle::Sick(_)) {
+                    let says = Some(outlook.node);
+                    links.push(Awaited { says, obstacle, node });
+                }
+            }
+        }
+        links
+    }
+
+    /// Adds the failure tolerance and the bad links to the JSON of a status.
+    pub fn add_json(self, status: &mut Value, layout: Option<&Layout>) {
+        let tolerance = layout.map(|layout| u8::from(self.why_no_tolerance(layout).is_none()));
+        status["failure_tolerance"] = tolerance.into();
+        let of_link = |link: Awaited| {
+            let from = link.says.map(|node| node.to_string());
+            json!({ "from": from, "to": link.node.to_string(), "why": link.obstacle.to_string() })
+        };
+        status["bad_links"] = self.bad_links().into_iter().map(of_link).collect();
+    }
+
+    fn outlook(&self, node: NodeId) -> Option<&Outlook> {
+        self.outlooks.iter().find(|outlook| outlook.node == node)
+    }
+
+    fn of_link(self, from: NodeId, to: NodeId) -> Option<Obstacle> {
+        find(&self.outlook(from)?.peers, to)
+    }
+
+    fn of_replica(self, of: &PartitionView<'_>, node: NodeId) -> Option<Obstacle> {
+        own_obstacle(of, node)
+            .or_else(|| self.of_link(node, node))
+            .or_else(|| find(&self.unfit_followers(of)?, node))
+    }
+
+    /// What the leader says of its followers. `None` without a leader of the latest epoch.
+    fn unfit_followers(self, of: &PartitionView<'_>) -> Option<Vec<(NodeId, Obstacle)>> {
+        let led = of.led.filter(|led| led.epoch == of.epoch)?;
+        if let Some(outlook) = self.outlook(of.leader?) {
+            return find(&outlook.followers, of.partition);
+        }
+        let entries_max = led
+            .last
+            .index
+            .0
+            .saturating_sub(led.commit.0)
+            .saturating_add(ENTRIES_BEHIND_MAX);
+        let behind = led
+            .followers
+            .iter()
+            .filter(|lag| lag.bytes > BYTES_BEHIND_MAX || lag.entries > entries_max);
+        Some(
+            behind
+                .map(|lag| (lag.node, Obstacle::Behind { bytes: lag.bytes }))
+                .collect(),
+        )
+    }
+}
+
+/// What the replica at `node` says against itself.
+fn own_obstacle(of: &PartitionView<'_>, node: NodeId) -> Option<Obstacle> {
+    match of.replicas.get(usize::from(node.0)).copied().flatten() {
+        None => Some(Obstacle::Silent),
+        Some(replica) if !replica.membership.is_voter() => Some(Obstacle::Learner),
+        Some(replica) => replica.recalling.then_some(Obstacle::Recalling),
+    }
+}
+
+fn find<K: PartialEq, V: Clone>(pairs: &[(K, V)], wanted: K) -> Option<V> {
+    pairs
+        .iter()
+        .find(|(key, _)| *key == wanted)
+        .map(|(_, value)| value.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_common::wire::{ClusterId, FollowerLag, PartitionStatus, Status};
+    use katakv_core::{Ailment, Epoch, Membership};
+
+    /// n0 leads everything.
+    struct Cluster {
+        status: ClusterStatus,
+        outlooks: Vec<Outlook>,
+    }
+
+    impl Cluster {
+        fn new() -> Cluster {
+            let nodes = [0, 1, 2].map(NodeId);
+            let status = |node| {
+                let replica = |partition| PartitionStatus {
+                    serving: node == NodeId(0),
+                    ..PartitionStatus::example(partition, Epoch(1))
+                };
+                Some(Status {
+                    cluster: ClusterId(1),
+                    node,
+                    disk_usage: Default::default(),
+                    partitions: Partition::all().map(replica).collect(),
+                })
+            };
+            let outlook = |node| Outlook {
+                node,
+                peers: Vec::new(),
+                followers: Partition::all()
+                    .map(|partition| (partition, Vec::new()))
+                    .collect(),
+            };
+            Cluster {
+                status: ClusterStatus {
+                    nodes: nodes.map(status).into(),
+                    failures: Vec::new(),
+                },
+                outlooks: nodes.map(outlook).into(),
+            }
+        }
+
+        fn p3(&mut self, node: usize) -> &mut PartitionStatus {
+            &mut self.status.nodes[node].as_mut().unwrap().partitions[3]
+        }
+
+        fn n1_reports(&mut self, obstacle: Obstacle) {
+            self.outlooks[1].peers.push((NodeId(2), obstacle));
+        }
+
+        fn older_leader_reports(&mut self, entries: u64, bytes: u64) {
+            self.outlooks.clear();
+            let node = NodeId(2);
+            self.p3(0).followers.push(FollowerLag { node, entries, bytes });
+        }
+    }
+
+    #[test]
+    fn a_node_is_needed_unless_the_two_others_have_caught_up_and_hear_each_other() {
+        const BEHIND: (NodeId, Obstacle) = (NodeId(2), Obstacle::Behind { bytes: 0 });
+        const LEARNER: Membership = Membership::Learner { rebuild_id: 1 };
+        let check = |change: fn(&mut Cluster), needed: &[u8], bad_links: usize, why: &str| {
+            let mut cluster = Cluster::new();
+            change(&mut cluster);
+            let reports = Reports::new(&cluster.status, &cluster.outlooks);
+            let layout = Layout::of(&[std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3].into());
+            let found = (0..3).filter(|node| reports.why_needed(NodeId(*node), &layout).is_some());
+            assert_eq!(Vec::from_iter(found), needed, "{why}");
+            let reason = reports.why_no_tolerance(&layout).unwrap_or_default();
+            assert!(reason.contains(why), "{reason}");
+            let mut json = json!({});
+            reports.add_json(&mut json, Some(&layout));
+            assert_eq!(json["failure_tolerance"], u8::from(needed.is_empty()));
+            assert_eq!(json["bad_links"].as_array().unwrap().len(), bad_links, "{why}");
+        };
+        check(|_| {}, &[], 0, "");
+        check(
+            |it| it.outlooks[2] = Outlook::of_silent(NodeId(2)),
+            &[0, 1],
+            0,
+            "because n2 does not answer",
+        );
+        check(
+            |it| it.status.nodes[2] = None,
+            &[0, 1],
+            0,
+            "p0 needs n0, because n2 does not answer",
+        );
+        check(|it| it.p3(1).recalling = true, &[0, 2], 0, "n1 has restarted");
+        check(
+            |it| it.p3(1).membership = LEARNER,
+            &[0, 2],
+            0,
+            "n1 is being rebuilt",
+        );
+        check(
+            |it| it.outlooks[0].followers[3].1.push(BEHIND),
+            &[0, 1],
+            0,
+            "n2 has not caught up",
+        );
+        check(
+            |it| it.n1_reports(Obstacle::Lossy),
+            &[0],
+            1,
+            "n1 says that n2 often",
+        );
+        check(
+            |it| it.n1_reports(Obstacle::Sick(Ailment::LogHangs)),
+            &[0],
+            0,
+            "n2 is sick",
+        );
+        check(|it| it.p3(1).epoch = Epoch(2), &[0, 2], 0, "p3 has no leader");
+        check(|it| it.older_leader_reports(9, BYTES_BEHIND_MAX), &[], 0, "");
+        check(
+            |it| it.older_leader_reports(1, BYTES_BEHIND_MAX + 1),
+            &[0, 1],
+            0,
+            "2049 KiB",
+        );
+        check(
+            |it| it.older_leader_reports(10, 0),
+            &[0, 1],
+            0,
+            "n2 has not caught up",
+        );
+    }
+}
