@@ -16,6 +16,8 @@
 //! | `search` | many seeds: those that reach something new are continued |
 //! | `shrink` | leaves out of a failing run what it does not need |
 //! | `story`, `picture` | what happened in a failing run, as text and drawn |
+//! | `directories` | a test that searches every short life of one data directory |
+//! | `saved` | a backup to start from |
 //! | `data_dir` | temporary directories for recordings, which the other checks use, too |
 #![allow(
     missing_docs,
@@ -24,12 +26,15 @@
 
 mod cluster;
 pub mod data_dir;
+#[cfg(test)]
+mod directories;
 mod history;
 mod machines;
 pub mod picture;
 pub mod plan;
 mod promises;
 pub mod run;
+mod saved;
 pub mod search;
 pub mod shrink;
 pub mod story;

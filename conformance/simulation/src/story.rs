@@ -61,7 +61,7 @@ fn reported(run: &Run) -> &[String] {
 pub fn story(run: &Run, left_out: &LeftOut) -> String {
     let seed = &run.plan.seed;
     let mut text = match run.violations.is_empty() {
-        true => format!("Seed {seed} keeps every promise.\n\n"),
+        true => format!("Seed {seed} keeps every guarantee.\n\n"),
         false => format!("Seed {seed} fails.\n\n"),
     };
     for violation in reported(run) {

@@ -1,7 +1,7 @@
 //! A machine of the cluster: its process, and what has happened to it.
 
-use super::process::{DATA, Main};
-use crate::machines::{Disk, DiskConditions, Machine, Power, Process};
+use super::process::Main;
+use crate::machines::{DATA, Disk, DiskConditions, Machine, Power, Process};
 use crate::plan::{Fault, FaultKind};
 use katakv_core::Origin;
 use katakv_node::driver::{Driver, Inspection, OpenError, founding_file, inspect};

@@ -15,7 +15,7 @@ mod tests;
 
 use super::history::History;
 use super::plan::{Fault, FaultKind, Plan};
-use crate::machines::{Network, Power};
+use crate::machines::{Network, Power, STEP};
 use host::{Host, Role};
 use katakv_client::client::{AckLevel, Partition};
 use katakv_common::placement::Nodes;
@@ -30,8 +30,6 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// How long a step is, and how long a packet takes at least.
-pub const STEP: Duration = Duration::from_millis(10);
 /// How long after the last fault everything must be answered.
 const RECOVERY: Duration = Duration::from_secs(3);
 const RECOVERED: Duration = Duration::from_secs(60);
@@ -328,6 +326,7 @@ impl<'a> Cluster<'a> {
         if !had_waited && host.machine.has_waited_for_output() {
             self.note(number, Some("it waits for output that blocks".into()));
         }
+        self.note(number, self.hosts[number].machine.told_too_early());
         let host = &mut self.hosts[number];
         if host.ignores_damage(STEP) {
             self.note(number, Some("it has met a damaged block, and goes on".into()));

@@ -1,8 +1,7 @@
 //! The processes: what runs on each machine.
 
-use super::STEP;
 use crate::history::History;
-use crate::machines::{Machine, TcpStream};
+use crate::machines::{DATA, Machine, STEP, TcpStream};
 use crate::plan::{Fault, Plan};
 use crate::workload::{REDIS_CLIENTS, read_final_state, run_client, run_redis_client};
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
@@ -28,8 +27,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-/// The data directory of each node.
-pub const DATA: &str = "/data";
 pub const CLUSTER: ClusterId = ClusterId(1);
 /// Where servers listen.
 pub const PORT: u16 = 7;

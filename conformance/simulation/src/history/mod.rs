@@ -206,7 +206,7 @@ impl State {
 
 impl Operation {
     /// Whether it is a write that may have been executed, although the client does not know it.
-    pub(super) fn is_in_doubt(&self) -> bool {
+    pub(super) fn has_unknown_outcome(&self) -> bool {
         matches!(self.request, Request::Write { .. })
             && matches!(self.answer, None | Some(Err(Error::OutcomeUnknown { .. })))
     }

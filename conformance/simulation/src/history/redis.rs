@@ -1,6 +1,7 @@
 //! What clients of Redis asked and were answered.
 
 use super::{History, Moment};
+use katakv_core::Refusal;
 use std::fmt;
 use std::time::Duration;
 
@@ -32,6 +33,8 @@ pub struct RedisOperation {
     pub answer: Option<(Moment, Result<Vec<i64>, String>)>,
     /// When its client has given up, and closed the connection.
     pub abandoned: Option<Moment>,
+    /// Whether a full disk has refused it. Its client may have left before that answer came.
+    pub lacks_space: bool,
 }
 
 impl RedisOperation {
@@ -55,6 +58,7 @@ impl History {
             command,
             answer: None,
             abandoned: None,
+            lacks_space: false,
         };
         state.redis.extend(commands.into_iter().map(operation));
         pipeline
@@ -70,9 +74,28 @@ impl History {
     }
 
     pub(crate) fn end_command(&self, place: usize, answer: Result<Vec<i64>, String>) {
+        self.note_answer(place, &answer);
         let mut state = self.state();
         let ended = state.moment();
         state.redis[place].answer = Some((ended, answer));
+    }
+
+    /// The server has sent `answer`, whether or not its client has read it.
+    pub(crate) fn note_answer(&self, place: usize, answer: &Result<Vec<i64>, String>) {
+        self.state().redis[place].lacks_space = answer
+            .as_ref()
+            .is_err_and(|why| why.contains(&Refusal::DiskFull.to_string()));
+    }
+
+    /// The commands of a pipeline that have no answer: the place of each, and how many replies it gets.
+    pub(crate) fn unanswered(&self, pipeline: usize) -> Vec<(usize, usize)> {
+        let state = self.state();
+        let own = (pipeline..).zip(&state.redis[pipeline..]);
+        let own = own.take_while(|(_, operation)| operation.pipeline == pipeline);
+        let unanswered = own.filter(|(_, operation)| operation.answer.is_none());
+        unanswered
+            .map(|(place, operation)| (place, operation.command.requests.len()))
+            .collect()
     }
 }
 

@@ -120,18 +120,15 @@ impl File {
         let file = match mode {
             Mode::Read => fs::File::open(path)?,
             Mode::Create => fs::File::create(path)?,
-            Mode::Write | Mode::CreateNew => {
-                let file = fs::OpenOptions::new()
-                    .write(true)
-                    .create_new(mode == Mode::CreateNew)
-                    .open(path)?;
-                if file.metadata()?.len() == 0 {
-                    // There may have been another one of this name.
-                    current(|machine| machine.page_cache.forget(path));
-                }
-                file
-            }
+            Mode::Write | Mode::CreateNew => fs::OpenOptions::new()
+                .write(true)
+                .create_new(mode == Mode::CreateNew)
+                .open(path)?,
         };
+        if mode != Mode::Read && file.metadata()?.len() == 0 {
+            // The file may have had other content, or there may have been another one of this name.
+            current(|machine| machine.page_cache.forget(path));
+        }
         let path = path.to_owned();
         Ok(File { file, path })
     }

@@ -4,6 +4,7 @@ use super::disk_faults::{DiskConditions, DiskFaults, Power};
 use super::files::{PageCache, SECTOR_BYTES, read, write};
 use super::platform::Simulated;
 use super::port;
+use super::told::Stored;
 use super::tree::{self, MemoryVersion};
 use katakv_platform::{self as platform, Mechanism};
 use katakv_storage::disk;
@@ -47,6 +48,7 @@ pub(super) struct State {
     pub(super) removed: BTreeSet<PathBuf>,
     tables: BTreeMap<PathBuf, tree::Shared>,
     pub(super) disk: DiskFaults,
+    pub(super) stored: Stored,
     /// Whether its file system can be written past the page cache.
     pub(super) has_direct_writes: bool,
     pub(super) reached: BTreeSet<Mechanism>,
@@ -128,6 +130,7 @@ impl Machine {
                 removed: BTreeSet::new(),
                 tables: BTreeMap::new(),
                 disk: DiskFaults::NONE,
+                stored: Stored::default(),
                 has_direct_writes: seed.is_multiple_of(2),
                 reached: BTreeSet::new(),
                 budgets: BTreeMap::new(),
@@ -150,6 +153,12 @@ impl Machine {
         let state = &mut *self.0.state.lock();
         state.unix_time = unix_time;
         state.files.set_now(unix_time);
+    }
+
+    /// Makes its next random numbers those of `seed`.
+    #[cfg(test)]
+    pub fn reseed(&self, seed: u64) {
+        self.0.state.lock().rng = SmallRng::seed_from_u64(seed);
     }
 
     /// How its disk behaves from now on.
@@ -178,6 +187,16 @@ impl Machine {
         self.0.state.lock().disk.has_waited_for_output
     }
 
+    /// What its node has told a peer before it was on the disk, since this was last asked.
+    pub fn told_too_early(&self) -> Option<String> {
+        self.0.state.lock().stored.told_too_early.take()
+    }
+
+    /// Whether its node has told a peer of a further step of the bootstrap, since this was last asked.
+    pub fn has_told_news(&self) -> bool {
+        std::mem::take(&mut self.0.state.lock().stored.has_told_news)
+    }
+
     /// What its processes have done.
     pub fn reached(&self) -> BTreeSet<Mechanism> {
         self.0.state.lock().reached.clone()
@@ -196,6 +215,7 @@ impl Machine {
         state.files = empty_disk(state.rng.random());
         state.files.set_now(state.unix_time);
         state.page_cache = PageCache::default();
+        state.stored = Stored::default();
         state.tables.clear();
         state.removed.clear();
     }

@@ -1,8 +1,10 @@
 //! What a simulated process finds instead of the operating system. Each function asks the machine whose process runs.
 
+use super::DATA;
 use super::files::{File, metadata};
 use super::machine::{self, check_power, current};
 use super::port::{Listener, Stream};
+use super::told;
 use super::tree::MemoryTree;
 use katakv_platform::tcp::{BoxFuture, TcpListener, TcpStream};
 use katakv_platform::{DiskWork, Mechanism, Platform, Sizes};
@@ -198,7 +200,11 @@ impl Disk for Simulated {
 
 fn sync_directory(dir: &Path) -> io::Result<()> {
     current(|machine| machine.removed.retain(|file| file.parent() != Some(dir)));
-    fs::sync_dir(dir)
+    fs::sync_dir(dir)?;
+    if dir == Path::new(DATA) {
+        told::note_sync(dir);
+    }
+    Ok(())
 }
 
 struct LockedDirectory(PathBuf);

@@ -5,6 +5,7 @@
 //! and the network readdresses packets. What an earlier process has left then gets no answer.
 
 use super::machine::current;
+use super::told::Tap;
 use katakv_platform::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
 use std::io;
 use std::net::SocketAddr;
@@ -79,7 +80,7 @@ impl TcpStream for Stream {
 
     fn into_halves(self: Box<Self>) -> (ReadHalf, WriteHalf) {
         let (reader, writer) = self.0.into_split();
-        (Box::new(reader), Box::new(writer))
+        (Box::new(reader), Box::new(Tap::new(Box::new(writer))))
     }
 
     fn into_duplex(self: Box<Self>) -> Box<dyn Duplex> {

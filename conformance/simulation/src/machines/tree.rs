@@ -51,6 +51,14 @@ impl Tree for MemoryTree {
 #[derive(Clone, Debug, Default)]
 pub(super) struct MemoryVersion(Arc<BTreeMap<Slice, Slice>>);
 
+#[cfg(test)]
+impl MemoryVersion {
+    pub(super) fn checksum(&self) -> u32 {
+        let parts = self.0.iter().flat_map(|(key, row)| [key, row]);
+        parts.fold(0, |sum, part| crc32c::crc32c_append(sum, part))
+    }
+}
+
 impl Version for MemoryVersion {
     fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
         Ok(self.0.get(key).cloned())

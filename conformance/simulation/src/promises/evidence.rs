@@ -25,7 +25,7 @@ pub struct Evidence<'a> {
     pub writers: BTreeMap<&'a Bytes, &'a Operation>,
     /// The writes that may have been executed, while nobody can find them in the log. Each with the first place that
     /// it can have there.
-    in_doubt: Vec<(Index, &'a Operation)>,
+    undecided: Vec<(Index, &'a Operation)>,
     /// The epoch at each place that is known to be committed.
     epochs: BTreeMap<(Partition, Index), Epoch>,
 }
@@ -52,7 +52,7 @@ impl<'a> Evidence<'a> {
             changes: BTreeMap::new(),
             entries: BTreeMap::new(),
             writers: BTreeMap::new(),
-            in_doubt: Vec::new(),
+            undecided: Vec::new(),
             epochs: BTreeMap::new(),
         };
         for operation in operations {
@@ -71,7 +71,7 @@ impl<'a> Evidence<'a> {
         }
         evidence.find_entries();
         evidence.find_changes();
-        evidence.in_doubt = operations
+        evidence.undecided = operations
             .iter()
             .filter_map(|operation| Some((evidence.first_place(operation)?, operation)))
             .collect();
@@ -265,9 +265,9 @@ impl<'a> Evidence<'a> {
             .min()
     }
 
-    /// Where a write in doubt can be in the log at first. `None` if it is found there, or is not executed.
+    /// Where an undecided write can be in the log at first. `None` if it is found there, or is not executed.
     fn first_place(&self, operation: &Operation) -> Option<Index> {
-        if !operation.is_in_doubt() || self.entries.contains_key(&operation.number) {
+        if !operation.has_unknown_outcome() || self.entries.contains_key(&operation.number) {
             return None;
         }
         let partition = partition(transaction(operation)?);
@@ -283,11 +283,11 @@ impl<'a> Evidence<'a> {
         Some(last.next())
     }
 
-    /// Whether writes in doubt may have removed the key, at once or by their TTL. Each is executed once at most, so it
+    /// Whether undecided writes may have removed the key, at once or by their TTL. Each is executed once at most, so it
     /// explains one disappearance.
     pub fn may_be_removed(&self, view: &View<'_>) -> bool {
         let removals = self
-            .in_doubt(view.key, view.index)
+            .undecided(view.key, view.index)
             .filter(|op| matches!(op, Op::Delete { .. } | Op::PutWithTtl { .. }));
         let last_change = |index| self.last_change(view.key, index);
         let own = last_change(view.index).map(|(index, ..)| index);
@@ -307,9 +307,9 @@ impl<'a> Evidence<'a> {
         removals.count() > earlier.len()
     }
 
-    /// The changes of `key` by writes in doubt that may be in the log up to `index`.
-    pub fn in_doubt(&self, key: &Bytes, index: Index) -> impl Iterator<Item = &'a Op> {
-        let writes = self.in_doubt.iter().filter(move |(first, _)| *first <= index);
+    /// The changes of `key` by undecided writes that may be in the log up to `index`.
+    pub fn undecided(&self, key: &Bytes, index: Index) -> impl Iterator<Item = &'a Op> {
+        let writes = self.undecided.iter().filter(move |(first, _)| *first <= index);
         let ops = writes.filter_map(|&(_, operation)| Some(&transaction(operation)?.ops));
         ops.flatten().filter(move |op| op.key() == key)
     }

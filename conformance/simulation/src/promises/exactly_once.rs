@@ -48,7 +48,7 @@ fn values(evidence: &Evidence<'_>) -> Vec<String> {
     violations
 }
 
-/// The number of a counter is the sum of the increments before it: all that are known, and perhaps some in doubt.
+/// The number of a counter is the sum of the increments before it: all that are known, and perhaps some undecided ones.
 fn counter(evidence: &Evidence<'_>, key: &Bytes) -> Vec<String> {
     let mut numbers: Vec<(Index, i64, &Operation)> = Vec::new();
     for view in evidence.views.iter().filter(|view| view.key == key) {
@@ -76,15 +76,15 @@ fn counter(evidence: &Evidence<'_>, key: &Bytes) -> Vec<String> {
     numbers.sort_by_key(|(index, ..)| *index);
     let by = |op: &Op| if let Op::Increment { by, .. } = op { *by } else { 0 };
     let mut violations = Vec::new();
-    // How much of the numbers only writes in doubt can explain.
+    // How much of the numbers only undecided writes can explain.
     let mut unexplained = 0;
     for (index, number, operation) in numbers {
         let changes = evidence.changes[key].range(..=index);
         let known: i64 = changes.map(|(_, (op, _))| by(op)).sum();
-        let in_doubt: i64 = evidence.in_doubt(key, index).map(by).sum();
-        if !(unexplained..=in_doubt).contains(&(number - known)) {
+        let undecided: i64 = evidence.undecided(key, index).map(by).sum();
+        if !(unexplained..=undecided).contains(&(number - known)) {
             violations.push(format!(
-                "{key} is {number}. The known increments make {known}, those in doubt {unexplained} to {in_doubt}:\n  \
+                "{key} is {number}. The known increments make {known}, the undecided ones {unexplained} to {undecided}:\n  \
                  {operation}"
             ));
         }
@@ -94,7 +94,7 @@ fn counter(evidence: &Evidence<'_>, key: &Bytes) -> Vec<String> {
 }
 
 /// A list has the values of the extensions before it, each once: all that are known, in their order, and perhaps some
-/// in doubt.
+/// undecided.
 fn list(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
     let list = view.value.filter(|value| value.ends_with(LIST_END))?;
     let added = |op: &Op| match op {
@@ -103,8 +103,8 @@ fn list(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
     };
     let changes = evidence.changes[view.key].range(..=view.index);
     let mut known = changes.filter_map(|(_, (op, _))| added(op)).peekable();
-    let mut in_doubt: Vec<Bytes> = evidence
-        .in_doubt(view.key, view.index)
+    let mut undecided: Vec<Bytes> = evidence
+        .undecided(view.key, view.index)
         .filter_map(added)
         .collect();
     let (key, operation) = (view.key, view.operation);
@@ -113,12 +113,12 @@ fn list(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
         .map(Bytes::from)
     {
         if known.next_if_eq(&value).is_none() {
-            let Some(place) = in_doubt.iter().position(|other| *other == value) else {
+            let Some(place) = undecided.iter().position(|other| *other == value) else {
                 return Some(format!(
                     "{key} has {value} twice, or in the wrong place:\n  {operation}"
                 ));
             };
-            in_doubt.swap_remove(place);
+            undecided.swap_remove(place);
         }
     }
     let missing = known.next()?;

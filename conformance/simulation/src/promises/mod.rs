@@ -24,9 +24,9 @@ use super::history::Operation;
 use evidence::Evidence;
 pub use excuses::Excuses;
 
-type Promise = fn(&Evidence<'_>) -> Vec<String>;
+type Guarantee = fn(&Evidence<'_>) -> Vec<String>;
 
-const PROMISES: [(&str, Promise); 10] = [
+const GUARANTEES: [(&str, Guarantee); 10] = [
     ("what is committed stays", committed_stays::check),
     ("a read shows one committed state", states::check),
     ("linearizable", linearizable::check),
@@ -43,11 +43,11 @@ const PROMISES: [(&str, Promise); 10] = [
 /// history must be complete: with what the last reader was answered.
 pub fn broken_promises(operations: &[Operation], excuses: Excuses<'_>) -> Vec<String> {
     let evidence = Evidence::new(operations, excuses);
-    let broken = |(name, check): (&str, Promise)| {
+    let broken = |(name, check): (&str, Guarantee)| {
         let violations = check(&evidence).into_iter();
         violations
             .map(move |violation| format!("broken: {name}\n{violation}"))
             .collect::<Vec<_>>()
     };
-    PROMISES.into_iter().flat_map(broken).collect()
+    GUARANTEES.into_iter().flat_map(broken).collect()
 }

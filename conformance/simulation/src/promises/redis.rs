@@ -45,10 +45,10 @@ pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String>
 }
 
 /// Whether a fault between two moments may make a command look late. The network may have kept the server from hearing of its
-/// client. Or a full disk has refused the command before it at once, which is then missing although nothing was under way.
+/// client.
 fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
-    use FaultKind::{CutLink, FullDisk, Isolation, PacketLoss, Pause, SlowNetwork};
-    let kinds = [CutLink, Isolation, PacketLoss, Pause, SlowNetwork, FullDisk];
+    use FaultKind::{CutLink, Isolation, PacketLoss, Pause, SlowNetwork};
+    let kinds = [CutLink, Isolation, PacketLoss, Pause, SlowNetwork];
     let misleads = |fault: &&Fault| kinds.contains(&fault.kind);
     let faults = excuses
         .faults
@@ -67,7 +67,7 @@ fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
 }
 
 /// An addition of an abandoned pipeline that was executed, although the one before it, in another partition, was still
-/// missing long after the client had left.
+/// missing long after the client had left. If a full disk has refused that one, it is missing although it was not under way.
 fn begun_late(
     operations: &[RedisOperation],
     is_excused: impl Fn(Duration, Duration) -> bool,
@@ -79,7 +79,7 @@ fn begun_late(
     operations.windows(2).find_map(|pair| {
         let left = pair[1]
             .abandoned
-            .filter(|_| pair[0].pipeline == pair[1].pipeline)?;
+            .filter(|_| pair[0].pipeline == pair[1].pipeline && !pair[0].lacks_space)?;
         let [before, key] = [0, 1].map(|place| {
             let touch = pair[place].command.touches.first()?;
             let adders = operations
@@ -287,6 +287,10 @@ mod tests {
                 operations[0].abandoned.unwrap().time + Duration::from_millis(after_ms);
             let found = begun_late(&operations, |_, _| is_excused);
             assert_eq!(found.is_some(), is_late, "{second} {answers:?} {after_ms}");
+            for (refused, is_late) in [(1, is_late), (0, false)] {
+                operations[refused].lacks_space = true;
+                assert_eq!(begun_late(&operations, |_, _| is_excused).is_some(), is_late);
+            }
         }
     }
 
@@ -297,8 +301,7 @@ mod tests {
             (FaultKind::Isolation, ends, true),
             (FaultKind::Isolation, 2 * ends, false),
             (FaultKind::Blackout, ends, false),
-            (FaultKind::FullDisk, ends, true),
-            (FaultKind::FullDisk, 2 * ends, false),
+            (FaultKind::FullDisk, ends, false),
         ] {
             let faults = &[Fault {
                 number: 0,

@@ -44,7 +44,7 @@ fn deadline(evidence: &Evidence<'_>, operation: &Operation) -> Option<Duration> 
 }
 
 /// Whether it may be the write at level `leader` of a client that had no id yet, which a leader took as it fell sick or
-/// ended. Such a write is sent only once. One that has an id is in doubt only after the client's whole timeout.
+/// ended. Such a write is sent only once. One that has an id is undecided only after the client's whole timeout.
 fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
     let faults = evidence.excuses.lasting.map_or(&[][..], |(_, faults)| faults);
     let began = operation.began.time;
@@ -60,7 +60,7 @@ fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
             level: AckLevel::Leader,
             ..
         }
-    ) && operation.is_in_doubt()
+    ) && operation.has_unknown_outcome()
         && faults
             .iter()
             .filter(may_strike)

@@ -70,7 +70,7 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
                 Op::Put { .. } | Op::PutWithTtl { .. } | Op::Replace { .. } => value.is_none(),
                 Op::Increment { .. } | Op::Extend { .. } => true,
             };
-            let has_writer = evidence.in_doubt(key, version.index).any(may_be_it);
+            let has_writer = evidence.undecided(key, version.index).any(may_be_it);
             (!has_writer).then(|| format!("nobody has written {version} of {key}:\n  {operation}"))
         }
     }

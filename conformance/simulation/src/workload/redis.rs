@@ -4,13 +4,13 @@
 //! Every key holds a number that only grows. So each answer says where it stands among the changes of its keys.
 
 use crate::history::{History, RedisCommand, RedisOperation, Touch};
-use crate::machines::TcpStream;
+use crate::machines::{STEP, TcpStream};
 use katakv_client::client::Partition;
 use rand::Rng;
 use rand::rngs::StdRng;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::time::{Instant, sleep, timeout};
 
 /// Clients with these numbers, and those a hundred higher after each restart, are clients of Redis.
@@ -20,6 +20,7 @@ const PAUSE_MS_MAX: u64 = 500;
 const GIVES_UP_MS_MAX: u64 = 200;
 /// Longer than the server tries to execute a command.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
+const ROUND_TRIP: Duration = STEP.saturating_mul(2);
 /// Those in which the other clients have no keys.
 const PARTITIONS: [Partition; 2] = [Partition(2), Partition(3)];
 
@@ -67,11 +68,18 @@ pub async fn run_redis_client(
             open => open,
         };
         if let Some(mut connection) = connection {
-            let is_answered = client.send_pipeline(&mut connection, history).await.is_some();
+            let (commands, gives_up_after) = client.choose_pipeline();
+            let pipeline = history.begin_pipeline(number, commands.clone());
+            let sent = client.send_pipeline(&mut connection, (pipeline, &commands), gives_up_after, history);
+            let is_answered = sent.await.is_some();
             client.set = client.set.filter(|_| is_answered);
             match is_answered {
                 true => pool[place] = Some(connection),
-                false => drop(tokio::spawn(close(connection.into_inner()))),
+                false => drop(tokio::spawn(close(
+                    connection.into_inner(),
+                    pipeline,
+                    history.clone(),
+                ))),
             }
             if !is_answered && !client.abandoned.is_empty() {
                 sleep(RedisOperation::NOTICED_WITHIN).await;
@@ -81,9 +89,24 @@ pub async fn run_redis_client(
 }
 
 /// A closed socket answers data with a reset (RFC 1122, 4.2.2.13). The simulated one resets only if it is closed with unread data.
-async fn close(mut connection: TcpStream) {
-    if connection.shutdown().await.is_ok() {
-        drop(timeout(ANSWER_TIMEOUT, connection.peek(&mut [0])).await);
+/// The client acts on no answer any more, but the history notes those that were on their way before the reset.
+async fn close(mut connection: TcpStream, pipeline: usize, history: History) {
+    let mut late = [0; 1024];
+    if connection.shutdown().await.is_err() {
+        return;
+    }
+    let Ok(Ok(1..)) = timeout(ANSWER_TIMEOUT, connection.peek(&mut late)).await else {
+        return;
+    };
+    sleep(ROUND_TRIP).await;
+    let bytes = connection.peek(&mut late).await.unwrap_or(0);
+    let mut late = &late[..bytes];
+    for (place, replies) in history.unanswered(pipeline) {
+        for _ in 0..replies {
+            if let Some(answer) = read_reply(&mut late).await {
+                history.note_answer(place, &answer);
+            }
+        }
     }
 }
 
@@ -125,20 +148,20 @@ impl Client {
         (commands.collect(), gives_up_after)
     }
 
-    /// `None` if the connection is of no use any more.
+    /// Sends the `commands` whose `first` has this place in the history. `None` if the connection is of no use any more.
     async fn send_pipeline(
         &mut self,
         connection: &mut BufReader<TcpStream>,
+        (first, commands): (usize, &[RedisCommand]),
+        gives_up_after: Option<Duration>,
         history: &History,
     ) -> Option<()> {
-        let (commands, gives_up_after) = self.choose_pipeline();
         let mut bytes = String::new();
         for words in commands.iter().flat_map(|command| &command.requests) {
             bytes += &format!("*{}\r\n", words.len());
             bytes.extend(words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())));
         }
         let replies: Vec<usize> = commands.iter().map(|command| command.requests.len()).collect();
-        let first = history.begin_pipeline(self.number, commands);
         timeout(ANSWER_TIMEOUT, connection.get_mut().write_all(bytes.as_bytes()))
             .await
             .ok()?
@@ -203,7 +226,7 @@ impl Client {
 }
 
 /// The numbers in a reply, or its error. A key that does not exist is 0. `None` if the connection has ended.
-async fn read_reply(connection: &mut BufReader<TcpStream>) -> Option<Result<Vec<i64>, String>> {
+async fn read_reply(connection: &mut (impl AsyncBufRead + Unpin)) -> Option<Result<Vec<i64>, String>> {
     let (mut numbers, mut error, mut left) = (Vec::new(), None, 1);
     while left > 0 {
         let mut line = String::new();

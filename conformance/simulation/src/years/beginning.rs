@@ -1,13 +1,15 @@
 //! The first minute of a cluster. Three to five nodes start at different times, stop, and lose their disks, while a client writes.
 //!
+//! The nodes are new, or restored from a backup. A lost disk gets the same command again, or `init` or `rebuild`.
 //! Nothing is planned ahead. A disk is lost whenever `survives` allows that in each of its partitions, so a run may lose many.
 //! At the end all nodes run. Then every replica must count, and every acknowledged write must be there.
 
 use super::operator::Making;
 use super::world::{Lived, SECOND, World};
 use crate::cluster::process::PORT;
-use crate::machines::accept_and_close;
+use crate::machines::{STEP, accept_and_close};
 use crate::plan::{FaultKind, LeftOut, Part};
+use crate::saved::Saved;
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Session};
 use katakv_common::placement::Placement;
 use katakv_core::{Index, Mishap, NodeId, Partition, survives};
@@ -39,7 +41,13 @@ struct Beginning<'a, 'b> {
 /// Returns how many acknowledged writes were read back.
 pub fn run(world: &mut World<'_>, left_out: &LeftOut) -> Lived<usize> {
     let placement = world.file.lock().nodes.placement;
-    let init = world.one_of(&[Making::Init, Making::InitWaitingForAll]);
+    let restores = [false, true].map(|waits_for_all| Making::Restore { waits_for_all });
+    let init = world.one_of(&[[Making::Init, Making::InitWaitingForAll], restores].concat());
+    if let Making::Restore { .. } = init {
+        world.saved = Some(Saved::new().map_err(|error| format!("cannot write a backup: {error}"))?);
+    }
+    let saved_keys = world.saved.iter().flat_map(|saved| saved.keys.clone());
+    let acknowledged = saved_keys.collect();
     world.tell(format!("all nodes get {init:?}"));
     for node in world.members() {
         world.make(node, init)?;
@@ -51,7 +59,7 @@ pub fn run(world: &mut World<'_>, left_out: &LeftOut) -> Lived<usize> {
         running: BTreeSet::new(),
         lacking: BTreeSet::new(),
         has_had_quorums: false,
-        acknowledged: Vec::new(),
+        acknowledged,
     };
     for step in 0..STEPS {
         beginning.world.chapter = step;
@@ -75,12 +83,11 @@ impl Beginning<'_, '_> {
             FaultKind::LateConnection,
         ];
         let kind = self.world.one_of(&kinds);
-        let is_left_out = [Part::Kind(kind), Part::Fault(self.world.chapter)]
-            .iter()
-            .any(|part| left_out.contains(part));
+        let step = Part::Fault(self.world.chapter);
+        let is_left_out = |kind| left_out.contains(&Part::Kind(kind)) || left_out.contains(&step);
         match kind {
             _ if !self.running.contains(&node) => self.start(node),
-            _ if is_left_out => {}
+            _ if is_left_out(kind) => {}
             FaultKind::LostDisk if self.may_lose(node) => self.lose_disk(node)?,
             FaultKind::LateConnection => {
                 let now = self.world.now;
@@ -91,12 +98,41 @@ impl Beginning<'_, '_> {
             _ => self.stop(node, kind),
         }
         let pause = Duration::from_millis(self.world.one_of(&PAUSES_MS));
-        self.world.wait(pause)?;
+        if is_left_out(FaultKind::PowerFailure) {
+            self.world.wait(pause)?;
+        } else {
+            self.wait_with_power_failures(pause)?;
+        }
         if pause >= SYNCED {
             self.write()?;
             self.note_voters()?;
         }
         Ok(())
+    }
+
+    /// Sometimes a node loses power right after it has told its peers of a step of the bootstrap.
+    fn wait_with_power_failures(&mut self, time: Duration) -> Lived {
+        let end = self.world.now + time;
+        // What the nodes have told before is no news any more.
+        self.tellers();
+        while self.world.now < end {
+            self.world.wait(STEP)?;
+            for node in self.tellers() {
+                if self.world.rng.random_ratio(1, 4) {
+                    self.world
+                        .tell(format!("{node} loses power right after it has told its peers"));
+                    self.world.host(node).lose_power();
+                    self.start(node);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The running nodes that have told news since the last call.
+    fn tellers(&mut self) -> Vec<NodeId> {
+        let has_told = |node: &NodeId| self.world.host(*node).machine.has_told_news();
+        self.running.iter().copied().filter(has_told).collect()
     }
 
     fn start(&mut self, node: NodeId) {
@@ -110,7 +146,7 @@ impl Beginning<'_, '_> {
         };
         if !self.has_had_quorums && Partition::all().all(has_quorum) {
             self.has_had_quorums = true;
-            if matches!(self.init, Making::Init) {
+            if matches!(self.init, Making::Init | Making::Restore { waits_for_all: false }) {
                 self.lacking.extend(self.world.members());
             }
         }
@@ -145,15 +181,23 @@ impl Beginning<'_, '_> {
     }
 
     fn lose_disk(&mut self, node: NodeId) -> Lived {
-        let making = self.world.one_of(&[self.init, Making::Rebuild]);
+        let empty = match self.init {
+            Making::Restore { .. } => Making::InitWaitingForAll,
+            init => init,
+        };
+        let making = self.world.one_of(&[self.init, empty, Making::Rebuild]);
         self.world
             .tell(format!("{node} loses its disk, and gets {making:?}"));
         self.running.remove(&node);
         self.world.host(node).kill();
         self.world.host(node).machine.replace_disk();
-        // Before any bootstrap can have begun, a new directory is as good as the old one.
-        if self.has_had_quorums || matches!(making, Making::Rebuild) {
+        // Before any bootstrap can have begun, a directory that is made in the same way is as good as the old one.
+        if self.has_had_quorums || making != self.init {
             self.lacking.insert(node);
+        }
+        // The disk is not empty then, but has gone back to the first day. A recording cannot show why.
+        if let Making::Restore { .. } = making {
+            self.world.with_fault(FaultKind::OldDisk, node, |_| Ok(()))?;
         }
         self.world.make(node, making)
     }

@@ -2,7 +2,7 @@
 
 use super::operator::Making;
 use super::world::{Lived, SECOND, World};
-use super::{files, links};
+use super::{files, links, takeovers};
 use crate::cluster::host;
 use crate::cluster::process::{self, PORT};
 use crate::plan::FaultKind;
@@ -34,19 +34,31 @@ const CHAPTERS: [Chapter; 16] = [
     (FaultKind::SlowNetwork, slow_links),
     (FaultKind::SlowNetwork, links::large_values_trickle),
     (FaultKind::Isolation, links::connections_die),
-    (FaultKind::FlippedBit, files::one_bit_changes),
+    (FaultKind::FlippedBit, files::a_small_file_is_harmed),
     (FaultKind::FlippedBit, files::a_wrong_layout_spreads),
+];
+
+const TAKEOVERS: [Chapter; 5] = [
+    (FaultKind::Stop, takeovers::a_restart_follows_a_long_absence),
+    (FaultKind::Stop, takeovers::restarts_meet_another_fault),
+    (
+        FaultKind::SlowNetwork,
+        takeovers::leadership_goes_to_a_node_far_behind,
+    ),
+    (FaultKind::PacketLoss, takeovers::a_cable_is_bad),
+    (FaultKind::CutLink, takeovers::clients_cannot_reach_a_leader),
 ];
 
 /// Within so many syncs, or round trips, each partition has a leader again.
 const ELECTION_DELAYS_MAX: u32 = 20;
 
-/// Four chapters, between which all founders go.
+/// Four chapters, between which all founders go, and then one about taking over.
 pub fn draw(seed: u64) -> Vec<Chapter> {
     let mut rng = StdRng::seed_from_u64(!seed);
     let mut chapters = Vec::from_iter(CHAPTERS.choose_multiple(&mut rng, 4).copied());
     chapters.extend([(FaultKind::Move, founder_goes as _); REPLICAS]);
     chapters.shuffle(&mut rng);
+    chapters.extend(TAKEOVERS.choose(&mut rng));
     chapters
 }
 
@@ -313,7 +325,7 @@ fn fail_over(world: &mut World<'_>, cause: FaultKind, delay: Duration) -> Lived 
     );
     let all_serve = |world: &mut World<'_>| {
         world.within(
-            delay * ELECTION_DELAYS_MAX,
+            delay.max(2 * world.distance) * ELECTION_DELAYS_MAX,
             "each partition has a leader",
             |status| partitions(status).all(|of| of.leader.is_some()),
         )

@@ -107,6 +107,8 @@ impl World<'_> {
             self.start(node);
             self.see_off(node)?;
         }
+        // The last reads of the clients are timed.
+        self.distance = Duration::ZERO;
         self.converge()?;
         self.history.close();
         self.until("the clients end", |world| {
@@ -234,7 +236,7 @@ async fn probe(node: SocketAddr, serving: BTreeSet<String>) -> anyhow::Result<()
 }
 
 /// The body, if the status is 200.
-async fn get(server: SocketAddr, path: &str) -> anyhow::Result<String> {
+pub(super) async fn get(server: SocketAddr, path: &str) -> anyhow::Result<String> {
     let (mut stream, mut answer) = (TcpStream::connect(server).await?, String::new());
     stream
         .write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())

@@ -3,7 +3,7 @@
 use super::chapters::any_move;
 use super::operator::Making;
 use super::world::{Lived, SECOND, World};
-use crate::cluster::process::DATA;
+use crate::machines::DATA;
 use crate::plan::FaultKind;
 use katakv_common::placement::Layout;
 use katakv_core::{Index, NodeId, REPLICAS};
@@ -15,35 +15,43 @@ use std::path::Path;
 
 const SMALL_FILES: [&str; 4] = ["founding", "layout", "origin", "version"];
 
-/// One bit changes in a small file of a stopped node. The node must refuse to start, and is rebuilt.
-pub(super) fn one_bit_changes(world: &mut World<'_>) -> Lived {
+#[derive(Clone, Copy, Debug)]
+enum Harm {
+    FlippedBit,
+    Emptied,
+    Lost,
+}
+
+/// A small file of a stopped node is harmed. The node must refuse to start, and is rebuilt.
+pub(super) fn a_small_file_is_harmed(world: &mut World<'_>) -> Lived {
     world.grow_to(REPLICAS + 1)?;
     world.converge()?;
     let (node, name) = (world.any_member(), world.one_of(&SMALL_FILES));
+    let harm = world.one_of(&[Harm::FlippedBit, Harm::Emptied, Harm::Lost]);
     let (file, place) = (Path::new(DATA).join(name), world.rng.random::<u32>() as usize);
+    // Each start lists the small files that the directory has by then.
+    world.without(node, FaultKind::Stop, |_| Ok(()))?;
+    world.converge()?;
     world.without(node, FaultKind::LostDisk, |world| {
-        world.tell(format!("a bit of its file `{name}` changes"));
-        let refusal = world.host(node).machine.run(|| {
-            let mut content = disk().read(&file).ok()?;
+        world.tell(format!("its file `{name}`: {harm:?}"));
+        let checked = world.host(node).machine.run(|| {
+            let mut content = disk().read(&file)?;
             let bit = place % (8 * content.len());
             content[bit / 8] ^= 1 << (bit % 8);
-            // In place, so that `origin` stays the same file.
-            disk().write(&file, &content).ok()?;
-            directory::sync_name(&file).ok()?;
-            Some(Driver::check_directory(DATA.as_ref()).err())
+            match harm {
+                // In place, so that `origin` stays the same file.
+                Harm::FlippedBit => disk().write(&file, &content)?,
+                Harm::Emptied => disk().write(&file, &[])?,
+                Harm::Lost => disk().remove_file(&file)?,
+            }
+            directory::sync_name(&file).map(|()| Driver::check_directory(DATA.as_ref()))
         });
-        let is_named = |error: &String| error.contains(name);
-        if refusal.is_some_and(|error| {
-            !error
-                .map(|error| error.to_string())
-                .as_ref()
-                .is_some_and(is_named)
-        }) {
-            return Err(format!(
-                "{node} does not notice that its file `{name}` is damaged"
-            ));
+        match checked.map_err(|error| format!("{node} has no file `{name}`: {error}"))? {
+            Err(refusal) if refusal.to_string().contains(name) => world.replace_disk(node, Making::Rebuild),
+            _ => Err(format!(
+                "{node} does not notice what has happened to its file `{name}`"
+            )),
         }
-        world.replace_disk(node, Making::Rebuild)
     })
 }
 

@@ -1,11 +1,11 @@
 //! Chapters about real networks: connections that die without a word, and links that are narrow.
 
-use super::world::{APPLICATIONS, INSPECTOR, Lived, ROUTER, SECOND, World};
+use super::world::{APPLICATIONS, File, INSPECTOR, Lived, ROUTER, SECOND, World};
 use crate::cluster::process::PORT;
 use crate::machines::Fate;
 use crate::plan::FaultKind;
-use katakv_client::client::{AckLevel, Client, ClientOptions, Error, Session, any_key_in};
-use katakv_core::{Epoch, PARTITIONS, Partition};
+use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Error, Session, any_key_in};
+use katakv_core::{Epoch, NodeId, PARTITIONS, Partition};
 use katakv_server::ops::status::partitions;
 use rand::Rng;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use tokio::time::sleep;
 
 /// So long after new connections work, every partition takes writes again.
 const WRITES_RETURN_WITHIN: Duration = Duration::from_secs(3);
-/// The balancer has nothing to do if no leader has changed for so long.
-const SETTLED_AFTER: Duration = Duration::from_secs(3);
+/// The balancer may back off from a node, but is done within this time.
+const BALANCED_WITHIN: Duration = Duration::from_secs(100);
 /// A large value takes this long over each narrow link, which is more than any election timeout.
 const VALUE_TAKES: Duration = Duration::from_millis(1200);
 /// A value has to fit into a segment of the simulated log.
@@ -47,27 +47,42 @@ async fn put_everywhere(clients: &[Client]) -> Result<(), Error> {
 impl World<'_> {
     /// A client of the nodes and one of the router. Both wait for long.
     fn both_clients(&self) -> [Client; 2] {
+        self.both_clients_with(&self.file.lock())
+    }
+
+    pub(super) fn both_clients_with(&self, file: &File) -> [Client; 2] {
         let routed = Client::with_router(self.address(ROUTER, PORT).into(), ClientOptions::default());
-        [self.file.lock().client(), routed].map(|client| client.with_timeout(60 * SECOND))
+        [file.client(), routed].map(|client| client.with_timeout(60 * SECOND))
+    }
+
+    fn status(&mut self) -> Lived<ClusterStatus> {
+        let status = self.ask_all_nodes(async |client| client.status().await)?;
+        status.map_err(|error| format!("there is no status: {error}"))
+    }
+
+    pub(super) fn leaders(&mut self) -> Lived<Vec<Option<NodeId>>> {
+        Ok(partitions(&self.status()?).map(|of| of.leader).collect())
     }
 
     fn epochs(&mut self) -> Lived<Vec<Option<Epoch>>> {
-        let status = self.ask(async |client| client.status().await)?;
-        let status = status.map_err(|error| format!("there is no status: {error}"))?;
+        let status = self.status()?;
         let epochs = partitions(&status).map(|of| of.replicas.iter().flatten().map(|own| own.epoch).max());
         Ok(epochs.collect())
     }
 
     /// The epochs, once the balancer has nothing left to do.
     fn settled_epochs(&mut self) -> Lived<Vec<Option<Epoch>>> {
-        for _ in 0..PARTITIONS {
-            let epochs = self.epochs()?;
-            self.wait(SETTLED_AFTER)?;
-            if self.epochs()? == epochs {
-                return Ok(epochs);
+        let wanted = self.layout()?.placement().leaders().map(Some);
+        let end = self.now + BALANCED_WITHIN;
+        while self.plan.balance_after.is_some() && self.leaders()? != wanted {
+            if self.now > end {
+                return Err("the leaders are never balanced".into());
             }
+            self.wait(SECOND)?;
         }
-        Err("leaders go on changing".into())
+        // Until the partitions are idle.
+        self.wait(3 * SECOND)?;
+        self.epochs()
     }
 }
 
@@ -94,7 +109,9 @@ pub(super) fn connections_die(world: &mut World<'_>) -> Lived {
         let result = world.finish(&written)?;
         result.map_err(|error| format!("a write fails although the network is back: {error}"))?;
         match world.now - mended {
-            took if took > WRITES_RETURN_WITHIN => Err(format!("writes return {took:?} after the network")),
+            took if took > world.with_round_trips(WRITES_RETURN_WITHIN) => {
+                Err(format!("writes return {took:?} after the network"))
+            }
             _ => Ok(()),
         }
     })

@@ -2,7 +2,7 @@
 //! and a router go on. After each chapter it must converge.
 //!
 //! - `world.rs`: the machines, and what the simulation knows of them;
-//! - `operator.rs`: what operators do; `chapters.rs`: what happens, with `links.rs` and `files.rs`;
+//! - `operator.rs`: what operators do; `chapters.rs`: what happens, with `links.rs`, `files.rs` and `takeovers.rs`;
 //! - `convergence.rs`: what must be true again after that;
 //! - `beginning.rs`: in place of the chapters, only the bootstrap, with more nodes and more faults.
 
@@ -12,15 +12,21 @@ mod convergence;
 mod files;
 mod links;
 mod operator;
+mod takeovers;
 mod world;
 
 use super::cluster::Ended;
-use super::plan::{LeftOut, Part, Plan};
+use super::plan::{FaultKind, LeftOut, Part, Plan};
 use katakv_core::REPLICAS;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use std::path::Path;
+use std::time::Duration;
 use world::World;
+
+/// How long a packet between two nodes takes in one seed of seven. A fast network hides timeouts that are too short.
+/// With more, the simulated TCP would send every packet twice.
+const DISTANCES: [Duration; 2] = [Duration::from_millis(180), Duration::from_millis(110)];
 
 /// Runs the years of a seed. What happens depends on how the cluster reacts, so it is added to `plan` on the way.
 pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
@@ -28,6 +34,13 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
     let is_bootstrap = plan.seed.is_bootstrap();
     let founders = REPLICAS + if is_bootstrap { seed as usize % 3 } else { 0 };
     let mut world = World::new(plan, record, founders);
+    if seed % 7 == 6 && !left_out.contains(&Part::Kind(FaultKind::SlowNetwork)) {
+        world.distance = DISTANCES[seed as usize / 7 % DISTANCES.len()];
+        world.tell(format!(
+            "the nodes are far apart: a packet takes {:?}",
+            world.distance
+        ));
+    }
     let mut read_back = 0;
     let mut live = || {
         if is_bootstrap {
@@ -63,14 +76,13 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::FaultKind;
-    use katakv_common::placement::Layout;
+    use katakv_common::placement::{Layout, PlannedMove};
     use katakv_core::{EntryId, Partition};
     use katakv_server::ops::layout::Command;
 
     #[test]
     fn five_nodes_found_a_cluster_although_disks_are_lost_and_ports_close_connections() {
-        let run = crate::run::run(&"B8".parse().unwrap(), &LeftOut::new()).unwrap();
+        let run = crate::run::run(&"B2".parse().unwrap(), &LeftOut::new()).unwrap();
         assert_eq!(run.violations, [""; 0]);
         assert!(run.operations > 0);
         let story = crate::story::story(&run, &LeftOut::new());
@@ -78,9 +90,19 @@ mod tests {
             "n4 starts",
             "loses its disk",
             "closes each connection",
-            "--seed B8",
+            "right after it has told",
+            "--seed B2",
         ] {
             assert!(story.contains(told), "{story}");
+        }
+    }
+
+    #[test]
+    fn nodes_that_are_far_apart_survive_the_same_faults() {
+        for seed in ["B6", "Y6"] {
+            let run = crate::run::run(&seed.parse().unwrap(), &LeftOut::new()).unwrap();
+            assert_eq!(run.violations, [""; 0]);
+            assert!(crate::story::story(&run, &LeftOut::new()).contains("far apart"));
         }
     }
 
@@ -98,9 +120,20 @@ mod tests {
     /// The first worker of n4 has no partition, and a router waits there for news of elections.
     #[test]
     fn a_worker_without_a_partition_makes_its_checkpoints_while_a_router_waits() {
-        let left_out = ["0", "2", "3", "4", "5", "6", "c1", "c2"].map(|part| part.parse().unwrap());
-        let run = crate::run::run(&"Y400".parse().unwrap(), &LeftOut::from(left_out)).unwrap();
-        assert_eq!(run.violations, [""; 0]);
+        let mut plan = Plan::new(&crate::plan::Seed::new(0).years(), &LeftOut::new());
+        let record = tempfile::tempdir().unwrap();
+        let mut world = World::new(&mut plan, record.path(), REPLICAS);
+        world.found();
+        world.converge().and_then(|()| world.grow_to(5)).unwrap();
+        let [from, to] = [0, 4].map(katakv_core::NodeId);
+        for partition in links::unused_partitions() {
+            world
+                .run(&Command::Move(PlannedMove { partition, from, to }))
+                .unwrap();
+        }
+        assert_eq!(world.config(to).workers, katakv_server::server::WORKERS_MAX);
+        assert!(!world.layout().unwrap().holds(to, Partition(0)));
+        assert_eq!(world.end(), Ok(()));
     }
 
     /// Lets `chapter` happen to a new cluster, once for each seed.
@@ -123,6 +156,31 @@ mod tests {
     #[test]
     fn a_large_value_on_narrow_links_is_sent_once_and_changes_no_leader() {
         live_through(links::large_values_trickle, 0..4);
+    }
+
+    #[test]
+    fn the_probes_wait_for_a_node_that_is_far_behind() {
+        live_through(takeovers::a_restart_follows_a_long_absence, 0..4);
+    }
+
+    #[test]
+    fn a_stop_that_the_probe_allows_during_another_fault_costs_a_failover_at_most() {
+        live_through(takeovers::restarts_meet_another_fault, 0..4);
+    }
+
+    #[test]
+    fn writes_go_on_while_the_target_of_a_transfer_catches_up() {
+        live_through(takeovers::leadership_goes_to_a_node_far_behind, 0..2);
+    }
+
+    #[test]
+    fn the_balancer_gives_nothing_to_a_node_that_loses_packets() {
+        live_through(takeovers::a_cable_is_bad, 0..3);
+    }
+
+    #[test]
+    fn another_replica_forwards_requests_to_a_leader_that_clients_cannot_reach() {
+        live_through(takeovers::clients_cannot_reach_a_leader, 0..2);
     }
 
     #[test]
@@ -150,8 +208,8 @@ mod tests {
     }
 
     #[test]
-    fn a_node_refuses_a_damaged_small_file() {
-        live_through(files::one_bit_changes, 0..1);
+    fn a_node_refuses_a_damaged_or_lost_small_file() {
+        live_through(files::a_small_file_is_harmed, 0..2);
     }
 
     #[test]

@@ -3,10 +3,12 @@
 use super::world::{Lived, OPERATORS, ROUTER, SECOND, Slot, World};
 use crate::cluster::process::{CLUSTER, PORT};
 use crate::plan::FaultKind;
+use crate::saved::Saved;
 use katakv_client::client::{Client, ClientOptions};
 use katakv_common::placement::Layout;
 use katakv_core::NodeId;
 use katakv_node::driver::{Driver, layout_file};
+use katakv_server::ops::backup;
 use katakv_server::ops::layout::{self, Command, Failure, Options};
 use rand::Rng;
 use rand::seq::IndexedRandom;
@@ -16,11 +18,15 @@ use std::time::Duration;
 const ATTEMPTS: u32 = 8;
 
 /// How a data directory is made.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Making {
     Init,
     InitWaitingForAll,
     Rebuild,
+    /// From [`World::saved`].
+    Restore {
+        waits_for_all: bool,
+    },
 }
 
 impl World<'_> {
@@ -136,11 +142,17 @@ impl World<'_> {
             config.nodes = self.layout()?.to_nodes();
         }
         let rebuild_id = self.rng.random();
+        let saved = self.saved.as_ref().map(Saved::path);
         self.host(node).command(move || {
             match making {
                 Making::Init => Driver::init(&config.data, config.driver())?,
                 Making::InitWaitingForAll => Driver::init_waiting_for_all(&config.data, config.driver())?,
                 Making::Rebuild => drop(Driver::rebuild(&config.data, config.driver(), rebuild_id)?),
+                Making::Restore { waits_for_all } => {
+                    let saved = saved.expect("there is a backup");
+                    let restored = backup::restore_with(&saved, &config.data, config.driver(), waits_for_all);
+                    restored.expect("the backup is whole, and the disk is sound");
+                }
             }
             if has_joined {
                 layout_file::write(&config.data, config.nodes.placement, Layout::of(&config.nodes))

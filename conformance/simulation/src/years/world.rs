@@ -1,17 +1,19 @@
 //! The machines of the years, what runs on them, and the passing of time.
 
-use crate::cluster::STEP;
+use super::takeovers::BadLink;
 use crate::cluster::host::{self, Host, Role};
 use crate::cluster::packets;
 use crate::cluster::process::{self, CLUSTER, PORT};
 use crate::history::History;
-use crate::machines::{Fate, Network};
+use crate::machines::{Fate, Network, STEP};
 use crate::plan::{Fault, FaultKind, Plan};
+use crate::saved::Saved;
 use crate::workload::run_client;
 use katakv_client::client::{AckLevel, Client, ClientOptions, Session, any_key_in};
 use katakv_common::Address;
 use katakv_common::placement::{Layout, Nodes};
 use katakv_core::{NodeId, Partition};
+use katakv_node::driver::Driver;
 use katakv_server::router::Router;
 use katakv_server::server::{ServeError, ServerConfig, serve_joining};
 use parking_lot::Mutex;
@@ -34,6 +36,8 @@ pub const INSPECTOR: usize = 20;
 
 pub const HTTP_PORT: u16 = 9;
 pub const SECOND: Duration = Duration::from_secs(1);
+/// To connect, to time out, to be elected, and to commit the barrier and a write.
+const FAILOVER_ROUND_TRIPS: u32 = 12;
 /// Nothing takes so long.
 const ENDLESS: Duration = Duration::from_secs(120);
 
@@ -88,10 +92,15 @@ pub struct World<'a> {
     pub neighbour: Option<Nodes>,
     /// How much longer than usual a packet between two nodes takes.
     pub link_takes: Duration,
+    /// The least of that time, from the first day to the last, if the nodes are far apart.
+    pub distance: Duration,
     /// What becomes of every packet between two machines, if that is the same for all.
     pub all_packets: Option<Fate>,
+    pub bad_link: Option<BadLink>,
     /// How often the old client was answered.
     pub old_reads: Arc<Mutex<u64>>,
+    /// The backup, if the cluster begins with one.
+    pub saved: Option<Saved>,
 }
 
 impl<'a> World<'a> {
@@ -118,8 +127,11 @@ impl<'a> World<'a> {
             file: Arc::new(Mutex::new(File { nodes, join })),
             neighbour: None,
             link_takes: Duration::ZERO,
+            distance: Duration::ZERO,
             all_packets: None,
+            bad_link: None,
             old_reads: Arc::default(),
+            saved: None,
         };
         for machine in 0..founders {
             world.place(machine);
@@ -193,7 +205,11 @@ impl<'a> World<'a> {
     /// `katakv serve`, with the file as it is now.
     pub fn start(&mut self, id: NodeId) {
         let (config, (stop, stopped)) = (self.config(id), host::stop());
-        let main = serve_joining(config, Default::default(), self.file.lock().join.clone(), stopped);
+        let join = self.file.lock().join.clone();
+        let main = async move {
+            Driver::check_directory(&config.data)?;
+            serve_joining(config, Default::default(), join, stopped).await
+        };
         self.host(id).start(Box::pin(main), Some(stop));
     }
 
@@ -282,6 +298,25 @@ impl<'a> World<'a> {
         self.finish(&slot)
     }
 
+    /// The same as `katakv status` does it: a client knows only the addresses of the file until it has the layout.
+    pub fn ask_all_nodes<F>(
+        &mut self,
+        question: impl FnOnce(Client) -> F + Send + 'static,
+    ) -> Lived<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        self.ask(|client| async move {
+            drop(client.layout().await);
+            question(client).await
+        })
+    }
+
+    /// A limit of `time` for a failover, with the round trips that it takes between distant nodes.
+    pub fn with_round_trips(&self, time: Duration) -> Duration {
+        time + FAILOVER_ROUND_TRIPS * 2 * self.distance
+    }
+
     pub fn wait(&mut self, time: Duration) -> Lived {
         let end = self.now + time;
         self.until("time passes", |world| world.now >= end)
@@ -349,7 +384,11 @@ impl<'a> World<'a> {
                 continue;
             }
             host.set_conditions(faults, false, self.now);
-            match (host.run(STEP), node) {
+            let ended = host.run(STEP);
+            if let (Some(problem), Some((id, _))) = (host.machine.told_too_early(), node) {
+                return Err(format!("{id}: {problem}"));
+            }
+            match (ended, node) {
                 (None, _) | (Some(Some(Ok(()))), None | Some((_, Node { is_retired: true, .. }))) => {}
                 (Some(Some(Ok(()))), _) if host.is_stopped() => {}
                 (Some(ended), node) => {
@@ -363,23 +402,22 @@ impl<'a> World<'a> {
         }
         self.now += STEP;
         self.history.set_time(self.now);
-        let (others, slow) = (self.hosts[ROUTER].machine.address(), self.link_takes);
         // Only founders get these faults, and each is on the machine of its number.
         let is_of_network =
             |fault: &&Fault| matches!(fault.kind, FaultKind::LateConnection | FaultKind::CutFromPeers);
         let active = self.plan.faults.iter().filter(|fault| fault.is_active(self.now));
         let faults = Vec::from_iter(active.filter(is_of_network));
         self.network.step(self.now, |from, to| {
-            match packets::fate(
-                &faults,
-                ROUTER,
-                packets::machine(from),
-                packets::machine(to),
-                &mut self.rng,
-            ) {
+            let [from, to] = [from, to].map(packets::machine);
+            match packets::fate(&faults, ROUTER, from, to, &mut self.rng) {
                 Fate::Arrives(_) => {
-                    let usual = Fate::Arrives(slow * u32::from(from.max(to) < others));
-                    self.all_packets.filter(|_| from != to).unwrap_or(usual)
+                    let usual =
+                        Fate::Arrives(self.link_takes.max(self.distance) * u32::from(from.max(to) < ROUTER));
+                    let of_link = self.bad_link.and_then(|link| link.fate(from, to, &mut self.rng));
+                    self.all_packets
+                        .filter(|_| from != to)
+                        .or(of_link)
+                        .unwrap_or(usual)
                 }
                 other => other,
             }

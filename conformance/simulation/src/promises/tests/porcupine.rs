@@ -76,7 +76,7 @@ type Timed = (u64, u64, Access);
 fn accesses(history: &[Operation]) -> BTreeMap<Bytes, Vec<Timed>> {
     let mut keys: BTreeMap<Bytes, Vec<Timed>> = BTreeMap::new();
     // When the first write to a key began that may take effect at any later time, or never.
-    let mut in_doubt: BTreeMap<Bytes, u64> = BTreeMap::new();
+    let mut undecided: BTreeMap<Bytes, u64> = BTreeMap::new();
     for operation in history {
         let mut of_key: BTreeMap<&Bytes, Access> = BTreeMap::new();
         let began = operation.began.order;
@@ -121,7 +121,7 @@ fn accesses(history: &[Operation]) -> BTreeMap<Bytes, Vec<Timed>> {
             (Request::Write { transaction, .. }, _) => {
                 ended = began;
                 for op in &transaction.ops {
-                    in_doubt.entry(op.key().clone()).or_insert(began);
+                    undecided.entry(op.key().clone()).or_insert(began);
                     if matches!(op, Op::Delete { .. } | Op::PutWithTtl { .. }) {
                         of_key.entry(op.key()).or_default().may_remove = true;
                     }
@@ -134,16 +134,16 @@ fn accesses(history: &[Operation]) -> BTreeMap<Bytes, Vec<Timed>> {
         }
     }
     for (key, accesses) in &mut keys {
-        if let Some(began) = in_doubt.get(key) {
+        if let Some(began) = undecided.get(key) {
             add_writes_that_were_seen(accesses, *began);
         }
     }
     keys
 }
 
-/// A version that was found, and that no answer has named, is that of a write in doubt. It takes effect once, just when
+/// A version that was found, and that no answer has named, is that of an undecided write. It takes effect once, just when
 /// it is first found: before the end of whoever has found it first, and not before anybody who found it began.
-fn add_writes_that_were_seen(accesses: &mut Vec<Timed>, first_in_doubt: u64) {
+fn add_writes_that_were_seen(accesses: &mut Vec<Timed>, first_undecided: u64) {
     let named = accesses
         .iter()
         .filter_map(|(.., access)| access.leaves.as_ref()?.0);
@@ -152,7 +152,7 @@ fn add_writes_that_were_seen(accesses: &mut Vec<Timed>, first_in_doubt: u64) {
     for (began, ended, access) in &*accesses {
         if let Some((Some(version), _)) = access.finds
             && !named.contains(&version)
-            && first_in_doubt < *ended
+            && first_undecided < *ended
         {
             let first = seen.entry(version).or_insert((*began, *ended));
             *first = (first.0.min(*began), first.1.min(*ended));

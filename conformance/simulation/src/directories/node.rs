@@ -1,0 +1,215 @@
+//! The node under test. It starts by the server's own code, on a real driver. Its two peers are scripted: they have restarted, so
+//! they remember no promise, and nothing but the directory can keep the node from voting.
+
+use crate::cluster::process::CLUSTER;
+use crate::machines::DATA;
+use katakv_common::placement::Placement;
+use katakv_common::wire::greeting::BOOTSTRAPS;
+use katakv_core::{
+    Bootstrap, Entry, EntryId, Epoch, Founding, Index, Input, Limits, Log, Membership, Message, NodeId, Op,
+    Origin, Partition, Payload, Pending, Promise, Startup, UpgradeState,
+};
+use katakv_node::driver::{Driver, DriverConfig, OpenError, Output, founding_file, version_file};
+use katakv_storage::wal::{Wal, WalConfig};
+use std::path::Path;
+
+const OWN: NodeId = NodeId(2);
+const PEERS: [NodeId; 2] = [NodeId(0), NodeId(1)];
+const PARTITION: Partition = Partition(0);
+/// Two values do not fit into one segment of the log.
+const SEGMENT_BYTES: u64 = 2000;
+const VALUE_BYTES: usize = 1100;
+
+pub fn config() -> DriverConfig {
+    DriverConfig {
+        cluster: CLUSTER,
+        id: OWN,
+        placement: Placement::THREE_NODES,
+        limits: Limits {
+            recall_attempts: 1,
+            ..Limits::default()
+        },
+        wal: WalConfig {
+            segment_bytes: SEGMENT_BYTES,
+        },
+    }
+}
+
+/// What the rest of the cluster relies on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Cluster {
+    /// The origin of the peers, once they have committed a founding.
+    pub origin: Option<Origin>,
+    /// The node has acknowledged an entry of this epoch.
+    pub promised: Epoch,
+    /// Whether the node's latest directory is a founder's, or was promoted.
+    pub counts_on_directory: bool,
+}
+
+pub struct Node {
+    driver: Driver,
+    wal: Wal,
+    founding: Founding,
+    /// Another one at each start.
+    time: u64,
+}
+
+fn founding_of(node: NodeId, origin: Origin, time: u64) -> Founding {
+    let placement = config().placement;
+    let groups = [placement.replicas(PARTITION)];
+    Founding::new(
+        origin,
+        Bootstrap::new(node, groups, placement.checksum(), true, time),
+    )
+}
+
+impl Node {
+    /// `katakv serve`, until the node knows its founding and its replica has the answers of its peers. `tell` gets each change of
+    /// `cluster` at the moment at which it happens.
+    pub fn start(time: u64, cluster: &Cluster, mut tell: impl FnMut(Cluster)) -> Result<Node, OpenError> {
+        let dir = Path::new(DATA);
+        Driver::check_directory(dir)?;
+        let (driver, wal, origin) = Driver::start(dir, config(), &mut Vec::new())?;
+        let mut node = Node {
+            driver,
+            wal,
+            founding: founding_of(OWN, origin, time),
+            time,
+        };
+        let origin = cluster.origin.clone().or_else(|| node.found(&mut tell));
+        for peer in PEERS {
+            node.hear(peer, origin.clone().unwrap_or_else(Origin::unnamed));
+        }
+        if node.is_admitted() {
+            node.start_replica(cluster.promised);
+        }
+        Ok(node)
+    }
+
+    /// The peers are new, and have what this directory has. Returns their origin, if they commit a founding with it.
+    fn found(&mut self, tell: &mut impl FnMut(Cluster)) -> Option<Origin> {
+        let (basis, is_voter) = match self.founding.origin().in_version_14()? {
+            Origin::New { basis, .. } => (basis, true),
+            _ => (config().placement.checksum(), false),
+        };
+        let new = |peer: NodeId| Origin::Pending(Pending::new(peer.0.into(), basis, false));
+        let mut peers = PEERS.map(|peer| founding_of(peer, new(peer), self.time));
+        // The nodes hear of each other, then accept the proposal, and then the coordinator hears of that.
+        for _ in 0..3 {
+            let [first, second] = peers.each_ref().map(|peer| peer.origin().clone());
+            for (peer, (other, origin)) in peers.iter_mut().zip([(PEERS[1], &second), (PEERS[0], &first)]) {
+                peer.hear(other, 0, Some(origin.clone()), false);
+                peer.hear(OWN, 0, Some(self.founding.origin().clone()), false);
+            }
+            if peers[0].origin().is_decided() {
+                break;
+            }
+            for (id, peer) in PEERS.into_iter().zip(&peers) {
+                self.hear(id, peer.origin().clone());
+            }
+        }
+        let origin = Some(peers[0].origin().clone()).filter(Origin::is_decided)?;
+        tell(Cluster {
+            origin: Some(origin.clone()),
+            promised: Epoch::ZERO,
+            counts_on_directory: is_voter,
+        });
+        Some(origin)
+    }
+
+    /// As the server does it: a new origin is on the disk before the node tells or acts on it.
+    fn hear(&mut self, peer: NodeId, origin: Origin) {
+        let (dir, before) = (Path::new(DATA), self.founding.origin().clone());
+        self.founding.hear(peer, 0, Some(origin), true);
+        let origin = self.founding.origin();
+        if *origin != before {
+            if let Origin::Committed { .. } = origin {
+                version_file::write(dir, config().identity(), UpgradeState::at(BOOTSTRAPS)).unwrap();
+            }
+            founding_file::write(dir, origin).unwrap();
+        }
+    }
+
+    /// The layout has changed meanwhile, and the peers have entries.
+    fn start_replica(&mut self, promised: Epoch) {
+        let startup = Startup {
+            start_id: self.time * 100,
+            is_added: false,
+            names_votes: true,
+            joined: self.founding.joined(),
+            has_changed: true,
+        };
+        for input in startup.inputs(self.driver.node(PARTITION)) {
+            self.handle(Input::Regroup(input));
+        }
+        let answer = Message::Promised {
+            epoch: promised.max(self.driver.node(PARTITION).epoch()),
+            promise: Promise::default(),
+            last: EntryId::new(promised, Index(promised.0.min(1))),
+        };
+        for from in PEERS {
+            let message = answer.clone();
+            self.handle(Input::Receive { from, message });
+        }
+    }
+
+    /// Takes a step, and syncs its record.
+    fn handle(&mut self, input: Input) {
+        let mut outputs = Vec::new();
+        self.driver.handle(PARTITION, input, &mut outputs).unwrap();
+        for output in outputs {
+            if let Output::Append { partition, record } = output {
+                self.wal.append(partition.0, &record).unwrap();
+                self.wal.sync().unwrap();
+                self.handle(Input::Synced(1));
+            }
+        }
+    }
+
+    pub fn origin(&self) -> &Origin {
+        self.founding.origin()
+    }
+
+    pub fn is_admitted(&self) -> bool {
+        PEERS.iter().all(|peer| self.founding.admits(*peer))
+    }
+
+    /// The epoch of the replica's last entry, if it votes.
+    pub fn votes_with(&self) -> Option<Epoch> {
+        let replica = self.driver.node(PARTITION);
+        let votes = self.is_admitted() && replica.membership().is_voter() && !replica.is_recalling();
+        votes.then(|| replica.log().last().epoch)
+    }
+
+    /// A leader of a new epoch promotes the replica if it is a learner, and sends it two values. Returns that epoch, once the
+    /// replica has acknowledged them.
+    pub fn promise(&mut self) -> Epoch {
+        // After the epoch of a restored backup.
+        let epoch = Epoch(2000 + self.time);
+        let put = Payload::Op(Op::Put {
+            key: "k".into(),
+            value: vec![1; VALUE_BYTES].into(),
+        });
+        let promotion = match self.driver.node(PARTITION).membership() {
+            Membership::Learner { rebuild_id } => Some(Payload::Promote { rebuild_id }),
+            _ => None,
+        };
+        for payload in promotion.into_iter().chain([put.clone(), put]) {
+            let prev = self.driver.node(PARTITION).log().last();
+            let id = EntryId::new(epoch, prev.index.next());
+            let message = Message::Append {
+                epoch,
+                prev,
+                commit: id.index,
+                entries: vec![Entry { id, payload }].into(),
+                durable: Index::ZERO,
+            };
+            self.handle(Input::Receive {
+                from: PEERS[0],
+                message,
+            });
+        }
+        assert_eq!(self.votes_with(), Some(epoch));
+        epoch
+    }
+}

@@ -1,0 +1,163 @@
+//! What a node tells its peers about its founding and its version must already be on its disk. Otherwise a power failure could
+//! make the node forget what a peer relies on. The model checks that order only for the log.
+//!
+//! Each sync of the data directory notes what the small files hold. Each connection to a peer is read as that peer reads it.
+
+use super::machine::current;
+use katakv_codec::decode;
+use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, Greeting, UPGRADES};
+use katakv_common::wire::{Hello, Introduction, PeerNews, frame};
+use katakv_core::{Origin, WireVersion};
+use katakv_node::driver::{founding_file, version_file};
+use katakv_platform::tcp::WriteHalf;
+use std::io;
+use std::path::Path;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use tokio::io::AsyncWrite;
+use turmoil_fs::FsContext;
+
+/// What the small files of a disk have held durably.
+#[derive(Default)]
+pub(super) struct Stored {
+    /// Also earlier ones, because an introduction may wait in a queue while the next origin is written.
+    origins: Vec<Origin>,
+    version: Option<WireVersion>,
+    /// What the node has told although the disk lacked it.
+    pub(super) told_too_early: Option<String>,
+    last_told: Option<Origin>,
+    /// Whether the node has told another origin than before.
+    pub(super) has_told_news: bool,
+}
+
+impl Stored {
+    fn check_origin(&mut self, told: &Origin) {
+        self.has_told_news |= self.last_told.replace(told.clone()).as_ref() != Some(told);
+        // The file has the form of version 14 until the directory takes part in a bootstrap. So has a word to an older peer.
+        let is_bound = matches!(told, Origin::Pending(pending) if pending.is_bound());
+        let former = told.in_version_14().filter(|_| !is_bound);
+        let says_it =
+            |stored: &Origin| stored == told || former.is_some() && stored.in_version_14() == former;
+        if !self.origins.iter().any(says_it) {
+            self.told_too_early = Some(format!(
+                "it has told a peer an origin that its disk lacks: {told:?}"
+            ));
+        }
+    }
+
+    fn check_version(&mut self, told: WireVersion) {
+        if told > self.version.unwrap_or(FIRST) {
+            self.told_too_early = Some(format!(
+                "it has told a peer a version that its disk lacks: {told}"
+            ));
+        }
+    }
+}
+
+/// The running process has synced its data directory `dir`.
+pub(super) fn note_sync(dir: &Path) {
+    // A failing disk refuses only its own process.
+    let failures = FsContext::current(|context| std::mem::take(&mut context.fs.io_error_probability));
+    let origin = founding_file::read(dir).ok().flatten();
+    let upgrade = version_file::read(dir).ok();
+    FsContext::current(|context| context.fs.io_error_probability = failures);
+    current(|machine| {
+        let stored = &mut machine.stored;
+        let origin = origin.filter(|origin| !stored.origins.contains(origin));
+        stored.origins.extend(origin);
+        stored.version = upgrade.map(|state| state.active);
+    });
+}
+
+/// How far a connection has come.
+#[derive(Clone, Copy)]
+enum Stage {
+    Opened,
+    /// The sender has said that it uses this version.
+    Greeted(WireVersion),
+    ToPeer,
+    /// The connection goes to no peer, or to one of 0.1.0.
+    Other,
+}
+
+/// The writing half of a connection, which checks what passes.
+pub(super) struct Tap {
+    writer: WriteHalf,
+    stage: Stage,
+    /// The beginning of the next frame.
+    unread: Vec<u8>,
+}
+
+impl Tap {
+    pub(super) fn new(writer: WriteHalf) -> Tap {
+        Tap {
+            writer,
+            stage: Stage::Opened,
+            unread: Vec::new(),
+        }
+    }
+
+    fn read_frames(&mut self) {
+        let unread = std::mem::take(&mut self.unread);
+        let mut rest = &unread[..];
+        while let Some((length, after)) = rest.split_first_chunk() {
+            let length = u32::from_le_bytes(*length) as usize;
+            if !(1..=frame::FRAME_BYTES_MAX).contains(&length) {
+                self.stage = Stage::Other;
+                return;
+            }
+            let Some((frame, after)) = after.split_at_checked(length) else {
+                break;
+            };
+            self.stage = read_frame(self.stage, WireVersion(frame[0]), &frame[1..]).unwrap_or(Stage::Other);
+            rest = after;
+        }
+        self.unread = rest.to_vec();
+    }
+}
+
+/// Checks one frame, and returns the next stage. `None` if the connection goes to no peer.
+fn read_frame(stage: Stage, version: WireVersion, value: &[u8]) -> Option<Stage> {
+    let introduction: Introduction = match (stage, version) {
+        (Stage::Opened, UPGRADES) => {
+            let greeting: Greeting = decode(value).ok()?;
+            return Some(Stage::Greeted(greeting.speaks.oldest));
+        }
+        (Stage::Greeted(uses), FIRST) if matches!(decode(value), Ok(Hello::Peer { .. })) => {
+            current(|machine| machine.stored.check_version(uses));
+            return Some(Stage::ToPeer);
+        }
+        (Stage::ToPeer, FOUNDINGS) => decode(value).expect("version 14 has only introductions"),
+        (Stage::ToPeer, BOOTSTRAPS) => match decode(value).expect("version 15 has only news") {
+            PeerNews::Introduction(introduction) => introduction,
+            PeerNews::Starts(_) => return Some(stage),
+        },
+        (Stage::ToPeer, _) => return Some(stage),
+        _ => return None,
+    };
+    current(|machine| machine.stored.check_origin(&introduction.origin));
+    Some(stage)
+}
+
+impl AsyncWrite for Tap {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let written = ready!(Pin::new(&mut self.writer).poll_write(context, bytes))?;
+        if !matches!(self.stage, Stage::Other) {
+            self.unread.extend(&bytes[..written]);
+            self.read_frames();
+        }
+        Poll::Ready(Ok(written))
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.writer).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.writer).poll_shutdown(context)
+    }
+}

@@ -1,0 +1,264 @@
+//! Chapters about nodes that answer and vote, but cannot take over: they are far behind, or their links are bad.
+
+use super::convergence::get;
+use super::links::{put, unused_partitions};
+use super::world::{APPLICATIONS, File, HTTP_PORT, INSPECTOR, Lived, OPERATORS, ROUTER, SECOND, World};
+use crate::machines::Fate;
+use crate::plan::FaultKind;
+use katakv_client::client::{AckLevel, Error, Session};
+use katakv_core::{NodeId, Partition, REPLICAS};
+use rand::Rng;
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// The longest wait of a write during a failover on a fast network.
+const FAILOVER: Duration = Duration::from_millis(1500);
+/// A node misses so many values of this size. Over the narrow link they take six seconds.
+const MISSED_VALUES: usize = 60;
+const VALUE_BYTES: usize = 2 << 10;
+const NARROW_BYTES_PER_SECOND: u32 = 20 << 10;
+/// The share of its packets that a bad cable loses.
+const LOSS: f64 = 0.15;
+/// Nodes have so long to notice a fault.
+const NOTICED_WITHIN: Duration = Duration::from_secs(8);
+
+/// What is wrong with the links of one machine.
+#[derive(Clone, Copy, Debug)]
+pub enum BadLink {
+    /// Little gets through from the other nodes.
+    Narrow(usize),
+    /// Packets to and from the other nodes are lost.
+    Lossy(usize),
+    /// Nothing gets from the first machine to the second.
+    Cut(usize, usize),
+    /// Neither the router nor a client reaches the machine.
+    CutFromClients(usize),
+}
+
+impl BadLink {
+    /// What becomes of a packet, if this fault decides that.
+    pub fn fate(self, from: usize, to: usize, rng: &mut StdRng) -> Option<Fate> {
+        let is_between_nodes = from != to && from.max(to) < ROUTER;
+        let is_lost = match self {
+            BadLink::Narrow(machine) => {
+                let bytes_per_second = NARROW_BYTES_PER_SECOND;
+                return (is_between_nodes && to == machine).then_some(Fate::Trickles { bytes_per_second });
+            }
+            BadLink::Lossy(machine) => {
+                is_between_nodes && [from, to].contains(&machine) && rng.random_bool(LOSS)
+            }
+            BadLink::Cut(one, other) => [from, to] == [one, other],
+            BadLink::CutFromClients(machine) => {
+                from.min(to) == machine && (ROUTER..INSPECTOR).contains(&from.max(to))
+            }
+        };
+        is_lost.then_some(Fate::Lost)
+    }
+}
+
+impl World<'_> {
+    /// A partition that the applications do not use, and its replicas in any order.
+    fn any_group(&mut self) -> Lived<(Partition, [NodeId; REPLICAS])> {
+        let partition = self.one_of(&Vec::from_iter(unused_partitions()));
+        let mut replicas = self.layout()?.replicas(partition);
+        replicas.shuffle(&mut self.rng);
+        Ok((partition, replicas))
+    }
+
+    /// `node` misses much of `partition`, and returns behind a narrow link.
+    fn fall_behind(&mut self, node: NodeId, partition: Partition) -> Lived {
+        // The link would be too narrow for the applications.
+        for machine in APPLICATIONS {
+            self.hosts[machine].kill();
+        }
+        self.without(node, FaultKind::Stop, |world| {
+            let written = world.ask(async move |client| {
+                let keys = (0..).map(|number| format!("missed-{number}"));
+                let keys = keys.filter(|key| Partition::of_key(key.as_bytes()) == partition);
+                for key in Vec::from_iter(keys.take(MISSED_VALUES)) {
+                    let session = &mut Session::default();
+                    client
+                        .put(session, key, vec![0; VALUE_BYTES], AckLevel::Quorum)
+                        .await?;
+                }
+                Ok::<_, Error>(())
+            })?;
+            world.tell(format!(
+                "{node} has missed much of {partition}, and its link is narrow"
+            ));
+            world.bad_link = Some(BadLink::Narrow(world.nodes[&node].machine));
+            written.map_err(|error| format!("a write fails while one node is away: {error}"))
+        })
+    }
+
+    /// Whether a probe of `node` says yes within `time`.
+    fn agrees(&mut self, node: NodeId, probe: &'static str, time: Duration) -> Lived<bool> {
+        let end = self.now + time;
+        let server = self.address(self.nodes[&node].machine, HTTP_PORT);
+        while self.now < end {
+            if self.ask(move |_| get(server, probe))?.is_ok() {
+                return Ok(true);
+            }
+            self.wait(SECOND / 5)?;
+        }
+        Ok(false)
+    }
+
+    /// A client writes to `partition` while `meanwhile` happens. No write may take longer than `wait_max`.
+    fn writing(
+        &mut self,
+        partition: Partition,
+        wait_max: Duration,
+        meanwhile: impl FnOnce(&mut Self) -> Lived,
+    ) -> Lived {
+        // A client that knows only the first day's addresses would wait for those, whatever happens meanwhile.
+        let nodes = self.converged.1.to_nodes();
+        let file = File {
+            nodes,
+            join: Vec::new(),
+        };
+        let client = self.both_clients_with(&file)[self.rng.random_range(0..2)].clone();
+        let is_over = Arc::new(AtomicBool::new(false));
+        let ends = Arc::clone(&is_over);
+        let longest = self.begin(OPERATORS[1], async move {
+            let mut longest = Duration::ZERO;
+            while !ends.load(Ordering::Relaxed) {
+                let began = Instant::now();
+                put(&client, partition, 1).await?;
+                longest = longest.max(began.elapsed());
+                sleep(SECOND / 10).await;
+            }
+            Ok::<_, Error>(longest)
+        });
+        meanwhile(self)?;
+        is_over.store(true, Ordering::Relaxed);
+        match self.finish(&longest)? {
+            Ok(longest) if longest <= self.with_round_trips(wait_max) => Ok(()),
+            Ok(longest) => Err(format!("a write to {partition} waits for {longest:?}")),
+            Err(error) => Err(format!("a write to {partition} fails: {error}")),
+        }
+    }
+
+    /// The operator restarts `node`. That may cost `partition` a failover at most.
+    fn restart_under_load(&mut self, node: NodeId, partition: Partition) -> Lived {
+        self.writing(partition, FAILOVER, |world| {
+            world.without(node, FaultKind::Stop, |world| world.wait(2 * FAILOVER))
+        })
+    }
+
+    /// The same, if `/stopz` agrees within `time`.
+    fn restart_if_allowed(&mut self, node: NodeId, partition: Partition, time: Duration) -> Lived<bool> {
+        let may_stop = self.agrees(node, "/stopz", time)?;
+        if may_stop {
+            self.restart_under_load(node, partition)?;
+        }
+        Ok(may_stop)
+    }
+}
+
+/// A rolling restart in which the first node returns far behind. The operator waits for one of the two probes.
+pub(super) fn a_restart_follows_a_long_absence(world: &mut World<'_>) -> Lived {
+    let (partition, [first, second, _]) = world.any_group()?;
+    world.fall_behind(first, partition)?;
+    if world.rng.random() {
+        if !world.agrees(first, "/readyz", 30 * SECOND)? {
+            return Err(format!("{first} is never ready"));
+        }
+        world.restart_under_load(second, partition)?;
+    } else if !world.restart_if_allowed(second, partition, 30 * SECOND)? {
+        return Err(format!("{second} may never stop"));
+    }
+    world.bad_link = None;
+    world.start_clients();
+    Ok(())
+}
+
+/// The operator wants to restart each replica of a partition while one of them has a fault.
+pub(super) fn restarts_meet_another_fault(world: &mut World<'_>) -> Lived {
+    let (partition, replicas @ [faulty, other, _]) = world.any_group()?;
+    let [machine, other] = [faulty, other].map(|node| world.nodes[&node].machine);
+    let (kind, bad_link) = world.one_of(&[
+        (FaultKind::CutLink, Some(BadLink::Cut(machine, other))),
+        (FaultKind::PacketLoss, Some(BadLink::Lossy(machine))),
+        (FaultKind::FullDisk, None),
+    ]);
+    world.tell(format!("{faulty} has a fault: {kind}"));
+    world.bad_link = bad_link;
+    world.with_fault(kind, faulty, |world| {
+        world.wait(NOTICED_WITHIN)?;
+        let mut in_turn = replicas.into_iter().rev();
+        in_turn.try_for_each(|node| world.restart_if_allowed(node, partition, 2 * SECOND).map(drop))
+    })?;
+    world.bad_link = None;
+    Ok(())
+}
+
+/// The operator asks that a node lead which is far behind. Writes go on, and the node leads in the end.
+pub(super) fn leadership_goes_to_a_node_far_behind(world: &mut World<'_>) -> Lived {
+    let (partition, [node, ..]) = world.any_group()?;
+    world.fall_behind(node, partition)?;
+    world.tell(format!("transfer-leadership {partition} --to {node}"));
+    world.writing(partition, FAILOVER, |world| {
+        let end = world.now + 30 * SECOND;
+        while let Err(error) =
+            world.ask(async move |client| client.transfer_leadership(partition, node).await)?
+        {
+            if world.now > end {
+                return Err(format!("{node} never leads: {error}"));
+            }
+        }
+        Ok(())
+    })?;
+    world.bad_link = None;
+    world.start_clients();
+    Ok(())
+}
+
+/// A node loses some of its packets. Once the others have noticed, it gets no leadership.
+pub(super) fn a_cable_is_bad(world: &mut World<'_>) -> Lived {
+    let (_, [node, ..]) = world.any_group()?;
+    world.tell(format!("{node} loses some of its packets"));
+    world.bad_link = Some(BadLink::Lossy(world.nodes[&node].machine));
+    world.with_fault(FaultKind::PacketLoss, node, |world| {
+        world.wait(NOTICED_WITHIN)?;
+        let outlooks = world.ask_all_nodes(async |client| client.outlooks().await)?;
+        if !outlooks
+            .iter()
+            .flat_map(|outlook| &outlook.peers)
+            .any(|(peer, _)| *peer == node)
+        {
+            return Err(format!("no peer reports the bad link of {node}"));
+        }
+        let end = world.now + 12 * SECOND;
+        let mut before = world.leaders()?;
+        while world.now < end {
+            world.wait(SECOND / 4)?;
+            for (before, leader) in before.iter_mut().zip(world.leaders()?) {
+                if leader == Some(node) && before.is_some_and(|before| before != node) {
+                    return Err(format!("{node} gets a leadership in spite of its bad link"));
+                }
+                *before = leader.or(*before);
+            }
+        }
+        Ok(())
+    })?;
+    world.bad_link = None;
+    Ok(())
+}
+
+/// Only its peers reach a leader. The applications go on, so their retries are forwarded, too.
+pub(super) fn clients_cannot_reach_a_leader(world: &mut World<'_>) -> Lived {
+    let (partition, [other, ..]) = world.any_group()?;
+    let node = world.leaders()?[usize::from(partition.0)].unwrap_or(other);
+    world.tell(format!("neither the router nor a client reaches {node}"));
+    world.bad_link = Some(BadLink::CutFromClients(world.nodes[&node].machine));
+    world.with_fault(FaultKind::CutLink, node, |world| {
+        world.writing(partition, 2 * FAILOVER, |world| world.wait(6 * SECOND))
+    })?;
+    world.bad_link = None;
+    Ok(())
+}
