@@ -1,11 +1,11 @@
-//! `test --promises` and `test --replay`: any program as all three replicas, judged by its promises.
+//! `test --promises` and `test --replay`: any program as all replicas, judged by its guarantees.
 
 use katakv_model_lib::process::terminal::{note, say};
 use katakv_model_search::shard::Shard;
 use katakv_model_show::junit;
 use katakv_suite::Program;
-use katakv_suite::promises::{self, Plan, Promise};
-use serde_json::json;
+use katakv_suite::promises::{self, Guarantee, Plan};
+use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,11 +13,11 @@ use std::time::Duration;
 const SECONDS: u64 = 60;
 
 #[derive(Debug, clap::Args)]
-#[command(next_help_heading = "Any design, by its promises")]
+#[command(next_help_heading = "Any design, by its guarantees")]
 #[command(group = clap::ArgGroup::new("by_promises").multiple(true).conflicts_with_all(["stages", "export"]))]
 #[command(group = clap::ArgGroup::new("search").multiple(true).requires("promises").conflicts_with("replay"))]
 pub struct Promises {
-    /// Run the program as all three replicas, with messages of its own, and judge only what it promises.
+    /// Run the program as all replicas, with messages of its own, and judge only what it guarantees.
     #[arg(long, group = "by_promises")]
     promises: bool,
     /// Decides every step of the search [default: 0].
@@ -29,9 +29,18 @@ pub struct Promises {
     /// Stop searching after about so many steps. The result is then the same on every machine.
     #[arg(long, group = "search", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     steps: Option<u64>,
-    /// Do not judge these promises, to find what else is wrong.
+    /// Go on after a finding, and report each different one once.
+    #[arg(long, group = "search")]
+    keep_going: bool,
+    /// Give a limit this one value, such as batch_bytes=50. May be repeated.
+    #[arg(long = "limit", group = "search", value_name = "NAME=VALUE", value_parser = setting)]
+    limits: Vec<(String, Value)>,
+    /// Replace an offer of the node, such as replicas=5 or levels=quorum,all. May be repeated.
+    #[arg(long = "offer", group = "search", value_name = "NAME=VALUE", value_parser = setting)]
+    offers: Vec<(String, Value)>,
+    /// Do not judge these guarantees, to find what else is wrong.
     #[arg(long, value_name = "PROMISE", value_delimiter = ',', requires = "by_promises")]
-    without: Vec<Promise>,
+    without: Vec<Guarantee>,
     /// Do not search, but take the steps of a saved finding: a regression test.
     #[arg(long, value_name = "FILE", group = "by_promises", conflicts_with = "shard")]
     replay: Option<PathBuf>,
@@ -41,6 +50,12 @@ pub struct Promises {
     /// The port of the Explorer.
     #[arg(long, default_value_t = 3000, requires = "explore")]
     port: u16,
+}
+
+/// A value that is no JSON is a text.
+fn setting(text: &str) -> Result<(String, Value), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("write a name, `=`, and a value")?;
+    Ok((name.to_owned(), value.parse().unwrap_or_else(|_| value.into())))
 }
 
 /// The flags that both modes of `test` have.
@@ -69,6 +84,9 @@ impl Promises {
                 .and_then(|steps| steps.try_into().ok())
                 .unwrap_or(usize::MAX),
             without: self.without.clone(),
+            offers: self.offers.iter().cloned().collect(),
+            limits: self.limits.iter().cloned().collect(),
+            keeps_going: self.keep_going,
         };
         let verdict = match &self.replay {
             Some(file) => plan.replay(&shared.program, file),
@@ -86,7 +104,7 @@ impl Promises {
         junit::write(shared.junit, "promises", &verdict.cases()).map_err(anyhow::Error::msg)?;
         if self.explore {
             let ready = |address: &str| note(format_args!("\nThe Explorer is at {address}\nCtrl-C ends it."));
-            match (&verdict.finding, &self.replay) {
+            match (verdict.findings.first(), &self.replay) {
                 (Some(finding), _) if finding.is_reproducible() => {
                     finding.explore(&shared.program, self.port, ready)?
                 }
@@ -94,6 +112,6 @@ impl Promises {
                 _ => note("There is no path for the Explorer."),
             }
         }
-        Ok(verdict.finding.is_none())
+        Ok(verdict.findings.is_empty())
     }
 }

@@ -18,8 +18,8 @@ clock and its disk. specs/your-node.md describes the lines. There are two modes:
 
   exact       The program is one replica of our protocol, and must do what the model does. The first stage
               that fails ends the run.
-  --promises  The program is all three replicas of any protocol. Random walks with crashes and lost messages
-              look for a broken promise: see specs/promises.md. Exit code 0 says that they have found none.
+  --promises  The program is all replicas of any protocol. Random walks with crashes and lost messages
+              look for a broken guarantee: see specs/promises.md. Exit code 0 says that they have found none.
 
 Examples:
   katakv-conformance test -- python3 conformance/examples/node/node.py
@@ -27,6 +27,8 @@ Examples:
   katakv-conformance test --stage election -- ./my-node    one stage
   katakv-conformance test --export vectors                 the cases, for your own test runner
   katakv-conformance test --promises -- ./my-node          search for a minute
+  katakv-conformance test --promises --keep-going --limit window=1 --offer links=ordered -- ./my-node
+                                                           all findings, in one setting
   katakv-conformance test --replay finding.json -- ./my-node
                                                            take the steps of a finding again
 
@@ -37,12 +39,13 @@ JSON:
 
 JSON with --promises or --replay:
   {result, promises: [{promise, result, why, judged}], offers, not_offered, seed, seconds, steps, walks,
-   crashes, settings, longest_path, replayed, finding}, or {result, error}
-  result    nothing found, failed, or error. Of a promise: nothing found, broken, or not tested
+   crashes, changes, settings, longest_path, replayed, finding, findings}, or {result, error}
+  result    nothing found, failed, or error. Of a guarantee: nothing found, broken, or not tested
   replayed  null, or {unchanged, saved}: steps of the file
   finding   null, or {kind, summary, steps, steps_before_shrinking, reproducible, answers, stderr, path,
             files}
-  kind      a promise, exits, hangs, no-answer, or not-deterministic";
+  findings  all of them, with --keep-going. `finding` is the first
+  kind      a guarantee, exits, hangs, no-answer, or not-deterministic";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = HELP)]

@@ -77,8 +77,12 @@ impl Occasion {
         match message {
             _ if message.epoch() < node.epoch() => Occasion::EarlierEpoch,
             Message::RequestVote { .. } => Occasion::VoteRequest,
-            Message::Vote { .. } if matches!(node.role(), Role::PreCandidate { .. }) => Occasion::LateVote,
-            Message::Vote { .. } => Occasion::Vote,
+            Message::Vote { .. } | Message::VoteFor { .. }
+                if matches!(node.role(), Role::PreCandidate { .. }) =>
+            {
+                Occasion::LateVote
+            }
+            Message::Vote { .. } | Message::VoteFor { .. } => Occasion::Vote,
             Message::PreVote { epoch, .. } if *epoch == node.epoch() && node.leader() == Some(*from) => {
                 Occasion::LeaderAsks
             }

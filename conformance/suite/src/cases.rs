@@ -43,6 +43,12 @@ struct Source {
     path: Vec<Action>,
 }
 
+/// Other projects pass these cases, so their replicas start as in the model of 0.4.0: a vote does not name the candidate's log.
+fn as_released(system: System) -> System {
+    let [_today, of_0_4_0, _of_0_3_0] = System::RELEASES;
+    of_0_4_0(system)
+}
+
 impl Cases {
     /// Searches the scopes of the stage.
     pub fn of(stage: Stage) -> Cases {
@@ -57,7 +63,7 @@ impl Cases {
                 Paths::LongWalks(_) => Keys::Several,
                 Paths::EveryEdge | Paths::Walks(_) => Keys::One,
             };
-            let world = Arc::new(World::new(stage, System::new(scope, &Sound), keys));
+            let world = Arc::new(World::new(stage, as_released(System::new(scope, &Sound)), keys));
             let paths = match kind {
                 Paths::EveryEdge => Graph::walk(&world.system, |before, action, transition| {
                     let node = before.replica(action.node()).node();
@@ -81,7 +87,7 @@ impl Cases {
             } else {
                 Keys::One
             };
-            let world = World::new(stage, trace.system().expect("it has a scope"), keys);
+            let world = World::new(stage, as_released(trace.system().expect("it has a scope")), keys);
             cases.sources.extend(distinct(&Arc::new(world), &[trace.steps]));
         }
         // The cases with several keys come last. So each older case keeps its line among the test vectors,

@@ -58,6 +58,8 @@ pub struct Process {
     unread: Vec<u8>,
     printed_bytes: usize,
     stderr: Vec<u8>,
+    /// How many of the last bytes of stderr `take_stderr` has not returned.
+    untaken_bytes: usize,
 }
 
 impl Program {
@@ -79,6 +81,7 @@ impl Program {
             unread: Vec::new(),
             printed_bytes: 0,
             stderr: Vec::new(),
+            untaken_bytes: 0,
         };
         for pipe in process.pipes(true) {
             ioctl_fionbio(pipe, true)?;
@@ -154,6 +157,13 @@ impl Process {
         String::from_utf8_lossy(&self.stderr).into_owned()
     }
 
+    /// The end of what it has written to stderr since the last call.
+    pub fn take_stderr(&mut self) -> String {
+        self.read_stderr();
+        let untaken = std::mem::take(&mut self.untaken_bytes);
+        String::from_utf8_lossy(&self.stderr[self.stderr.len().saturating_sub(untaken)..]).into_owned()
+    }
+
     /// Ends its input, so that it can exit in good order and write its coverage or profile.
     pub fn finish(mut self) {
         self.child.stdin = None;
@@ -179,7 +189,7 @@ impl Process {
     }
 
     fn read_stderr(&mut self) {
-        read_available(&mut self.child.stderr, &mut self.stderr);
+        self.untaken_bytes += read_available(&mut self.child.stderr, &mut self.stderr);
         self.stderr
             .drain(..self.stderr.len().saturating_sub(STDERR_BYTES_MAX));
     }

@@ -1,11 +1,12 @@
 """PySyncObj, unchanged, behind the lines of specs/promises.md.
 
-The adapter replaces the library's clock, transport and journal. The library takes its journal to be durable at once. So
-the outputs of a step wait until the journal's changes are synced, and a crash takes nothing that the library relies on.
+The adapter replaces the library's clock, transport and files. The library takes its files to be durable at once. So
+the outputs of a step wait until their changes are synced, and a crash takes nothing that the library relies on.
 """
 
 from __future__ import annotations
 
+import gzip
 import importlib
 import json
 import logging
@@ -18,11 +19,24 @@ Json = dict[str, Any]
 
 NOW = 1000.0
 NEVER = 1e9
+PUT = b"\0"
 NO_OP = b"\1"
+CHANGE = b"\2"
 
 # TCP keeps the order. A command has about 30 bytes here, so a batch of 50 bytes has two, as a batch of the default size
 # has with values of 32 KiB.
-OFFERS = {"levels": ["quorum"], "reads": "stale", "links": "ordered", "limits": {"batch_bytes": [50, 2**16]}}
+OFFERS = {
+    "levels": ["quorum"],
+    "reads": "stale",
+    "links": "ordered",
+    "replicas": [3, 3, 4, 5],
+    "membership": True,
+    "actions": ["compact", "transfer"],
+    "limits": {"batch_bytes": [50, 2**16]},
+}
+
+# Without a file name, the library's serializer keeps the snapshot here.
+DUMP = "_Serializer__inMemorySerializedData"
 
 # The library has no type annotations.
 library: Any = importlib.import_module("pysyncobj")
@@ -38,6 +52,9 @@ class Transport(library.transport.Transport):  # type: ignore[misc]
     def send(self, node: Any, message: Json) -> bool:
         if "entries" in message:
             message = {**message, "entries": [to_json(entry) for entry in message["entries"]]}
+        if message.get("serialized"):
+            chunk, *flags = message["serialized"]
+            message = {**message, "serialized": [dump_to_json(chunk), *flags]}
         self.sent.append({"to": int(node.id), "message": message})
         return True
 
@@ -45,12 +62,32 @@ class Transport(library.transport.Transport):  # type: ignore[misc]
 def to_json(entry: tuple[bytes, int, int]) -> Json:
     """A command is a byte for its type, and then the pickled call, if it is no no-op."""
     command, index, term = entry
+    if command.startswith(CHANGE):
+        return {"term": term, "index": index, "change": library.pickle.loads(command[1:])[:2]}
     return {"term": term, "index": index, "put": None if command == NO_OP else library.pickle.loads(command[1:])[1]}
 
 
 def from_json(entry: Json) -> tuple[bytes, int, int]:
-    command = NO_OP if entry["put"] is None else b"\0" + library.pickle.dumps((0, tuple(entry["put"])))
+    if "change" in entry:
+        command = CHANGE + library.pickle.dumps(entry["change"])
+    else:
+        command = NO_OP if entry["put"] is None else PUT + library.pickle.dumps((0, tuple(entry["put"])))
     return command, entry["index"], entry["term"]
+
+
+def dump_to_json(dump: bytes | None) -> Json | None:
+    """A snapshot here fits one chunk, which an empty one follows."""
+    if not dump:
+        return None
+    state, *entries, members = library.pickle.loads(gzip.decompress(dump))
+    return {"state": state, "last": [to_json(entry) for entry in entries], "members": sorted(it.id for it in members)}
+
+
+def dump_from_json(dump: Json | None) -> bytes:
+    if not dump:
+        return b""
+    members = {library.node.Node(member) for member in dump["members"]}
+    return gzip.compress(library.pickle.dumps((dump["state"], *map(from_json, dump["last"]), members)), mtime=0)
 
 
 class Store(library.SyncObj):  # type: ignore[misc]
@@ -67,24 +104,36 @@ class Replica:
         self.journal = library.journal.MemoryJournal()
         # The library begins each journal so.
         self.journal.add(NO_OP, 1, 0)
+        # Releases before 0.3.16 store neither term nor vote.
+        self.stores_vote = hasattr(self.journal, "setCurrentTerm")
+        dump = None
         for record in start["records"]:
-            self.journal.setCurrentTerm(record["term"], record["vote"])
+            if self.stores_vote:
+                self.journal.setCurrentTerm(record["term"], record["vote"])
+            dump = record.get("snapshot", dump)
             self.journal.deleteEntriesFrom(record["kept"])
             for entry in record["entries"]:
                 self.journal.add(*from_json(entry))
-        self.recorded = self.durable_state()
         library.syncobj.createJournal = lambda _: self.journal
 
         self.transport = Transport()
-        self.peers = {peer: library.node.Node(str(peer)) for peer in start["peers"]}
+        self.peers = {peer: library.node.Node(str(peer)) for peer in range(5) if peer != start["id"]}
         conf = library.SyncObjConf(
             autoTick=False,
             useFork=False,
+            dynamicMembershipChange=True,
             appendEntriesBatchSizeBytes=start["limits"].get("batch_bytes", 2**16),
         )
         own = library.node.Node(str(start["id"]))
-        self.store = Store(own, self.peers.values(), conf, nodeClass=library.node.Node, transport=self.transport)
+        self.id: int = start["id"]
+        first = [self.peers[peer] for peer in start["peers"]]
+        self.store = Store(own, first, conf, nodeClass=library.node.Node, transport=self.transport)
         self.store.values = {}
+        self.serializer = self.store._SyncObj__serializer
+        setattr(self.serializer, DUMP, dump_from_json(dump))
+        self.recorded = self.durable_state()
+        if dump:
+            self.store._SyncObj__loadDumpFile(clearJournal=False)
         for peer in self.peers.values():
             self.transport._onNodeConnected(peer)
 
@@ -92,8 +141,21 @@ class Replica:
         self.held: deque[Json] = deque()
         self.replies: list[Json] = []
 
-    def durable_state(self) -> tuple[int, str | None, list[Any]]:
-        return self.journal.getCurrentTerm(), self.journal.getVotedForNodeId(), self.journal[:]
+    def durable_state(self) -> tuple[Json, Json | None, list[Any]]:
+        journal = self.journal
+        vote = {"term": journal.getCurrentTerm(), "vote": journal.getVotedForNodeId()} if self.stores_vote else {}
+        return vote, dump_to_json(getattr(self.serializer, DUMP)), journal[:]
+
+    def members(self) -> set[int]:
+        return {self.id, *(int(peer.id) for peer in self.store.otherNodes)}
+
+    def change(self, wanted: set[int]) -> None:
+        """The library changes one member at a time, and never removes its leader."""
+        added = [("add", peer) for peer in sorted(wanted - self.members())]
+        removed = [("rem", peer) for peer in sorted(self.members() - wanted - {self.id})]
+        for kind, peer in (added + removed)[:1]:
+            # `addNodeToCluster` would also pickle the node, which makes the command longer than a small batch.
+            self.store._applyCommand(CHANGE + library.pickle.dumps([kind, str(peer)]), None)
 
     def step(self, event: Json) -> Json:
         answer: Json = {"seq": event["seq"], "messages": [], "replies": []}
@@ -102,10 +164,13 @@ class Replica:
         deadline = "_SyncObj__newAppendEntriesTime" if has_led else "_SyncObj__raftElectionDeadline"
         setattr(self.store, deadline, 0 if event["type"] == "timeout" else NEVER)
         match event["type"]:
-            case "message":
+            # The library's own transport accepts connections from members alone.
+            case "message" if event["from"] in self.members():
                 message = event["message"]
                 if "entries" in message:
                     message["entries"] = [from_json(entry) for entry in message["entries"]]
+                if message.get("serialized"):
+                    message["serialized"][0] = dump_from_json(message["serialized"][0])
                 self.transport._onMessageReceived(self.peers[event["from"]], message)
             case "synced":
                 for _ in range(event["count"]):
@@ -114,6 +179,12 @@ class Replica:
             case "requests":
                 for request in event["requests"]:
                     self.on_request(request)
+            case "members" if has_led:
+                self.change(set(event["members"]))
+            case "action" if event["name"] == "compact":
+                self.store.forceLogCompaction()
+            case "action" if hasattr(self.store, "transferLeadership"):
+                self.store.transferLeadership()
         self.store.doTick()
 
         if record := self.changes():
@@ -128,20 +199,22 @@ class Replica:
         if event["type"] == "start" or leads != has_led or getattr(self.store, deadline) != NEVER:
             answer["timer"] = "heartbeat" if leads else "election"
         answer["leads"] = self.store._getTerm() if leads else None
+        answer["members"] = sorted(self.members())
         return answer
 
     def changes(self) -> Json | None:
-        """What the library has done to its journal since the last record."""
+        """What the library has done to its journal and its snapshot since the last record."""
         state = self.durable_state()
         if state == self.recorded:
             return None
-        term, vote, entries = state
-        old = self.recorded[2]
+        vote, dump, entries = state
+        _, old_dump, old = self.recorded
+        snapshot = {} if dump == old_dump else {"snapshot": dump}
         self.recorded = state
         kept = 0
         while kept < min(len(old), len(entries)) and old[kept] == entries[kept]:
             kept += 1
-        return {"term": term, "vote": vote, "kept": kept, "entries": [to_json(entry) for entry in entries[kept:]]}
+        return {**vote, **snapshot, "kept": kept, "entries": [to_json(entry) for entry in entries[kept:]]}
 
     def on_request(self, request: Json) -> None:
         applied = self.store.raftLastApplied

@@ -1,5 +1,5 @@
-"""The follower that never catches up, without the suite and the adapter: TCP on loopback, the real clock, journal files,
-and the library's default settings.
+"""The follower that stalls until the next compaction, without the suite and the adapter: TCP on loopback, the real clock,
+journal files, and the library's default settings.
 
 Usage: over_tcp.py BYTES, the size of each of 100 values. They fit one batch with 100, and do not with 2000.
 The exit code is 1 if the follower has not caught up after half a minute.

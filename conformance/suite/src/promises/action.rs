@@ -4,6 +4,7 @@ use super::payload::Payload;
 use crate::lines::Level;
 use katakv_model_lib::process::text::joined;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -42,6 +43,26 @@ pub enum Action {
         node: u8,
         key: Option<String>,
     },
+    /// One of the actions that the node offers.
+    #[serde(rename = "action")]
+    Named {
+        node: u8,
+        name: String,
+    },
+    /// A new replica starts with an empty disk, and is no member yet.
+    Join {
+        node: u8,
+    },
+    /// The replica is asked to make these the voting members.
+    Members {
+        node: u8,
+        members: BTreeSet<u8>,
+    },
+    /// The replica learns that its connection to `peer` is lost.
+    Disconnect {
+        node: u8,
+        peer: u8,
+    },
 }
 
 /// Its value is `v` and its id, so a value names its write.
@@ -62,7 +83,11 @@ impl Action {
             | Action::Sync { node, .. }
             | Action::Crash { node, .. }
             | Action::Put { node, .. }
-            | Action::Read { node, .. } => node,
+            | Action::Read { node, .. }
+            | Action::Join { node }
+            | Action::Members { node, .. }
+            | Action::Disconnect { node, .. }
+            | Action::Named { node, .. } => node,
         }
     }
 }
@@ -93,6 +118,10 @@ impl fmt::Display for Action {
                     "n{node} crashes and restarts; the unsynced records of {keep} of its answers survive"
                 )
             }
+            Action::Named { name, .. } => write!(f, "n{node} is told to `{name}`"),
+            Action::Join { .. } => write!(f, "n{node} starts with an empty disk, and is no member"),
+            Action::Members { members, .. } => write!(f, "n{node} is asked for the members {members:?}"),
+            Action::Disconnect { peer, .. } => write!(f, "n{node} loses its connection to n{peer}"),
             Action::Put { writes, .. } => write!(f, "clients ask n{node} to put {}", joined(writes, " and ")),
             Action::Read { key, .. } => {
                 write!(

@@ -2,11 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What a node promises, whatever its design.
+/// What a node promises, whatever its design. Flags and verdicts call it a promise; in the core, a `Promise`
+/// is what a replica must remember.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
-pub enum Promise {
+pub enum Guarantee {
     /// An epoch has one leader
     OneLeader,
     /// An acknowledged write survives the faults that its level allows
@@ -17,48 +18,60 @@ pub enum Promise {
     Sessions,
     /// After the faults end, a new write reaches every replica
     Progress,
+    /// A read shows all that any client was told before it began
+    Linearizable,
 }
 
-impl Promise {
-    pub(super) const ALL: [Promise; 5] = [
-        Promise::OneLeader,
-        Promise::Durability,
-        Promise::Agreement,
-        Promise::Sessions,
-        Promise::Progress,
+impl Guarantee {
+    pub(super) const ALL: [Guarantee; 6] = [
+        Guarantee::OneLeader,
+        Guarantee::Durability,
+        Guarantee::Agreement,
+        Guarantee::Sessions,
+        Guarantee::Progress,
+        Guarantee::Linearizable,
     ];
 
     /// Its name on the command line.
     pub(super) fn name(self) -> &'static str {
-        ["one-leader", "durability", "agreement", "sessions", "progress"][self as usize]
+        [
+            "one-leader",
+            "durability",
+            "agreement",
+            "sessions",
+            "progress",
+            "linearizable",
+        ][self as usize]
     }
 
     pub(super) fn sentence(self) -> &'static str {
         match self {
-            Promise::OneLeader => "an epoch has one leader",
-            Promise::Durability => "an acknowledged write survives the faults that its level allows",
-            Promise::Agreement => "replicas agree",
-            Promise::Sessions => "a session reads its writes, or is told LOST truthfully",
-            Promise::Progress => "after the faults end, a new write reaches every replica",
+            Guarantee::OneLeader => "an epoch has one leader",
+            Guarantee::Durability => "an acknowledged write survives the faults that its level allows",
+            Guarantee::Agreement => "replicas agree",
+            Guarantee::Sessions => "a session reads its writes, or is told LOST truthfully",
+            Guarantee::Progress => "after the faults end, a new write reaches every replica",
+            Guarantee::Linearizable => "a read shows all that any client was told before it began",
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Kind {
-    Breaks(Promise),
+    Breaks(Guarantee),
     Exits,
     Hangs,
     /// The node prints what is no answer.
     Garbles,
     NotDeterministic,
+    /// The program or the user's flags allow no search.
     CannotStart,
 }
 
 impl Kind {
     pub fn name(self) -> &'static str {
         match self {
-            Kind::Breaks(promise) => promise.name(),
+            Kind::Breaks(guarantee) => guarantee.name(),
             Kind::Exits => "exits",
             Kind::Hangs => "hangs",
             Kind::Garbles => "no-answer",
@@ -91,5 +104,25 @@ impl Alarm {
             answers: Vec::new(),
             stderr: String::new(),
         }
+    }
+
+    /// Whether both are taken for one finding: they break the same promise, or the node fails with the same
+    /// words, whatever the numbers in them.
+    pub fn is_like(&self, other: &Alarm) -> bool {
+        self.kind == other.kind && self.symptom() == other.symptom()
+    }
+
+    fn symptom(&self) -> String {
+        let words = match self.kind {
+            Kind::Garbles => Some(self.why.as_str()),
+            // Rust ends each panic with the same note.
+            Kind::Exits => self
+                .stderr
+                .trim_end()
+                .lines()
+                .rfind(|line| !line.starts_with("note:")),
+            _ => None,
+        };
+        words.unwrap_or_default().replace(char::is_numeric, "")
     }
 }

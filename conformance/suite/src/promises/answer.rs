@@ -1,13 +1,14 @@
 //! A node's line. Beside the keys of `specs/your-node.md` it may say who leads, which timers run, and what
 //! the node offers.
 
-use super::offers::Offers;
+use super::offers::{Offers, REPLICAS_MAX};
 use super::payload::Payload;
 use crate::lines::EntryId;
 use crate::printed::{self, elements, field};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// All that follows from one input. The order of replies, and of messages to different replicas, is not the
@@ -24,6 +25,8 @@ pub struct Answer {
     pub start_timers: Vec<String>,
     /// The epoch in which the replica leads now.
     pub leads: Option<u64>,
+    /// The voting members, as far as the replica knows.
+    pub members: Option<BTreeSet<u8>>,
     pub offers: Option<Offers>,
 }
 
@@ -83,6 +86,8 @@ impl Answer {
             start_timers: names("start_timers")?,
             timer: take(&mut object, "timer")?,
             leads: take(&mut object, "leads")?,
+            // A node that offers no membership changes may use this key for something else.
+            members: take(&mut object, "members").unwrap_or_default(),
             offers,
         })
     }
@@ -132,8 +137,8 @@ fn with_texts<'a>(
 }
 
 fn envelope(text: &str, value: &Value) -> Result<(u8, Arc<Payload>), String> {
-    let to = (0..3).find(|id| value["to"].as_f64() == Some(f64::from(*id)));
-    let to = to.ok_or("the `to` of a message must be 0, 1 or 2")?;
+    let to = (0..REPLICAS_MAX as u8).find(|id| value["to"].as_f64() == Some(f64::from(*id)));
+    let to = to.ok_or("the `to` of a message must be the id of a replica")?;
     let message = field(text, "message").ok_or("an element of `messages` has no `message`")?;
     Ok((to, Arc::new(Payload::new(message, &value["message"]))))
 }

@@ -4,20 +4,21 @@
 //! each is kept.
 
 use super::action::{Action, Write};
-use super::alarm::{Kind, Promise};
+use super::alarm::{Guarantee, Kind};
 use super::finding::Finding;
 use super::nodes::Nodes;
 use super::offers::{Offers, Reads};
 use super::path::Path;
+use super::recovery::Fault;
 use super::story::{Story, sentence};
-use super::world::{NODES, ask_for_offers};
+use super::world::ask_for_offers;
 use crate::lines::Level;
 use crate::printed::cut;
 use crate::process::Program;
 use anyhow::{Context, anyhow};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::world::digest::digest;
-use katakv_model_show::explore::{View, free_address};
+use katakv_model_show::explore::{View, server::Server};
 use stateright::{Model, Property};
 use std::sync::{Mutex, MutexGuard};
 
@@ -32,7 +33,7 @@ const CHARACTERS_MAX: usize = 90;
 #[derive(Clone, Debug, PartialEq)]
 pub enum Move {
     Step(Action),
-    EndFaults(Level),
+    EndFaults(Level, Option<Fault>),
 }
 
 /// A path that the Explorer has taken.
@@ -74,26 +75,32 @@ pub fn explore(
 }
 
 fn serve(model: YourNode, port: u16, ready: impl FnOnce(&str)) -> anyhow::Result<()> {
-    let address = free_address(port)?;
     let steps = joined(model.choices().context("the steps cannot be taken again")?, "/");
-    ready(&format!("http://{address}/#/steps/{steps}?{}", model.query()));
-    model.checker().target_state_count(STATES_MAX).serve(address);
-    Ok(())
+    let address = format!("#/steps/{steps}?{}", model.query());
+    let server = Server {
+        port,
+        states_max: STATES_MAX,
+        ready,
+    };
+    Ok(server.serve(model, &address, None)?)
 }
 
 impl YourNode {
     pub fn new(program: &Program, path: &Path) -> anyhow::Result<YourNode> {
         let mut nodes = Nodes::new(program);
-        let offers = ask_for_offers(&mut nodes).map_err(|alarm| anyhow!(alarm.why))?;
+        let offers = ask_for_offers(&mut nodes, &path.offers).map_err(|alarm| anyhow!(alarm.why))?;
+        nodes.keep_logs();
         let steps = Path {
             recovery: None,
+            lasting: None,
             ..path.clone()
         };
         let replayed = steps.replay(&mut nodes, &offers, 0.0);
+        let lasting = path.lasting.filter(|fault| fault.may_last(&replayed.world));
         let recovery = path
             .recovery
             .filter(|_| replayed.alarm.is_none())
-            .map(Move::EndFaults);
+            .map(|level| Move::EndFaults(level, lasting));
         let start = Visited {
             story: Story::begin(&mut nodes, &offers, path),
             path: steps.with_steps(Vec::new()),
@@ -140,8 +147,8 @@ impl YourNode {
         self.visited()[state].story.alarm.as_ref().map(|alarm| alarm.kind)
     }
 
-    fn keeps<const PROMISE: usize>(&self, state: &usize) -> bool {
-        self.alarm(*state) != Some(Kind::Breaks(Promise::ALL[PROMISE]))
+    fn keeps<const GUARANTEE: usize>(&self, state: &usize) -> bool {
+        self.alarm(*state) != Some(Kind::Breaks(Guarantee::ALL[GUARANTEE]))
     }
 
     /// The next step of the finding comes first.
@@ -152,16 +159,35 @@ impl YourNode {
         }
         let next = visited.followed.and_then(|followed| self.found.get(followed));
         let world = &visited.story.world;
-        let mut steps = Vec::from_iter(world.network.iter().map(|letter| letter.delivery()));
-        for node in NODES {
+        let mut steps = Vec::from_iter(
+            world
+                .network
+                .iter()
+                .filter(|letter| world.can_arrive(letter))
+                .map(|letter| letter.delivery()),
+        );
+        steps.extend(world.closest(&Action::Join {
+            node: world.nodes().end,
+        }));
+        for node in world.nodes() {
             let replica = world.replica(node);
+            let own = replica
+                .members()
+                .cloned()
+                .unwrap_or_else(|| world.nodes().collect());
+            for peer in world.nodes() {
+                let members = &own ^ &[peer].into();
+                steps.extend(world.closest(&Action::Members { node, members }));
+                steps.extend(world.closest(&Action::Disconnect { node, peer }));
+            }
             steps.extend((replica.unsynced() > 0).then_some(Action::Sync { node, answers: 1 }));
+            steps.extend(world.timeouts(node));
             steps.extend(
-                replica
-                    .timers
-                    .keys()
+                self.offers
+                    .actions
+                    .iter()
                     .cloned()
-                    .map(|timer| Action::Timeout { node, timer }),
+                    .map(|name| Action::Named { node, name }),
             );
             steps.extend((0..=replica.unsynced()).map(|keep| Action::Crash { node, keep }));
             steps.extend((self.offers.reads != Reads::None).then_some(Action::Read { node, key: None }));
@@ -175,7 +201,9 @@ impl YourNode {
             }
         }
         // The Explorer tries every move of every state on its way, and a recovery may take seconds.
-        let recovery = next.is_none().then_some(Move::EndFaults(self.offers.levels[0]));
+        let recovery = next
+            .is_none()
+            .then_some(Move::EndFaults(self.offers.levels[0], None));
         let mut moves = Vec::from_iter(next.cloned());
         for possible in steps.into_iter().map(Move::Step).chain(recovery) {
             if !moves.contains(&possible) {
@@ -219,8 +247,9 @@ impl Model for YourNode {
                 next.story.take(nodes, step);
                 next.path.steps.push(step.clone());
             }
-            Move::EndFaults(level) => {
-                next.story.recover(nodes, *level);
+            Move::EndFaults(level, lasting) => {
+                next.story.recover(nodes, *level, *lasting);
+                next.path.lasting = *lasting;
                 next.path.recovery = Some(*level);
             }
         }
@@ -233,37 +262,48 @@ impl Model for YourNode {
     fn format_action(&self, action: &Move) -> String {
         match action {
             Move::Step(step) => cut(&step.to_string(), CHARACTERS_MAX),
-            Move::EndFaults(level) => format!("the faults end, and clients write at level {}", level.name()),
+            Move::EndFaults(level, lasting) => {
+                let except = Fault::exception(*lasting);
+                format!(
+                    "the faults end{except}, and clients write at level {}",
+                    level.name()
+                )
+            }
         }
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         // Stateright takes functions, not closures.
-        let conditions: [fn(&Self, &usize) -> bool; Promise::ALL.len()] = [
+        let conditions: [fn(&Self, &usize) -> bool; Guarantee::ALL.len()] = [
             Self::keeps::<0>,
             Self::keeps::<1>,
             Self::keeps::<2>,
             Self::keeps::<3>,
             Self::keeps::<4>,
+            Self::keeps::<5>,
         ];
-        let promises = Promise::ALL.into_iter().zip(conditions);
+        let guarantees = Guarantee::ALL.into_iter().zip(conditions);
         let answers =
             |model: &Self, state: &usize| matches!(model.alarm(*state), None | Some(Kind::Breaks(_)));
-        promises
-            .map(|(promise, keeps)| Property::always(promise.name(), keeps))
+        guarantees
+            .filter(|(guarantee, _)| self.offers.lists(*guarantee))
+            .map(|(guarantee, keeps)| Property::always(guarantee.name(), keeps))
             .chain([Property::always("the node answers", answers)])
             .collect()
     }
 
     /// Any markup may stand where the Explorer expects a picture.
     fn as_svg(&self, path: stateright::Path<usize, Move>) -> Option<String> {
+        let next = Vec::from_iter(self.moves(*path.last_state()).iter().map(|next| match next {
+            Move::Step(step) => step.to_string(),
+            Move::EndFaults(..) => String::new(),
+        }));
         let Visited { story, path, .. } = &self.visited()[*path.last_state()];
         let violation = story.alarm.as_ref().map(sentence);
         let view = View {
             title: TITLE,
-            about: "each step is taken by its three processes.",
+            about: "each step is taken by its processes.",
             background: &self.limits,
-            query: &self.query(),
             kept: match violation {
                 Some(_) => "The path ends here.",
                 None => "No answer on this path breaks a promise. Only a read shows what a replica has.",
@@ -271,7 +311,7 @@ impl Model for YourNode {
             file: "path.json",
             saved: &path.to_text(violation.as_deref().unwrap_or("A path from the Explorer.")),
             replay: "katakv-conformance test --replay path.json -- COMMAND",
-            states_max: STATES_MAX,
+            next: &next,
         };
         Some(view.of_opaque(&story.drawn(TITLE, ""), violation.as_deref()))
     }

@@ -1,6 +1,6 @@
 //! A finding: shrunk, confirmed by new processes, told and saved.
 
-use super::alarm::{Alarm, Kind, Promise};
+use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::path::Path;
@@ -22,11 +22,14 @@ The same inputs since `start` must give the same answers, in any process. Look f
 that do not come from the `seed` of `start`, for the order of a hash table, for threads, and for state that
 outlives `start`.";
 
+const ONLY_SLOW: &str =
+    "Later processes have taken the same steps in time, so the machine may have been busy. Raise --timeout.";
+
 /// A path at whose end a node breaks a promise, or does not keep to the lines.
 pub struct Finding {
     pub(super) alarm: Alarm,
     pub(super) path: Path,
-    /// A node that is not deterministic has none.
+    /// There is none if new processes do not repeat the alarm.
     story: Option<Story>,
     /// The length of the path before it was shrunk.
     walked: usize,
@@ -39,48 +42,52 @@ impl Finding {
         let time_limits: &[f64] = match alarm.kind {
             Kind::NotDeterministic => &[],
             _ if path.steps.is_empty() => &[],
-            Kind::Breaks(Promise::Progress) => &[SHORT_TIME_LIMIT, TIME_LIMIT / 10.0],
+            Kind::Breaks(Guarantee::Progress) => &[SHORT_TIME_LIMIT, TIME_LIMIT / 10.0],
             _ => &[TIME_LIMIT],
         };
         for time_limit in time_limits {
             let shorter = shrink(nodes, offers, &path, alarm.kind, *time_limit);
-            nodes.renew();
             let mut finding = Finding::told(nodes, offers, shorter, alarm.clone());
-            if finding.alarm.kind == alarm.kind {
+            if finding.alarm.kind == alarm.kind && finding.is_reproducible() {
                 finding.walked = path.steps.len();
                 return finding;
             }
         }
-        nodes.renew();
         Finding::told(nodes, offers, path, alarm)
     }
 
-    /// Takes `path` once more, which has led to the `first` alarm.
+    /// Lets new processes take `path`, which has led to the `first` alarm.
     pub(super) fn told(nodes: &mut Nodes, offers: &Offers, mut path: Path, first: Alarm) -> Finding {
         let walked = path.steps.len();
+        nodes.keep_logs();
         let story = (first.kind != Kind::NotDeterministic).then(|| Story::of(nodes, offers, &path));
-        let alarm = match &story {
-            None => first,
-            Some(story) => {
-                path.steps.truncate(story.steps.len() - 1);
-                story.alarm.clone().unwrap_or_else(|| Alarm {
-                    kind: Kind::NotDeterministic,
-                    why: format!("New processes take the same steps without this: {}", first.why),
-                    ..first
-                })
-            }
-        };
+        if let Some(story) = &story {
+            path.steps.truncate(story.steps.len() - 1);
+        }
+        let repeated = story.as_ref().and_then(|story| story.alarm.clone());
+        let is_repeated = repeated
+            .as_ref()
+            .is_some_and(|alarm| alarm.kind != Kind::NotDeterministic);
+        let alarm = repeated.unwrap_or_else(|| match first.kind {
+            // How long an answer takes is no part of it.
+            Kind::NotDeterministic | Kind::Hangs => first,
+            _ => Alarm {
+                kind: Kind::NotDeterministic,
+                why: format!("New processes take the same steps without this: {}", first.why),
+                ..first
+            },
+        });
         Finding {
-            story: story.filter(|_| alarm.kind != Kind::NotDeterministic),
+            story: story.filter(|_| is_repeated),
             alarm,
             path,
             walked,
         }
     }
 
-    pub(super) fn promise(&self) -> Option<Promise> {
+    pub(super) fn guarantee(&self) -> Option<Guarantee> {
         match self.alarm.kind {
-            Kind::Breaks(promise) => Some(promise),
+            Kind::Breaks(guarantee) => Some(guarantee),
             _ => None,
         }
     }
@@ -91,8 +98,8 @@ impl Finding {
     }
 
     fn title(&self) -> String {
-        match self.promise() {
-            Some(promise) => format!("Your node breaks the promise `{}`", promise.name()),
+        match self.guarantee() {
+            Some(guarantee) => format!("Your node breaks the promise `{}`", guarantee.name()),
             None => "Your node fails to answer".to_owned(),
         }
     }
@@ -111,10 +118,11 @@ impl Finding {
     }
 
     /// Writes into `dir` what there is of these: the page, its picture, the path, and the inputs of the
-    /// process that is at fault. The file that was `replayed` stays as it is.
+    /// process that is at fault. The file names begin with `stem`. The `replayed` file stays as it is.
     pub(super) fn save(
         &self,
         dir: &std::path::Path,
+        stem: &str,
         replayed: Option<&std::path::Path>,
     ) -> anyhow::Result<[Option<PathBuf>; 4]> {
         let summary = sentence(&self.alarm);
@@ -126,9 +134,9 @@ impl Finding {
             .map(|story| story.drawn(&self.title(), &about));
         let path = self.is_reproducible().then(|| self.path.to_text(&summary));
         let stdin = (!inputs.is_empty()).then(|| inputs.join("\n") + "\n");
-        let write = |name: &str, text: Option<String>| {
+        let write = |extension: &str, text: Option<String>| {
             let Some(text) = text else { return anyhow::Ok(None) };
-            let file = dir.join(name);
+            let file = dir.join(stem).with_extension(extension);
             let real = |file: &std::path::Path| fs::canonicalize(file).ok();
             if replayed
                 .and_then(real)
@@ -141,10 +149,10 @@ impl Finding {
             Ok(Some(file))
         };
         Ok([
-            write("finding.html", drawn.as_ref().map(diagram::page))?,
-            write("finding.svg", drawn.as_ref().map(diagram::picture))?,
-            write("finding.json", path)?,
-            write("finding.stdin", stdin)?,
+            write("html", drawn.as_ref().map(diagram::page))?,
+            write("svg", drawn.as_ref().map(diagram::picture))?,
+            write("json", path)?,
+            write("stdin", stdin)?,
         ])
     }
 }
@@ -163,6 +171,7 @@ impl fmt::Display for Finding {
                 write!(f, "\n{}\n{}", self.path.limits_in_words(), story.lines())?
             }
             Some(_) => {}
+            None if self.alarm.kind == Kind::Hangs => writeln!(f, "{ONLY_SLOW}")?,
             None => writeln!(f, "{NOT_DETERMINISTIC}")?,
         }
         if !inputs.is_empty() {

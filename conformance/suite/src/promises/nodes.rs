@@ -1,4 +1,4 @@
-//! The three processes, as a function from a replica's inputs since its `start` to its next answer.
+//! The processes, as a function from a replica's inputs since its `start` to its next answer.
 //!
 //! A process cannot be copied. To go on from an earlier state, it gets the same inputs again. It must give
 //! the same answers, so each such replay also tests that the node is deterministic. A step that is known
@@ -6,9 +6,10 @@
 
 use super::alarm::{Alarm, Kind};
 use super::answer::Answer;
+use super::offers::REPLICAS_MAX;
 use crate::printed::printable;
 use crate::process::{Broken, Process, Program};
-use katakv_core::REPLICAS;
+use katakv_model_lib::process::terminal::note;
 use katakv_model_lib::world::digest::digest;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,6 +20,9 @@ const KEPT_BYTES_MAX: usize = 32 << 20;
 
 /// One path must not print more: 1 GiB.
 const PRINTED_BYTES_MAX: usize = 1 << 30;
+
+/// Names an exchange: the place of the one before it, and the digest of its input.
+type Key = (Option<usize>, u64);
 
 /// A line to a replica, and its line back.
 pub struct Exchange {
@@ -34,13 +38,15 @@ pub struct Exchange {
 pub struct Nodes {
     program: Program,
     /// Each with the place of its last exchange.
-    processes: [Option<(Process, usize)>; REPLICAS],
+    processes: [Option<(Process, usize)>; REPLICAS_MAX],
     exchanges: Vec<Arc<Exchange>>,
-    /// The place of the exchange for each previous one and input.
-    known: HashMap<(Option<usize>, u64), usize>,
+    /// The place of each exchange.
+    known: HashMap<Key, usize>,
     /// What processes that have ended have answered. Their successors are asked again.
-    former: HashMap<(Option<usize>, u64), usize>,
+    former: HashMap<Key, usize>,
     bytes: usize,
+    /// For the place of each exchange, what the process has written to stderr in it. A search keeps none.
+    logs: Option<HashMap<usize, String>>,
     /// Whether the order of the messages to one replica counts.
     pub keep_order: bool,
     /// How long an answer may take, if that is less than the program's timeout. The first answer of a process
@@ -57,6 +63,7 @@ impl Nodes {
             known: HashMap::new(),
             former: HashMap::new(),
             bytes: 0,
+            logs: None,
             keep_order: false,
             hurry: None,
         }
@@ -77,6 +84,21 @@ impl Nodes {
             return Ok(Arc::clone(&self.exchanges[*place]));
         }
         let input = format!("{{\"seq\":{seq},{fields}}}");
+        match self.ask_process(node, key, &input) {
+            // The machine may have been busy. A node that hangs does so in a new process, too.
+            Err(alarm) if alarm.kind == Kind::Hangs && self.hurry.is_none() => {
+                let timeout = self.program.timeout;
+                note(format_args!(
+                    "n{node} has not answered within {timeout:?}. A new process gets the same inputs."
+                ));
+                self.ask_process(node, key, &input)
+            }
+            answered => answered,
+        }
+    }
+
+    fn ask_process(&mut self, node: u8, key: Key, input: &str) -> Result<Arc<Exchange>, Alarm> {
+        let (previous, _) = key;
         let (mut process, at) = self.process(node)?;
         let repeated = if at == previous {
             Vec::new()
@@ -89,7 +111,6 @@ impl Nodes {
         for exchange in &repeated {
             process.send(&exchange.input);
         }
-        process.send(&input);
         for exchange in &repeated {
             self.receive(
                 &mut process,
@@ -99,11 +120,20 @@ impl Nodes {
                 Some(exchange),
             )?;
         }
+        if self.logs.is_some() && !repeated.is_empty() {
+            process.take_stderr();
+        }
+        process.send(input);
         let former = self
             .former
             .get(&key)
             .map(|place| Arc::clone(&self.exchanges[*place]));
-        let exchange = self.receive(&mut process, node, previous, &input, former.as_ref())?;
+        let exchange = self.receive(&mut process, node, previous, input, former.as_ref())?;
+        if let Some(logs) = &mut self.logs {
+            let log = process.take_stderr();
+            self.bytes += log.len();
+            logs.insert(exchange.place, log);
+        }
         if former.is_none() {
             self.bytes += exchange.input.len() + exchange.line.len();
             self.exchanges.push(Arc::clone(&exchange));
@@ -126,6 +156,18 @@ impl Nodes {
         self.former.extend(self.known.drain());
     }
 
+    /// From now on the stderr of each exchange is kept. New processes answer, so no exchange lacks it.
+    pub fn keep_logs(&mut self) {
+        self.renew();
+        self.logs = Some(HashMap::new());
+    }
+
+    /// What the process has written to stderr before it gave this answer.
+    pub fn log(&self, exchange: &Exchange) -> &str {
+        let log = self.logs.as_ref().and_then(|logs| logs.get(&exchange.place));
+        log.map_or("", String::as_str)
+    }
+
     /// Frees the memory, if much is used. No earlier exchange may be continued afterwards.
     pub fn tidy(&mut self) {
         if self.is_full() {
@@ -138,6 +180,7 @@ impl Nodes {
         self.exchanges.clear();
         self.known.clear();
         self.former.clear();
+        self.logs.iter_mut().for_each(HashMap::clear);
         self.bytes = 0;
         for (_, at) in self.processes.iter_mut().flatten() {
             *at = usize::MAX;

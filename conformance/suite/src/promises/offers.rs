@@ -1,11 +1,23 @@
-//! What a node declares in its answer to `start`, and the limits that a walk gives it.
+//! What a node declares in its answer to `start`.
 
-use super::alarm::Promise;
+use super::alarm::Guarantee;
 use crate::lines::Level;
-use katakv_model_search::mix::dice::Dice;
+use crate::printed::printable;
+use katakv_model_lib::process::text::joined;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+
+/// A cluster begins with at least three replicas, and never has more than five.
+pub const REPLICAS_MIN: u8 = 3;
+pub const REPLICAS_MAX: usize = 5;
+
+/// The suite never asks for fewer members.
+pub const MEMBERS_MIN: usize = 2;
+
+pub fn is_cluster_size(replicas: u8) -> bool {
+    (REPLICAS_MIN..=REPLICAS_MAX as u8).contains(&replicas)
+}
 
 /// How many times as long as the shortest timer the longest one may be.
 const TIMER_RATIO_MAX: f64 = 1000.0;
@@ -21,6 +33,17 @@ pub struct Offers {
     pub timers: BTreeMap<String, f64>,
     /// The name of each limit, and the values that it may have.
     pub limits: BTreeMap<String, Vec<Value>>,
+    /// The lasting faults in spite of which a write at level `quorum` succeeds.
+    pub tolerates: Vec<Tolerance>,
+    /// What a replica can be told to do at any time, such as `compact`.
+    pub actions: Vec<String>,
+    /// With how many members a cluster may begin.
+    pub replicas: Vec<u8>,
+    /// Whether replicas can join, and can be asked for other members.
+    pub membership: bool,
+    /// The offers that the user has put in place of the node's.
+    #[serde(skip)]
+    pub replaced: Map<String, Value>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -32,7 +55,18 @@ pub enum Reads {
     Leader,
     /// Every replica answers from what it has applied.
     Stale,
+    /// Any replica may refuse. A value is no older than what any client was told before the get was sent.
+    Linearizable,
     None,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Tolerance {
+    /// A minority is away.
+    Away,
+    /// One link is cut.
+    Cut,
 }
 
 /// What the links may do to messages. All of them delay and lose some.
@@ -45,6 +79,14 @@ pub enum Links {
     Unordered,
     /// Unordered, and a message may arrive again.
     Duplicating,
+    /// Ordered, and both ends are told of each loss.
+    Connections,
+}
+
+impl Links {
+    pub fn keep_order(self) -> bool {
+        matches!(self, Links::Connections | Links::Ordered)
+    }
 }
 
 impl Default for Offers {
@@ -55,6 +97,11 @@ impl Default for Offers {
             links: Links::Duplicating,
             timers: [("election".into(), 10.0), ("heartbeat".into(), 1.0)].into(),
             limits: BTreeMap::new(),
+            tolerates: vec![Tolerance::Away, Tolerance::Cut],
+            actions: Vec::new(),
+            replicas: vec![REPLICAS_MIN],
+            membership: false,
+            replaced: Map::new(),
         }
     }
 }
@@ -64,6 +111,9 @@ impl Offers {
     pub fn check(&self) -> Result<(), String> {
         if self.levels.is_empty() {
             return Err("`offers.levels` is empty, so nothing could be written".into());
+        }
+        if self.replicas.is_empty() || !self.replicas.iter().copied().all(is_cluster_size) {
+            return Err("`offers.replicas` must list some of 3, 4 and 5".into());
         }
         if let Some((name, _)) = self.limits.iter().find(|(_, values)| values.is_empty()) {
             return Err(format!("`offers.limits` has no value for {name:?}"));
@@ -79,9 +129,49 @@ impl Offers {
         Ok(())
     }
 
+    /// These offers, with the user's in place of some. A text such as `a,b` may stand for a list.
+    pub fn with(&self, replaced: &Map<String, Value>) -> Result<Offers, String> {
+        let mut all = json!(self);
+        let item = |word: &str| word.parse::<u8>().map_or_else(|_| json!(word), Value::from);
+        for (name, value) in replaced {
+            all[name] = match value {
+                Value::String(words) if all[name].is_array() => {
+                    words.split_terminator(',').map(item).collect()
+                }
+                Value::Number(_) if all[name].is_array() => json!([value]),
+                _ => value.clone(),
+            };
+        }
+        let offers = Offers {
+            replaced: replaced.clone(),
+            ..serde_json::from_value(all).map_err(|error| error.to_string())?
+        };
+        offers.check()?;
+        Ok(offers)
+    }
+
+    /// Leaves the limit `name` only this value. The node need not have offered the value.
+    pub fn fix_limit(&mut self, name: &str, value: &Value) -> Result<(), String> {
+        let known = self.all_limits();
+        if !known.contains_key(name) {
+            let names = printable(&joined(known.keys(), ", "));
+            return Err(format!(
+                "the node has no limit {name:?}. Give --limit one of these: {names}"
+            ));
+        }
+        self.limits.insert(name.to_owned(), vec![value.clone()]);
+        Ok(())
+    }
+
     pub fn weakest_level(&self) -> Level {
         let weakest = self.levels.iter().min_by_key(|level| level.disks());
         *weakest.expect("the offers are checked")
+    }
+
+    /// Whether a verdict has a line for `guarantee`. All but one are promises of a node that declares
+    /// nothing.
+    pub fn lists(&self, guarantee: Guarantee) -> bool {
+        guarantee != Guarantee::Linearizable || self.reads == Reads::Linearizable
     }
 
     pub fn has_sessions(&self) -> bool {
@@ -101,9 +191,8 @@ impl Offers {
             .fold(1.0, f64::max)
     }
 
-    /// A value for each limit: for those of `specs/your-node.md`, and for the node's own. Without dice, the
-    /// first one.
-    pub fn draw_limits(&self, mut dice: Option<&mut Dice>) -> Map<String, Value> {
+    /// The values of each limit: of those of `specs/your-node.md`, and of the node's own.
+    pub fn all_limits(&self) -> BTreeMap<String, Vec<Value>> {
         let standard = json!({
             "window": [4, 1, 2],
             "append_entries_max": [8, 1, 1, 2],
@@ -115,11 +204,13 @@ impl Offers {
         let mut choices: BTreeMap<String, Vec<Value>> =
             serde_json::from_value(standard).expect("each limit has a list");
         choices.extend(self.limits.clone());
-        let draw = |(name, mut values): (String, Vec<Value>)| {
-            let place = dice.as_mut().map_or(0, |dice| dice.below(values.len()));
-            (name, values.swap_remove(place))
-        };
-        choices.into_iter().map(draw).collect()
+        choices
+    }
+
+    /// The first value of each limit.
+    pub fn first_limits(&self) -> Map<String, Value> {
+        let first = |(name, mut values): (String, Vec<Value>)| (name, values.swap_remove(0));
+        self.all_limits().into_iter().map(first).collect()
     }
 }
 
@@ -127,9 +218,30 @@ impl Offers {
 #[derive(Clone, Debug)]
 pub struct Setup {
     pub offers: Offers,
+    /// How many members the cluster begins with.
+    pub replicas: u8,
     pub limits: Map<String, Value>,
     /// Decides the random numbers of the replicas, and their timeouts after the faults have ended.
     pub seed: u32,
     /// The promises that are not judged.
-    pub without: Vec<Promise>,
+    pub without: Vec<Guarantee>,
+}
+
+impl Setup {
+    /// The first value of all that varies.
+    pub fn plain(offers: &Offers, without: &[Guarantee]) -> Setup {
+        Setup {
+            offers: offers.clone(),
+            replicas: offers.replicas[0],
+            limits: offers.first_limits(),
+            seed: 0,
+            without: without.into(),
+        }
+    }
+
+    /// Whether the search asks for other members. With every third seed it does not: the judge knows the
+    /// quorum only while the members stay.
+    pub fn changes_members(&self) -> bool {
+        self.offers.membership && !self.seed.is_multiple_of(3)
+    }
 }

@@ -1,15 +1,16 @@
-//! Steps from three empty disks, as they are saved in a file; and their replay.
+//! Steps from empty disks, as they are saved in a file; and their replay.
 
 use super::action::Action;
-use super::alarm::{Alarm, Kind, Promise};
+use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
-use super::offers::{Offers, Setup};
-use super::recovery::recover;
-use super::world::{NODES, World};
+use super::offers::{Offers, REPLICAS_MIN, Setup, is_cluster_size};
+use super::recovery::{Fault, recover};
+use super::world::World;
 use crate::lines::{Level, json};
 use crate::printed::printable;
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::text::joined;
+use katakv_model_lib::process::text_file;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::sync::Arc;
@@ -17,16 +18,35 @@ use std::sync::Arc;
 /// The version of the file. Every later release reads this one.
 const FORMAT: u32 = 1;
 
+/// No path prints more than 1 GiB.
+const FILE_BYTES_MAX: u64 = 1 << 30;
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Path {
     pub format: u32,
+    /// How many members the cluster begins with.
+    #[serde(default = "fewest_replicas")]
+    pub replicas: u8,
+    /// A limit that is missing has its first value.
+    #[serde(default)]
     pub limits: Map<String, Value>,
+    /// The offers that the user has replaced.
+    #[serde(default, skip_serializing_if = "Map::is_empty")]
+    pub offers: Map<String, Value>,
+    #[serde(default)]
     pub seed: u32,
     #[serde(default)]
-    pub without: Vec<Promise>,
+    pub without: Vec<Guarantee>,
     pub steps: Vec<Action>,
     /// If the faults end after the steps: the level of the write that must then reach every replica.
     pub recovery: Option<Level>,
+    /// The fault that does not end then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lasting: Option<Fault>,
+}
+
+fn fewest_replicas() -> u8 {
+    REPLICAS_MIN
 }
 
 /// What has become of a path.
@@ -43,11 +63,14 @@ impl Path {
     pub fn new(setup: &Setup, steps: Vec<Action>) -> Path {
         Path {
             format: FORMAT,
+            replicas: setup.replicas,
             limits: setup.limits.clone(),
+            offers: setup.offers.replaced.clone(),
             seed: setup.seed,
             without: setup.without.clone(),
             steps,
             recovery: None,
+            lasting: None,
         }
     }
 
@@ -60,9 +83,16 @@ impl Path {
 
     /// The path to an `alarm` in a recovery. Only a lack of progress needs the recovery. For other alarms its
     /// `steps` are steps like any others, and can be shrunk.
-    pub fn with_recovery(mut self, level: Level, steps: Vec<Action>, alarm: &Alarm) -> Path {
-        if alarm.kind == Kind::Breaks(Promise::Progress) {
+    pub fn with_recovery(
+        mut self,
+        level: Level,
+        lasting: Option<Fault>,
+        steps: Vec<Action>,
+        alarm: &Alarm,
+    ) -> Path {
+        if alarm.kind == Kind::Breaks(Guarantee::Progress) {
             self.recovery = Some(level);
+            self.lasting = lasting;
         } else {
             self.steps.extend(steps);
         }
@@ -71,9 +101,12 @@ impl Path {
 
     /// Before any replica has started.
     pub fn world(&self, offers: &Offers) -> World {
+        let mut limits = offers.first_limits();
+        limits.extend(self.limits.clone());
         World::new(Arc::new(Setup {
             offers: offers.clone(),
-            limits: self.limits.clone(),
+            replicas: self.replicas,
+            limits,
             seed: self.seed,
             without: self.without.clone(),
         }))
@@ -97,9 +130,10 @@ impl Path {
         }
         if let (Ok(()), Some(level)) = (&outcome, self.recovery) {
             let mut steps = Vec::new();
-            outcome = recover(&mut world, nodes, level, time_limit, &mut steps);
+            let lasting = self.lasting.filter(|fault| fault.leaves_quorum(&world));
+            outcome = recover(&mut world, nodes, level, lasting, time_limit, &mut steps);
             if let Err(alarm) = &outcome {
-                taken = taken.with_recovery(level, steps, alarm);
+                taken = taken.with_recovery(level, lasting, steps, alarm);
             }
         }
         Replayed {
@@ -121,19 +155,22 @@ impl Path {
         let fields = [
             ("about", json(&about)),
             ("format", json(&self.format)),
+            ("replicas", json(&self.replicas)),
             ("limits", json(&self.limits)),
+            ("offers", json(&self.offers)),
             ("seed", json(&self.seed)),
             ("without", json(&self.without)),
             ("steps", format!("[{steps}\n  ]")),
             ("recovery", json(&self.recovery)),
+            ("lasting", json(&self.lasting)),
         ];
         let fields = fields.map(|(key, value)| format!("  \"{key}\": {value}"));
         format!("{{\n{}\n}}\n", fields.join(",\n"))
     }
 
     pub fn read(file: &std::path::Path) -> anyhow::Result<Path> {
-        let text =
-            std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+        let text = text_file::read(file, |_| FILE_BYTES_MAX);
+        let text = text.with_context(|| format!("cannot read {}", file.display()))?;
         Path::from_text(&text).with_context(|| {
             format!(
                 "{} cannot be replayed; give --replay a finding.json of `test --promises`",
@@ -153,17 +190,28 @@ impl Path {
             "it has format {format}, and this release reads format {FORMAT}"
         );
         let path: Path = serde_json::from_str(text)?;
+        ensure!(is_cluster_size(path.replicas), "`replicas` must be 3, 4 or 5");
+        let mut last = path.replicas - 1;
         for (number, step) in (1..).zip(&path.steps) {
-            let from = match step {
-                Action::Deliver { from, .. } => *from,
-                _ => step.node(),
+            if *step == (Action::Join { node: last + 1 }) && is_cluster_size(last + 2) {
+                last += 1;
+            }
+            let other = match step {
+                Action::Deliver { from: peer, .. } | Action::Disconnect { peer, .. } => Some(peer),
+                Action::Members { members, .. } => members.last(),
+                _ => None,
             };
             ensure!(
-                NODES.contains(&from) && NODES.contains(&step.node()),
-                "step {number} names a replica other than 0, 1 and 2: {}",
+                step.node() <= last && other <= Some(&last),
+                "step {number} names a replica other than 0 to {last}: {}",
                 printable(&step.to_string())
             );
         }
+        let mut faulty = path.lasting.iter().flat_map(Fault::nodes);
+        ensure!(
+            faulty.all(|node| *node <= last),
+            "`lasting` names a replica other than 0 to {last}"
+        );
         Ok(path)
     }
 }

@@ -47,6 +47,7 @@ pub fn shrink(nodes: &mut Nodes, offers: &Offers, path: &Path, kind: Kind, time_
         started: Instant::now(),
         progress: Progress::new(),
     };
+    shrinker.end_all_faults();
     loop {
         let before = shrinker.best.steps.len();
         fewer_steps(shrinker.best.steps.clone(), |steps| {
@@ -88,6 +89,14 @@ impl Shrinker<'_> {
             self.best = replayed.taken;
         }
         shows
+    }
+
+    /// A lack of progress may not need the fault that lasts.
+    fn end_all_faults(&mut self) {
+        let lasting = self.best.lasting.take();
+        if lasting.is_some() && !self.attempt(self.best.steps.clone()) {
+            self.best.lasting = lasting;
+        }
     }
 
     /// `fewer_steps` tries pieces only at multiples of their size.

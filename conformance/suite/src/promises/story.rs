@@ -6,11 +6,11 @@ use super::alarm::{Alarm, Kind};
 use super::answer::{Outcome, Reply};
 use super::judge::Judge;
 use super::nodes::Nodes;
-use super::offers::Offers;
+use super::offers::{Offers, REPLICAS_MIN};
 use super::path::Path;
 use super::payload::Payload;
-use super::recovery::{TIME_LIMIT, recover};
-use super::world::{NODES, Replica, World, records};
+use super::recovery::{Fault, TIME_LIMIT, recover};
+use super::world::{World, records};
 use crate::lines::{Level, json};
 use crate::printed::printable;
 use katakv_core::NodeId;
@@ -31,6 +31,9 @@ const ROWS: [&str; 5] = [
 const RECOVERY_STEPS_MAX: usize = 30;
 const IN_FLIGHT_MAX: usize = 12;
 
+/// So many lines of a node's stderr are shown for each step.
+const LOG_LINES_MAX: usize = 20;
+
 /// A path so far: its steps in words, and the state after them.
 #[derive(Clone)]
 pub struct Story {
@@ -45,9 +48,14 @@ impl Story {
     pub fn begin(nodes: &mut Nodes, offers: &Offers, path: &Path) -> Story {
         let mut world = path.world(offers);
         let alarm = world.start(nodes).err();
+        let count = ["three", "four", "five"][usize::from(path.replicas - REPLICAS_MIN)];
         let start = OpaqueStep {
-            description: "Start: three empty disks".to_owned(),
+            description: format!("Start: {count} empty disks"),
             sends: sends(&world, 0),
+            marks: world
+                .nodes()
+                .flat_map(|node| logged(nodes, &world, node))
+                .collect(),
             ..state(&world, alarm.as_ref())
         };
         Story {
@@ -64,7 +72,7 @@ impl Story {
             story.take(nodes, step);
         }
         if let Some(level) = path.recovery {
-            story.recover(nodes, level);
+            story.recover(nodes, level, path.lasting);
         }
         story
     }
@@ -76,21 +84,22 @@ impl Story {
         };
         let before = self.world.clone();
         self.alarm = self.world.take(nodes, &action).err();
-        self.steps
-            .push(Arc::new(step(&before, &action, &self.world, self.alarm.as_ref())));
+        let step = step(nodes, &before, &action, &self.world, self.alarm.as_ref());
+        self.steps.push(Arc::new(step));
     }
 
     /// Ends the faults. The first steps after that are told, and one more stands for all the others.
-    pub fn recover(&mut self, nodes: &mut Nodes, level: Level) {
+    pub fn recover(&mut self, nodes: &mut Nodes, level: Level, lasting: Option<Fault>) {
         if self.alarm.is_some() {
             return;
         }
         let mut end = self.world.clone();
         let mut steps = Vec::new();
-        let alarm = recover(&mut end, nodes, level, TIME_LIMIT, &mut steps).err();
+        let alarm = recover(&mut end, nodes, level, lasting, TIME_LIMIT, &mut steps).err();
         let last = self.steps.last_mut().expect("there is a start");
-        let mark = "The faults end here. What is in flight is lost, and every later message arrives.";
-        Arc::make_mut(last).marks.push(mark.to_owned());
+        let except = Fault::exception(lasting);
+        let mark = format!("The faults end here{except}. What is in flight is lost. Later messages arrive.");
+        Arc::make_mut(last).marks.push(mark);
         self.world.network.clear();
         for action in steps.iter().take(RECOVERY_STEPS_MAX) {
             self.take(nodes, action);
@@ -98,7 +107,7 @@ impl Story {
         if self.alarm.is_none() {
             let untold = grouped(steps.len().saturating_sub(RECOVERY_STEPS_MAX));
             self.steps.push(Arc::new(OpaqueStep {
-                description: format!("{untold} more steps without a fault"),
+                description: format!("{untold} more steps without a fault{except}"),
                 ..state(&end, alarm.as_ref())
             }));
             self.world = end;
@@ -107,24 +116,21 @@ impl Story {
     }
 
     pub fn drawn(&self, title: &str, about: &str) -> TraceSteps {
-        diagram::of_opaque(
-            title,
-            about,
-            &ROWS,
-            &Vec::from_iter(self.steps.iter().map(Arc::as_ref)),
-        )
+        let steps = Vec::from_iter(self.steps.iter().map(Arc::as_ref));
+        diagram::of_opaque(title, about, &ROWS, &steps)
     }
 
     /// The steps as lines, each with what shows of it from outside.
     pub fn lines(&self) -> String {
-        let mut text = String::new();
+        let at_start = self.steps[0].marks.iter();
+        let mut text = String::from_iter(at_start.map(|line| format!("        {line}\n")));
         for (number, (before, step)) in (1..).zip(self.steps.iter().zip(&self.steps[1..])) {
             text += &format!("{number:>4}. {}\n", step.description);
-            let new_leaders = NODES.iter().zip(before.leads.iter().zip(step.leads));
-            let leads = new_leaders.filter_map(|(node, (old, new))| {
-                new.filter(|_| *old != new)
-                    .map(|epoch| format!("n{node} leads epoch {epoch}"))
-            });
+            let is_new = |(node, epoch): &(usize, &String)| {
+                !epoch.is_empty() && before.cells[0].get(*node) != Some(epoch)
+            };
+            let new_leaders = step.cells[0].iter().enumerate().filter(is_new);
+            let leads = new_leaders.map(|(node, epoch)| format!("n{node} leads {epoch}"));
             let lost = step.lost.iter().map(|record| format!("lost: {record}"));
             let replies = step.replies.iter().map(|reply| reply.text.clone());
             for line in leads.chain(lost).chain(replies).chain(step.marks.clone()) {
@@ -139,15 +145,20 @@ impl Story {
 pub fn sentence(alarm: &Alarm) -> String {
     let why = printable(&alarm.why);
     match alarm.kind {
-        Kind::Breaks(promise) => format!("The promise “{}” is broken. {why}.", promise.sentence()),
+        Kind::Breaks(guarantee) => format!("The promise “{}” is broken. {why}.", guarantee.sentence()),
         Kind::NotDeterministic => format!("The node is not deterministic. {why}."),
         _ => format!("{why}."),
     }
 }
 
-fn step(before: &World, action: &Action, after: &World, alarm: Option<&Alarm>) -> OpaqueStep {
+fn step(nodes: &Nodes, before: &World, action: &Action, after: &World, alarm: Option<&Alarm>) -> OpaqueStep {
     let node = action.node();
-    let (old, new) = (before.replica(node), after.replica(node));
+    let old = before
+        .replicas
+        .get(usize::from(node))
+        .cloned()
+        .unwrap_or_default();
+    let new = after.replica(node);
     let has_answered = new.last.as_ref().map(Arc::as_ptr) != old.last.as_ref().map(Arc::as_ptr);
     let answer = new.answer().filter(|_| has_answered);
     let crashes = matches!(action, Action::Crash { .. });
@@ -170,6 +181,9 @@ fn step(before: &World, action: &Action, after: &World, alarm: Option<&Alarm>) -
     };
     let description = printable(&action.to_string());
     let replies = answer.iter().flat_map(|answer| &answer.replies);
+    let members = new.members().filter(|members| old.members() != Some(members));
+    let mut marks = Vec::from_iter(members.map(|members| format!("n{node} has the members {members:?}")));
+    marks.extend(answer.iter().flat_map(|_| logged(nodes, after, node)));
     OpaqueStep {
         node: Some(NodeId(node)),
         delivers: before.place_of(action).map(|place| before.network[place].number),
@@ -188,8 +202,23 @@ fn step(before: &World, action: &Action, after: &World, alarm: Option<&Alarm>) -
             .flat_map(|answer| &answer.records)
             .map(record)
             .collect(),
+        marks,
         ..state(after, alarm)
     }
+}
+
+/// The last lines that `node` has written to stderr before its last answer.
+fn logged(nodes: &Nodes, world: &World, node: u8) -> Vec<String> {
+    let log = world
+        .replica(node)
+        .last
+        .as_ref()
+        .map_or("", |last| nodes.log(last));
+    let lines = Vec::from_iter(log.lines().filter(|line| !line.trim().is_empty()));
+    let (earlier, last) = lines.split_at(lines.len().saturating_sub(LOG_LINES_MAX));
+    let omitted = earlier.first().map(|_| &"...");
+    let told = |line: &&str| format!("n{node} logs: {}", printable(line));
+    omitted.into_iter().chain(last).map(told).collect()
 }
 
 /// The messages from the number `first` on.
@@ -226,7 +255,7 @@ fn told(asked: &Judge, reply: &Reply) -> Caption {
 /// All that is shown of a state.
 fn state(world: &World, alarm: Option<&Alarm>) -> OpaqueStep {
     let texts = |answers| joined(records(answers).map(record), "\n");
-    let cells = NODES.map(|node| {
+    let cells = Vec::from_iter(world.nodes().map(|node| {
         let replica = world.replica(node);
         let (synced, unsynced) = replica.disk.split_at(replica.synced);
         [
@@ -236,7 +265,7 @@ fn state(world: &World, alarm: Option<&Alarm>) -> OpaqueStep {
             texts(unsynced),
             texts(&synced[synced.len().saturating_sub(1)..]),
         ]
-    });
+    }));
     let in_flight = Vec::from_iter(world.network.iter().filter(|letter| !letter.is_delivered));
     let (older, latest) = in_flight.split_at(in_flight.len().saturating_sub(IN_FLIGHT_MAX));
     let older = (!older.is_empty()).then(|| format!("{} older ones", older.len()));
@@ -246,7 +275,7 @@ fn state(world: &World, alarm: Option<&Alarm>) -> OpaqueStep {
         .values()
         .filter(|fate| fate.acknowledged.is_some());
     OpaqueStep {
-        leads: world.replicas.each_ref().map(Replica::leads),
+        leads: world.replicas.iter().map(|replica| replica.leads()).collect(),
         cells: Vec::from_iter(
             (0..ROWS.len()).map(|row| cells.iter().map(|cells| cells[row].clone()).collect()),
         ),

@@ -1,9 +1,10 @@
 //! What was searched and what was found, for people and for programs. A search sees a sample, so no promise
 //! ever "holds".
 
-use super::alarm::Promise;
+use super::alarm::Guarantee;
 use super::finding::Finding;
 use super::offers::{Links, Offers, Reads};
+use super::recovery::Fault;
 use super::world::World;
 use crate::lines::Level;
 use katakv_model_lib::process::terminal::note;
@@ -19,25 +20,29 @@ pub struct Verdict {
     pub(super) offers: Offers,
     pub(super) effort: Effort,
     pub(super) replayed: Option<PathBuf>,
-    /// The first finding has ended the search.
-    pub finding: Option<Finding>,
+    /// In the order in which they were found.
+    pub findings: Vec<Finding>,
 }
 
 /// How much was searched.
 #[derive(Default)]
 pub struct Effort {
     pub seed: u64,
-    pub without: Vec<Promise>,
+    pub without: Vec<Guarantee>,
     /// Without the time for shrinking.
     pub time: Duration,
+    /// Whether a finding has ended the search.
+    pub is_cut_short: bool,
     pub rounds: usize,
     pub walks: usize,
     pub steps: usize,
     pub crashes: usize,
+    /// How often the latest leader has said other `members` than before.
+    pub changes: usize,
     /// The steps of the longest path.
     pub depth: usize,
     /// How often each promise was put to the test.
-    pub judged: [usize; Promise::ALL.len()],
+    pub judged: [usize; Guarantee::ALL.len()],
     /// How many steps of a replay were taken as they were saved, and how many were saved.
     pub replayed: Option<(usize, usize)>,
 }
@@ -70,35 +75,48 @@ enum Standing {
 }
 
 impl Verdict {
-    fn standing(&self, promise: Promise) -> Standing {
-        let found = self.finding.as_ref().map(Finding::promise);
-        let is_exercised = self.effort.judged[promise as usize] > 0;
-        Standing::NotTested(match promise {
-            _ if found == Some(Some(promise)) => return Standing::Broken,
-            _ if self.effort.without.contains(&promise) => "--without leaves it out",
-            Promise::Agreement if self.offers.reads == Reads::None => "the node offers no reads",
-            Promise::Sessions if !self.offers.has_sessions() => "the node offers no session reads",
-            _ if found.is_some() => "the finding has ended the search",
+    fn guarantees(&self) -> impl Iterator<Item = Guarantee> {
+        Guarantee::ALL
+            .into_iter()
+            .filter(|guarantee| self.offers.lists(*guarantee))
+    }
+
+    /// The findings that break `guarantee`. Without one, those in which the node fails to answer.
+    fn failures(&self, guarantee: Option<Guarantee>) -> impl Iterator<Item = &Finding> {
+        self.findings
+            .iter()
+            .filter(move |finding| finding.guarantee() == guarantee)
+    }
+
+    fn standing(&self, guarantee: Guarantee) -> Standing {
+        let is_exercised = self.effort.judged[guarantee as usize] > 0;
+        Standing::NotTested(match guarantee {
+            _ if self.failures(Some(guarantee)).next().is_some() => return Standing::Broken,
+            _ if self.effort.without.contains(&guarantee) => "--without leaves it out",
+            Guarantee::Agreement if self.offers.reads == Reads::None => "the node offers no reads",
+            Guarantee::Sessions if !self.offers.has_sessions() => "the node offers no session reads",
+            _ if self.effort.is_cut_short => "the finding has ended the search",
             _ if is_exercised => return Standing::NothingFound,
-            Promise::OneLeader => "no answer has said `leads`",
+            Guarantee::OneLeader => "no answer has said `leads`",
             _ => "no step has put it to the test",
         })
     }
 
-    fn words(&self, promise: Promise) -> String {
+    fn words(&self, guarantee: Guarantee) -> String {
         let counted = [
             "leaderships",
             "acknowledgements",
             "reads",
             "session reads",
             "recoveries",
+            "reads after a write",
         ];
-        match self.standing(promise) {
+        match self.standing(guarantee) {
             Standing::Broken => "BROKEN".to_owned(),
             Standing::NotTested(why) => format!("not tested: {why}"),
             Standing::NothingFound => {
-                let count = grouped(self.effort.judged[promise as usize]);
-                format!("nothing found; {}: {count}", counted[promise as usize])
+                let count = grouped(self.effort.judged[guarantee as usize]);
+                format!("nothing found; {}: {count}", counted[guarantee as usize])
             }
         }
     }
@@ -109,12 +127,25 @@ impl Verdict {
             .into_iter()
             .filter(|level| !self.offers.levels.contains(level));
         let links: &[&str] = match self.offers.links {
-            Links::Ordered => &["reordered messages", "repeated messages"],
+            Links::Ordered | Links::Connections => &["reordered messages", "repeated messages"],
             Links::Unordered => &["repeated messages"],
             Links::Duplicating => &[],
         };
         let reads = matches!(self.offers.reads, Reads::Leader | Reads::None).then_some("reads at followers");
-        let others = links.iter().copied().chain(reads).map(str::to_owned);
+        let faults = [
+            (Fault::Away(0), "progress with a replica away"),
+            (Fault::Cut([0, 1]), "progress with a link cut"),
+        ];
+        let untolerated = faults
+            .into_iter()
+            .filter(|(fault, _)| !fault.is_tolerated(&self.offers));
+        let faults = untolerated.map(|(_, words)| words);
+        let others = links
+            .iter()
+            .copied()
+            .chain(reads)
+            .chain(faults)
+            .map(str::to_owned);
         levels
             .map(|level| format!("level {}", level.name()))
             .chain(others)
@@ -137,31 +168,47 @@ impl Verdict {
         }
     }
 
-    /// Saves a finding in `dir`. Returns all of the verdict as text, and as JSON. A finding is told even if
-    /// it cannot be saved.
+    /// Saves the findings in `dir`. Returns all of the verdict as text, and as JSON. A finding is told even
+    /// if it cannot be saved.
     pub fn tell(&self, dir: &Path) -> (String, Value) {
         let mut text = String::new();
         let mut json = self.json();
-        if let Some(finding) = &self.finding {
+        let is_only_one = self.findings.len() == 1 && self.findings[0].is_reproducible();
+        let may_hide_others = is_only_one && self.effort.is_cut_short && self.effort.rounds > 0;
+        for (place, finding) in self.findings.iter().enumerate() {
             text += &format!("FAILED. {finding}\n");
-            match finding.save(dir, self.replayed.as_deref()) {
+            let stem = match place {
+                0 => "finding".to_owned(),
+                _ => format!("finding-{}", place + 1),
+            };
+            match finding.save(dir, &stem, self.replayed.as_deref()) {
                 Ok(files) => {
                     let files = files.map(|file| file.map(|file| file.display().to_string()));
-                    json["finding"]["files"] = files.iter().flatten().cloned().collect();
-                    text += &next_steps(finding, files);
+                    json["findings"][place]["files"] = files.iter().flatten().cloned().collect();
+                    text += &next_steps(files, may_hide_others);
                 }
                 Err(error) => note(format_args!("{error:#}; choose another directory with --output")),
             }
         }
-        for promise in Promise::ALL {
-            text += &format!("{:<12}{}\n", promise.name(), self.words(promise));
+        json["finding"] = json["findings"].get(0).cloned().into();
+        let width = self
+            .guarantees()
+            .fold(0, |width, guarantee| guarantee.name().len().max(width));
+        for guarantee in self.guarantees() {
+            text += &format!("{:<width$}  {}\n", guarantee.name(), self.words(guarantee));
         }
         let not_offered = self.not_offered();
         if !not_offered.is_empty() {
             text += &format!("Not offered, and so not tested: {}.\n", not_offered.join(", "));
         }
+        if self.offers.membership && self.replayed.is_none() {
+            text += &format!(
+                "Changes of a leader's `members`: {}.\n",
+                grouped(self.effort.changes)
+            );
+        }
         text += &self.searched();
-        if self.finding.is_none() {
+        if self.findings.is_empty() {
             text += "\nNothing was found on these paths. That proves nothing about the others.";
         }
         (text, json)
@@ -169,19 +216,19 @@ impl Verdict {
 
     fn json(&self) -> Value {
         let effort = &self.effort;
-        let promises = Promise::ALL.map(|promise| {
-            let (result, why) = match self.standing(promise) {
+        let guarantees = self.guarantees().map(|guarantee| {
+            let (result, why) = match self.standing(guarantee) {
                 Standing::Broken => ("broken", None),
                 Standing::NothingFound => ("nothing found", None),
                 Standing::NotTested(why) => ("not tested", Some(why)),
             };
-            let judged = effort.judged[promise as usize];
-            json!({"promise": promise, "result": result, "why": why, "judged": judged})
+            let judged = effort.judged[guarantee as usize];
+            json!({"promise": guarantee, "result": result, "why": why, "judged": judged})
         });
         let replayed = |(unchanged, saved)| json!({"unchanged": unchanged, "saved": saved});
         json!({
-            "result": if self.finding.is_some() { "failed" } else { "nothing found" },
-            "promises": promises,
+            "result": if self.findings.is_empty() { "nothing found" } else { "failed" },
+            "promises": Vec::from_iter(guarantees),
             "offers": self.offers,
             "not_offered": self.not_offered(),
             "seed": effort.seed,
@@ -189,49 +236,39 @@ impl Verdict {
             "steps": effort.steps,
             "walks": effort.walks,
             "crashes": effort.crashes,
+            "changes": effort.changes,
             "settings": effort.rounds,
             "longest_path": effort.depth,
             "replayed": effort.replayed.map(replayed),
-            "finding": self.finding.as_ref().map(Finding::json),
+            "findings": Vec::from_iter(self.findings.iter().map(Finding::json)),
         })
     }
 
     /// A test for each promise, and one for the lines.
     pub fn cases(&self) -> Vec<Case> {
-        let failure = || self.finding.as_ref().map(Finding::to_string).unwrap_or_default();
-        let case = |name: &str, standing, words: String| {
+        let case = |guarantee: Option<Guarantee>, standing, words: String| {
             let (verdict, text) = match standing {
-                Standing::Broken => (check::Verdict::Fails, failure()),
+                Standing::Broken => (check::Verdict::Fails, joined(self.failures(guarantee), "\n")),
                 Standing::NothingFound => (check::Verdict::Holds, format!("{words}\n{}", self.searched())),
                 Standing::NotTested(_) => (check::Verdict::NotExhausted, words),
             };
-            let name = name.to_owned();
+            let name = guarantee.map_or("answers", Guarantee::name).to_owned();
             Case { name, verdict, text }
         };
-        let lines = match self.finding.as_ref().map(Finding::promise) {
-            Some(None) => Standing::Broken,
-            _ => Standing::NothingFound,
+        let lines = match self.failures(None).next() {
+            Some(_) => Standing::Broken,
+            None => Standing::NothingFound,
         };
-        let promises =
-            Promise::ALL.map(|promise| case(promise.name(), self.standing(promise), self.words(promise)));
-        let lines = case("answers", lines, "each input has got an answer".to_owned());
-        promises.into_iter().chain([lines]).collect()
+        let guarantees = self
+            .guarantees()
+            .map(|guarantee| case(Some(guarantee), self.standing(guarantee), self.words(guarantee)));
+        let lines = case(None, lines, "each input has got an answer".to_owned());
+        guarantees.chain([lines]).collect()
     }
 }
 
-fn next_steps(finding: &Finding, [page, _, path, stdin]: [Option<String>; 4]) -> String {
+fn next_steps([page, _, path, stdin]: [Option<String>; 4], may_hide_others: bool) -> String {
     let test = "katakv-conformance test";
-    let without = |promise| {
-        joined(
-            finding
-                .path
-                .without
-                .iter()
-                .chain([&promise])
-                .map(|promise| promise.name()),
-            ",",
-        )
-    };
     let lines = [
         ("the picture", page),
         (
@@ -246,9 +283,7 @@ fn next_steps(finding: &Finding, [page, _, path, stdin]: [Option<String>; 4]) ->
         ("the same input", stdin.map(|stdin| format!("COMMAND < {stdin}"))),
         (
             "other findings",
-            finding
-                .promise()
-                .map(|promise| format!("{test} --promises --without {} -- COMMAND", without(promise))),
+            may_hide_others.then(|| format!("{test} --promises --keep-going -- COMMAND")),
         ),
     ];
     let lines = lines

@@ -1,25 +1,28 @@
-//! Three replicas with their disks and timers, the messages between them, and what clients were told.
+//! The replicas with their disks and timers, the messages between them, and what clients were told.
 
 use super::action::Action;
 use super::alarm::{Alarm, Kind};
 use super::answer::Answer;
+use super::connections::{Connections, Position};
 use super::judge::{Heard, Judge, Objection};
 use super::nodes::{Exchange, Nodes};
-use super::offers::{Links, Offers, Reads, Setup};
+use super::offers::{Links, MEMBERS_MIN, Offers, REPLICAS_MAX, Reads, Setup};
 use super::payload::Payload;
 use crate::lines::json;
-use katakv_core::REPLICAS;
+use crate::printed::printable;
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::world::digest::mix;
-use std::collections::BTreeMap;
+use serde_json::{Map, Value};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
-
-pub const NODES: [u8; REPLICAS] = [0, 1, 2];
 
 #[derive(Clone)]
 pub struct World {
     pub setup: Arc<Setup>,
-    pub replicas: [Replica; REPLICAS],
+    /// The first members, and then the replicas that have joined.
+    pub replicas: Vec<Replica>,
+    pub connections: Connections,
     /// Oldest first. Links that duplicate keep what they have delivered.
     pub network: Vec<Letter>,
     pub judge: Judge,
@@ -50,6 +53,7 @@ pub struct Letter {
     pub from: u8,
     pub to: u8,
     pub message: Arc<Payload>,
+    pub position: Position,
     pub is_delivered: bool,
     /// Whether a walk has given up on it. It may still arrive late.
     pub is_aside: bool,
@@ -76,6 +80,10 @@ impl Replica {
         self.answer()?.leads
     }
 
+    pub fn members(&self) -> Option<&BTreeSet<u8>> {
+        self.answer()?.members.as_ref()
+    }
+
     /// How many answers have records that are not durable.
     pub fn unsynced(&self) -> usize {
         self.disk.len() - self.synced
@@ -87,30 +95,36 @@ pub fn records(answers: &[(Arc<Exchange>, Heard)]) -> impl Iterator<Item = &Payl
     answers.iter().flat_map(|(exchange, _)| &exchange.answer.records)
 }
 
-/// What the program declares at its first start.
-pub fn ask_for_offers(nodes: &mut Nodes) -> Result<Offers, Alarm> {
-    let offers = Offers::default();
-    let setup = Setup {
-        limits: offers.draw_limits(None),
-        offers,
-        seed: 0,
-        without: Vec::new(),
-    };
+/// What the program declares at its first start, with the offers that the user has `replaced`.
+pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Result<Offers, Alarm> {
+    let setup = Setup::plain(&Offers::default(), &[]);
     let exchange = nodes.ask(0, None, &start_fields(&setup, 0, &[]))?;
-    let offers = exchange.answer.offers.clone().unwrap_or_default();
+    let declared = exchange.answer.offers.clone().unwrap_or_default();
+    let offers = declared.with(replaced).map_err(|why| {
+        let why = printable(&why);
+        Alarm::new(
+            Kind::CannotStart,
+            format!("cannot replace an offer: {why}. See specs/promises.md"),
+        )
+    })?;
     nodes.forget();
-    nodes.keep_order = offers.links == Links::Ordered;
+    nodes.keep_order = offers.links.keep_order();
     Ok(offers)
 }
 
 fn start_fields(setup: &Setup, node: u8, disk: &[(Arc<Exchange>, Heard)]) -> String {
-    let peers = joined(NODES.iter().filter(|peer| **peer != node), ",");
+    let peers = joined((0..setup.replicas).filter(|peer| *peer != node), ",");
+    let joins = if node < setup.replicas {
+        ""
+    } else {
+        r#","joins":true"#
+    };
     let limits = json(&setup.limits);
     // Every language has exact integers of 31 bits.
     let seed = mix([setup.seed.into(), node.into(), disk.len() as u64]) >> 33;
     let records = joined(records(disk).map(|record| &record.text), ",");
     let replica = format!(r#""id":{node},"peers":[{peers}],"limits":{limits},"seed":{seed}"#);
-    format!(r#""type":"start",{replica},"records":[{records}]"#)
+    format!(r#""type":"start",{replica}{joins},"records":[{records}]"#)
 }
 
 impl World {
@@ -118,8 +132,9 @@ impl World {
     pub fn new(setup: Arc<Setup>) -> World {
         World {
             judge: Judge::new(&setup),
+            replicas: vec![Replica::default(); setup.replicas.into()],
             setup,
-            replicas: Default::default(),
+            connections: Connections::default(),
             network: Vec::new(),
             sent: 0,
             steps: 0,
@@ -128,7 +143,21 @@ impl World {
 
     /// Starts all replicas on empty disks.
     pub fn start(&mut self, nodes: &mut Nodes) -> Result<(), Alarm> {
-        NODES.into_iter().try_for_each(|node| self.restart(nodes, node))
+        self.nodes().try_for_each(|node| self.restart(nodes, node))
+    }
+
+    pub fn nodes(&self) -> Range<u8> {
+        0..self.replicas.len() as u8
+    }
+
+    /// The replica at this `distance` from `node`, with the ids in a ring.
+    pub fn after(&self, node: u8, distance: usize) -> u8 {
+        ((usize::from(node) + distance) % self.replicas.len()) as u8
+    }
+
+    /// A number of steps or messages that suits three replicas, in proportion to the followers here.
+    pub fn scaled(&self, count: usize) -> usize {
+        count * (self.replicas.len() - 1) / 2
     }
 
     pub fn replica(&self, node: u8) -> &Replica {
@@ -145,18 +174,30 @@ impl World {
         due.map(Letter::delivery).collect()
     }
 
+    /// The steps that fire the running timers of `node`.
+    pub fn timeouts(&self, node: u8) -> Vec<Action> {
+        let timers = self.replica(node).timers.keys().cloned();
+        timers.map(|timer| Action::Timeout { node, timer }).collect()
+    }
+
     /// The place in the network of the oldest letter that `action` delivers.
     pub fn place_of(&self, action: &Action) -> Option<usize> {
         self.network
             .iter()
-            .position(|letter| letter.delivery() == *action)
+            .position(|letter| letter.delivery() == *action && self.can_arrive(letter))
     }
 
     /// `action`, or else the possible step that is most like it. Steps before it were left out, or the
     /// program has changed.
     pub fn closest(&self, action: &Action) -> Option<Action> {
-        let replica = self.replicas.get(usize::from(action.node()))?;
         let offers = &self.setup.offers;
+        let Some(replica) = self.replicas.get(usize::from(action.node())) else {
+            let next = Action::Join {
+                node: self.nodes().end,
+            };
+            let has_room = offers.membership && self.replicas.len() < REPLICAS_MAX;
+            return (has_room && *action == next).then_some(next);
+        };
         let mut action = action.clone();
         let is_possible = match &mut action {
             Action::Deliver { .. } => return self.closest_delivery(&action),
@@ -179,6 +220,13 @@ impl World {
                 !writes.is_empty()
             }
             Action::Read { .. } => offers.reads != Reads::None,
+            Action::Named { name, .. } => offers.actions.contains(name),
+            Action::Join { .. } => false,
+            Action::Members { members, .. } => {
+                members.retain(|member| self.nodes().contains(member));
+                offers.membership && members.len() >= MEMBERS_MIN
+            }
+            Action::Disconnect { node, peer } => self.has_connection(*node, *peer),
         };
         is_possible.then_some(action)
     }
@@ -196,10 +244,27 @@ impl World {
         let on_link = self
             .network
             .iter()
-            .filter(|letter| (letter.from, letter.to) == (*from, *to));
+            .filter(|letter| (letter.from, letter.to) == (*from, *to) && self.can_arrive(letter));
         let alike = on_link.filter_map(|letter| Some((letter.message.distance(message)?, letter)));
         let closest = alike.min_by_key(|(distance, letter)| (*distance, letter.is_delivered));
         closest.map(|(_, letter)| letter.delivery())
+    }
+
+    /// Takes the [closest](World::closest) step to each of `actions`, if there is one, and adds it to
+    /// `taken`.
+    pub fn take_closest(
+        &mut self,
+        nodes: &mut Nodes,
+        actions: &[Action],
+        taken: &mut Vec<Action>,
+    ) -> Result<(), Alarm> {
+        for action in actions {
+            if let Some(action) = self.closest(action) {
+                taken.push(action.clone());
+                self.take(nodes, &action)?;
+            }
+        }
+        Ok(())
     }
 
     /// Takes a step that is possible.
@@ -210,6 +275,9 @@ impl World {
         }
         self.steps += 1;
         let node = action.node();
+        if let Action::Join { .. } = action {
+            self.replicas.push(Replica::default());
+        }
         let replica = &mut self.replicas[usize::from(node)];
         let fields = match action {
             Action::Deliver { .. } => unreachable!("it is delivered by now"),
@@ -225,6 +293,7 @@ impl World {
             }
             Action::Crash { keep, .. } => {
                 replica.synced += keep;
+                self.nodes().for_each(|peer| self.connections.renew(node, peer));
                 return self.restart(nodes, node);
             }
             Action::Put { writes, .. } => {
@@ -236,6 +305,17 @@ impl World {
                 let requests = self.judge.gets(node, key.as_deref());
                 format!(r#""type":"requests","requests":[{requests}]"#)
             }
+            Action::Named { name, .. } => format!(r#""type":"action","name":{}"#, json(name)),
+            Action::Join { .. } => return self.restart(nodes, node),
+            Action::Members { members, .. } => {
+                self.judge.knows_members = false;
+                self.judge.permanent_members.retain(|id| members.contains(id));
+                format!(r#""type":"members","members":{}"#, json(members))
+            }
+            Action::Disconnect { peer, .. } => {
+                self.connections.renew(node, *peer);
+                format!(r#""type":"disconnected","peer":{peer}"#)
+            }
         };
         self.ask(nodes, node, &fields)
     }
@@ -243,6 +323,7 @@ impl World {
     /// Delivers a letter that has left the network.
     pub fn deliver(&mut self, nodes: &mut Nodes, letter: &Letter) -> Result<(), Alarm> {
         self.steps += 1;
+        self.connections.receive(letter);
         let heard = &mut self.replicas[usize::from(letter.to)].heard;
         for (own, senders) in heard.iter_mut().zip(letter.heard) {
             *own = senders.max(*own);
@@ -258,7 +339,7 @@ impl World {
             Links::Duplicating => self.network[place].is_delivered = true,
             Links::Unordered => drop(self.network.remove(place)),
             // The connection has broken, and lost what was sent before.
-            Links::Ordered => self.network.retain(|other| {
+            Links::Ordered | Links::Connections => self.network.retain(|other| {
                 (other.from, other.to) != (letter.from, letter.to) || other.number > letter.number
             }),
         }
@@ -266,7 +347,7 @@ impl World {
     }
 
     fn restart(&mut self, nodes: &mut Nodes, node: u8) -> Result<(), Alarm> {
-        if self.setup.offers.links == Links::Ordered && self.steps > 0 {
+        if self.setup.offers.links.keep_order() && self.steps > 0 {
             self.network.retain(|letter| letter.to != node);
         }
         let replica = &mut self.replicas[usize::from(node)];
@@ -279,9 +360,17 @@ impl World {
 
     /// Gives `node` an input, does what it answers, and judges that.
     fn ask(&mut self, nodes: &mut Nodes, node: u8, fields: &str) -> Result<(), Alarm> {
+        let started = self.nodes();
         let replica = &mut self.replicas[usize::from(node)];
         let exchange = nodes.ask(node, replica.last.as_deref(), fields)?;
         let answer = &exchange.answer;
+        let receivers = answer.messages.iter().map(|(to, _)| to);
+        let members = answer.members.iter().filter(|_| self.setup.offers.membership);
+        let mut named = receivers.chain(members.flatten());
+        if let Some(id) = named.find(|id| !started.contains(*id)) {
+            let why = format!("it names n{id}, but the replicas are n0 to n{}", started.end - 1);
+            return Err(nodes.refuse(node, &exchange, why));
+        }
         replica.last = Some(Arc::clone(&exchange));
         if !answer.records.is_empty() {
             replica.disk.push((Arc::clone(&exchange), replica.heard));
@@ -292,6 +381,7 @@ impl World {
                 from: node,
                 to: *to,
                 message: Arc::clone(message),
+                position: self.connections.send(node, *to),
                 is_delivered: false,
                 is_aside: false,
                 heard: replica.heard,
@@ -300,14 +390,14 @@ impl World {
         }
         let set = self.set_timers(node, answer);
         set.map_err(|why| nodes.refuse(node, &exchange, why))?;
-        let durable = self.replicas.each_ref().map(|replica| {
+        let durable = Vec::from_iter(self.replicas.iter().map(|replica| {
             let newest = replica.disk[..replica.synced].last();
             newest.map_or(Heard::default(), |(_, heard)| *heard)
-        });
+        }));
         self.judge
             .judge(node, answer, &durable)
             .map_err(|objection| match objection {
-                Objection::Breaks(promise, why) => Alarm::new(Kind::Breaks(promise), why),
+                Objection::Breaks(guarantee, why) => Alarm::new(Kind::Breaks(guarantee), why),
                 Objection::Senseless(why) => nodes.refuse(node, &exchange, why),
             })
     }

@@ -9,14 +9,13 @@
 mod reads;
 
 use super::action::Write;
-use super::alarm::Promise;
+use super::alarm::Guarantee;
 use super::answer::{Answer, Outcome, Reply};
-use super::offers::{Reads, Setup};
+use super::offers::{REPLICAS_MAX, Reads, Setup};
 use crate::lines::{EntryId, Level, json};
-use katakv_core::REPLICAS;
 use katakv_model_lib::process::text::joined;
 use reads::{Get, Shown};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The ids of gets follow those of puts.
@@ -24,10 +23,10 @@ const FIRST_GET: u64 = 100_000;
 
 /// A vector clock of puts. For each replica: the step of the latest put there of which news can have arrived,
 /// by any chain of messages.
-pub type Heard = [usize; REPLICAS];
+pub type Heard = [usize; REPLICAS_MAX];
 
 pub enum Objection {
-    Breaks(Promise, String),
+    Breaks(Guarantee, String),
     /// A reply that fits no request.
     Senseless(String),
 }
@@ -37,8 +36,12 @@ pub struct Judge {
     setup: Arc<Setup>,
     /// The replica that has said that it leads, for each epoch.
     pub leaders: BTreeMap<u64, u8>,
+    /// Whether nobody has asked for other members yet. Afterwards any set of replicas may be a quorum.
+    pub knows_members: bool,
+    /// The first members that no request has left out. Every configuration so far contains them.
+    pub permanent_members: BTreeSet<u8>,
     /// Which replicas have led or have had a timeout.
-    rivals: [bool; REPLICAS],
+    rivals: [bool; REPLICAS_MAX],
     pub writes: BTreeMap<u16, Fate>,
     /// For each key, the read at the highest index that has found no value.
     absent: BTreeMap<String, Shown>,
@@ -47,9 +50,9 @@ pub struct Judge {
     next_get: u64,
     /// The highest position at which a read was answered.
     read_at: Option<EntryId>,
-    pub views: [View; REPLICAS],
+    pub views: [View; REPLICAS_MAX],
     /// How often each promise was put to the test, since the search has last collected this.
-    pub judged: [usize; Promise::ALL.len()],
+    pub judged: [usize; Guarantee::ALL.len()],
 }
 
 /// What is known of a write.
@@ -57,7 +60,7 @@ pub struct Judge {
 pub struct Fate {
     pub write: Write,
     /// Where and in which step it was asked for.
-    origin: (u8, usize),
+    received: (u8, usize),
     /// Who has acknowledged it, and at which position.
     pub acknowledged: Option<(u8, EntryId)>,
     /// The reads at the lowest and at the highest index that have shown it.
@@ -84,7 +87,9 @@ impl Judge {
         Judge {
             setup: Arc::clone(setup),
             leaders: BTreeMap::new(),
-            rivals: [false; REPLICAS],
+            knows_members: true,
+            permanent_members: (0..setup.replicas).collect(),
+            rivals: [false; REPLICAS_MAX],
             writes: BTreeMap::new(),
             absent: BTreeMap::new(),
             gets: BTreeMap::new(),
@@ -100,6 +105,10 @@ impl Judge {
         self.writes.last_key_value().map_or(0, |(id, _)| *id)
     }
 
+    pub fn has_acknowledged(&self) -> bool {
+        self.writes.values().any(|fate| fate.acknowledged.is_some())
+    }
+
     /// From now on a failover to `node` cannot be ruled out.
     pub fn may_take_over(&mut self, node: u8) {
         self.rivals[usize::from(node)] = true;
@@ -110,7 +119,7 @@ impl Judge {
         let request = |write: &Write| {
             let fate = Fate {
                 write: write.clone(),
-                origin: (node, step),
+                received: (node, step),
                 acknowledged: None,
                 shown: None,
                 lost: None,
@@ -126,7 +135,7 @@ impl Judge {
 
     /// Judges an answer of `node`. `durable` is what each replica had heard when it wrote its newest durable
     /// record.
-    pub fn judge(&mut self, node: u8, answer: &Answer, durable: &[Heard; REPLICAS]) -> Result<(), Objection> {
+    pub fn judge(&mut self, node: u8, answer: &Answer, durable: &[Heard]) -> Result<(), Objection> {
         if let Some(epoch) = answer.leads {
             self.leads(node, epoch)?;
         }
@@ -149,22 +158,22 @@ impl Judge {
             .filter(|id| self.writes.contains_key(id))
     }
 
-    /// An error, unless `promise` is left out.
-    fn object(&self, promise: Promise, why: String) -> Result<(), Objection> {
-        if self.setup.without.contains(&promise) {
+    /// An error, unless `guarantee` is left out.
+    fn object(&self, guarantee: Guarantee, why: String) -> Result<(), Objection> {
+        if self.setup.without.contains(&guarantee) {
             return Ok(());
         }
-        Err(Objection::Breaks(promise, why))
+        Err(Objection::Breaks(guarantee, why))
     }
 
     fn leads(&mut self, node: u8, epoch: u64) -> Result<(), Objection> {
         self.may_take_over(node);
         match self.leaders.insert(epoch, node) {
-            None => self.judged[Promise::OneLeader as usize] += 1,
+            None => self.judged[Guarantee::OneLeader as usize] += 1,
             Some(other) if other == node => {}
             Some(other) => {
                 let why = format!("n{node} says that it leads epoch {epoch}, and n{other} has said so, too");
-                self.object(Promise::OneLeader, why)?;
+                self.object(Guarantee::OneLeader, why)?;
             }
         }
         Ok(())
@@ -175,7 +184,7 @@ impl Judge {
         node: u8,
         id: u16,
         reply: &Reply,
-        durable: &[Heard; REPLICAS],
+        durable: &[Heard],
     ) -> Result<(), Objection> {
         let at = match (reply.outcome, reply.at) {
             (Outcome::Written, Some(at)) => at,
@@ -188,7 +197,7 @@ impl Judge {
         };
         let fate = self.writes.get_mut(&id).expect("the reply is to a put");
         fate.acknowledged.get_or_insert((node, at));
-        self.judged[Promise::Durability as usize] += 1;
+        self.judged[Guarantee::Durability as usize] += 1;
         let fate = &self.writes[&id];
         self.check_disks(fate, durable)?;
         if self.setup.offers.reads == Reads::None {
@@ -200,11 +209,20 @@ impl Judge {
     /// A disk can have a write only in a record that was written after news of the write had arrived. That
     /// needs no look into messages or records, and it shows an early acknowledgement without waiting for the
     /// faults that would lose the write.
-    fn check_disks(&self, fate: &Fate, durable: &[Heard; REPLICAS]) -> Result<(), Objection> {
-        let (origin, step) = fate.origin;
-        let may_have_it = |node: &usize| durable[*node][usize::from(origin)] >= step;
-        let disks = Vec::from_iter((0..REPLICAS).filter(may_have_it));
-        let needed = fate.write.level.disks();
+    fn check_disks(&self, fate: &Fate, durable: &[Heard]) -> Result<(), Objection> {
+        let (receiver, step) = fate.received;
+        let may_have_it = |node: &usize| durable[*node][usize::from(receiver)] >= step;
+        let disks = Vec::from_iter((0..durable.len()).filter(may_have_it));
+        let members = if self.knows_members {
+            self.setup.replicas.into()
+        } else {
+            1
+        };
+        let needed = match fate.write.level {
+            Level::Leader => 1,
+            Level::Quorum => members / 2 + 1,
+            Level::All => members,
+        };
         if disks.len() >= needed {
             return Ok(());
         }
@@ -214,9 +232,9 @@ impl Judge {
             1 => format!("only {names} has synced a record since it could hear of the write"),
             _ => format!("only {names} have synced a record since they could hear of the write"),
         };
-        let needed = ["one disk", "two disks", "three disks"][needed - 1];
+        let needed = ["one disk", "two disks", "three disks", "four disks", "five disks"][needed - 1];
         self.object(
-            Promise::Durability,
+            Guarantee::Durability,
             format!("{}, which means {needed}. But {found}", fate.told()),
         )
     }
@@ -239,7 +257,7 @@ impl Judge {
                     other.told(),
                     fate.told()
                 );
-                self.object(Promise::Durability, why)
+                self.object(Guarantee::Durability, why)
             }
             None => Ok(()),
         }
@@ -252,7 +270,8 @@ impl Judge {
         };
         let is_rival = |other: usize| other != usize::from(node) && self.rivals[other];
         // A node that never says who leads may have changed its leader unnoticed.
-        let may_have_failed_over = self.leaders.is_empty() || (0..REPLICAS).any(is_rival);
+        let may_have_failed_over =
+            self.leaders.is_empty() || !self.knows_members || (0..REPLICAS_MAX).any(is_rival);
         fate.write.level != Level::Leader || fate.shown.is_some() || !may_have_failed_over
     }
 }

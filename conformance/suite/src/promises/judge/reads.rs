@@ -4,10 +4,11 @@
 //! indexes, and no value before the first.
 
 use super::{FIRST_GET, Fate, Judge, Objection};
-use crate::lines::{EntryId, json};
+use crate::lines::{EntryId, Level, json};
 use crate::printed::printable;
-use crate::promises::alarm::Promise;
+use crate::promises::alarm::Guarantee;
 use crate::promises::answer::{Outcome, Reply};
+use crate::promises::offers::Reads;
 use katakv_model_lib::process::text::joined;
 use std::collections::BTreeSet;
 
@@ -38,12 +39,14 @@ enum Session {
     Wrote(u16, EntryId),
     /// The session has read at this position.
     Read(EntryId),
+    /// The session is new, but reads are linearizable, and some client was told of this write at this index.
+    After(u16, u64),
 }
 
 impl Session {
     fn seen(self) -> EntryId {
         match self {
-            Session::New => EntryId { epoch: 0, index: 0 },
+            Session::New | Session::After(..) => EntryId { epoch: 0, index: 0 },
             Session::Wrote(_, at) | Session::Read(at) => at,
         }
     }
@@ -94,7 +97,7 @@ impl Judge {
             .next()
             .map_or(only.unwrap_or(FIRST_KEY), |fate| &fate.write.key);
         let keys = BTreeSet::from_iter(wanted().map(|fate| fate.write.key.as_str()).chain([latest_key]));
-        let mut gets = Vec::from_iter(keys.into_iter().map(|key| (key, Session::New)));
+        let mut gets = Vec::from_iter(keys.into_iter().map(|key| (key, self.new_session(key))));
         if self.setup.offers.has_sessions() {
             let acknowledged = Vec::from_iter(wanted().filter_map(|fate| Some((fate, fate.acknowledged?.1))));
             let (latest, older) = acknowledged.split_at(acknowledged.len().min(SESSIONS_MAX));
@@ -122,6 +125,22 @@ impl Judge {
             format!(r#"{{"type":"get","id":{id},"key":{key},"seen":{{"epoch":{epoch},"index":{index}}}}}"#)
         };
         joined(gets.into_iter().map(request), ",")
+    }
+
+    /// Where reads are linearizable, even a new session must see the last write that any client was told of.
+    /// An acknowledgement at level `leader` promises no such thing.
+    fn new_session(&self, key: &str) -> Session {
+        if self.setup.offers.reads != Reads::Linearizable {
+            return Session::New;
+        }
+        let told_at = |fate: &Fate| match (fate.acknowledged, fate.shown) {
+            (_, Some([lowest, _])) => Some((lowest.index, fate.write.id)),
+            (Some((_, at)), None) if fate.write.level != Level::Leader => Some((at.index, fate.write.id)),
+            _ => None,
+        };
+        let of_key = self.writes.values().filter(|fate| fate.write.key == key);
+        let last = of_key.filter_map(told_at).max();
+        last.map_or(Session::New, |(index, id)| Session::After(id, index))
     }
 
     /// The key of a get that is not answered yet, and the position that its session has seen.
@@ -170,7 +189,7 @@ impl Judge {
             node,
             index: at.index,
         };
-        self.judged[Promise::Agreement as usize] += 1;
+        self.judged[Guarantee::Agreement as usize] += 1;
         if at.index > self.read_at.map_or(0, |highest| highest.index) {
             self.read_at = Some(at);
         }
@@ -185,7 +204,7 @@ impl Judge {
                     "n{node} shows {key}={:?}, which no client has written",
                     printable(found)
                 );
-                return self.object(Promise::Agreement, why);
+                return self.object(Guarantee::Agreement, why);
             };
             write = id;
             view.latest_write = view.latest_write.max(fate.write.id);
@@ -235,7 +254,7 @@ impl Judge {
                     fate.told(),
                     older.told(older.shown[1])
                 );
-                self.object(Promise::Durability, why)?;
+                self.object(Guarantee::Durability, why)?;
             }
             self.check_lost(fate)?;
         }
@@ -250,7 +269,7 @@ impl Judge {
                         newer.told(newer.shown[0]),
                         older.told(older.shown[1])
                     );
-                    self.object(Promise::Agreement, why)?;
+                    self.object(Guarantee::Agreement, why)?;
                 }
             }
         }
@@ -264,6 +283,7 @@ impl Judge {
         let version = version.expect("the read has shown it");
         let missed = match get.session {
             Session::New => return Ok(()),
+            Session::After(id, index) => return self.check_freshness(id, index, version, read),
             Session::Wrote(id, at) => (found != Some(id) && version.since < at.index)
                 .then(|| format!("{}. Then that session reads the key", self.writes[&id].told())),
             Session::Read(at) => {
@@ -285,29 +305,55 @@ impl Judge {
                 })
             }
         };
-        self.judged[Promise::Sessions as usize] += 1;
+        self.judged[Guarantee::Sessions as usize] += 1;
         match missed {
             Some(missed) => {
                 let why = format!("{missed}, and {}, without LOST", version.told(read));
-                self.object(Promise::Sessions, why)
+                self.object(Guarantee::Sessions, why)
             }
             None => Ok(()),
         }
     }
 
+    /// The get was sent when a client had been told of the write `id` at `index`, and has `found` this
+    /// version.
+    fn check_freshness(
+        &mut self,
+        id: u16,
+        index: u64,
+        found: &Version,
+        read: Shown,
+    ) -> Result<(), Objection> {
+        self.judged[Guarantee::Linearizable as usize] += 1;
+        if found.write == Some(id) || found.since >= index {
+            return Ok(());
+        }
+        let fate = &self.writes[&id];
+        let told = match Version::of(fate).filter(|version| version.shown[0].index == index) {
+            Some(version) => format!(
+                "For the key {}, {}",
+                fate.write.key,
+                version.told(version.shown[0])
+            ),
+            None => fate.told(),
+        };
+        let why = format!("{told}. Then a client reads the key, and {}", found.told(read));
+        self.object(Guarantee::Linearizable, why)
+    }
+
     fn says_lost(&mut self, node: u8, get: &Get, reply: &Reply) -> Result<(), Objection> {
-        self.judged[Promise::Sessions as usize] += 1;
+        self.judged[Guarantee::Sessions as usize] += 1;
         let own = match get.session {
             Session::Wrote(id, _) => id,
-            Session::New => {
+            Session::New | Session::After(..) => {
                 let why = format!("n{node} says LOST to a session that has seen nothing");
-                return self.object(Promise::Sessions, why);
+                return self.object(Guarantee::Sessions, why);
             }
             Session::Read(at) => {
                 let why = format!(
                     "A read was answered at {at}, so that entry is final. But n{node} says that it is LOST"
                 );
-                return self.object(Promise::Sessions, why);
+                return self.object(Guarantee::Sessions, why);
             }
         };
         let range = reply.first.zip(reply.last).map(|(first, last)| first..=last);
@@ -329,11 +375,11 @@ impl Judge {
         let said = format!("{}, and n{node} has said that it is LOST", fate.told());
         match Version::of(fate) {
             Some(version) => self.object(
-                Promise::Sessions,
+                Guarantee::Sessions,
                 format!("{said}. But {}", version.told(version.shown[1])),
             ),
             None => self.object(
-                Promise::Durability,
+                Guarantee::Durability,
                 format!("{said}. No fault so far may lose it: either the write is gone, or that is not true"),
             ),
         }

@@ -11,10 +11,12 @@
 //! | `turns` | who gets to lead next, and what befalls the others |
 //! | `cuts` | the links that deliver nothing for now |
 //! | `late` | the messages that arrive much later, or never |
+//! | `members` | the membership changes that a walk asks for |
 //! | `situation` | what can be observed of a state |
 
 mod cuts;
 mod late;
+mod members;
 mod situation;
 mod turns;
 mod weights;
@@ -23,7 +25,8 @@ pub use cuts::Cuts;
 pub use situation::{Habits, Moment, seems_to_lead};
 
 use super::action::Action;
-use super::world::{NODES, World};
+use super::offers::REPLICAS_MIN;
+use super::world::World;
 use katakv_model_search::mix::bias::Bias;
 use katakv_model_search::mix::dice::Dice;
 use late::set_aside;
@@ -61,6 +64,8 @@ pub struct Schedule {
     curiosity: f64,
     /// The leader that the walk keeps [busy](Schedule::load).
     loaded: Option<u8>,
+    /// Whether the walk is [calm](Schedule::calm_down).
+    pub is_calm: bool,
     ticks: usize,
 }
 
@@ -80,10 +85,15 @@ impl Schedule {
             pulse: dice.one_of(&[0.003, 0.03, 0.3, 1.0]),
             curiosity: dice.one_of(&[0.02, 0.05, 0.2]),
             loaded: None,
+            is_calm: false,
             ticks: 0,
             dice,
         };
-        match (last, schedule.dice.below(12)) {
+        let setup = &world.setup;
+        let needs_calm =
+            setup.changes_members() || !setup.offers.actions.is_empty() || setup.replicas > REPLICAS_MIN;
+        match (last, schedule.dice.below(if needs_calm { 16 } else { 12 })) {
+            (_, 12..) => schedule.calm_down(world),
             (_, 0..6) => {
                 schedule.bias.held = 0.0;
                 schedule.loss /= 4.0;
@@ -109,7 +119,7 @@ impl Schedule {
                 return action;
             }
         }
-        if self.turn.is_none() && self.loaded.is_none() && self.dice.below(50) == 0 {
+        if !self.is_guided() && self.dice.below(50) == 0 {
             self.change_cuts(world);
         }
         self.thin_out(world);
@@ -119,6 +129,10 @@ impl Schedule {
                 Choice::Deliver(place) if self.dice.share() < self.loss => {
                     let number = world.network[place].number;
                     set_aside(world, |letter| letter.number == number);
+                }
+                Choice::Change(node) => {
+                    self.plan_change(world, node);
+                    return self.next(world, habits);
                 }
                 choice => return self.detailed(world, choice),
             }
@@ -130,7 +144,11 @@ impl Schedule {
         let node = action.node();
         let answer = world.replica(node).answer();
         let is_silent = answer.is_some_and(|answer| answer.messages.is_empty() && answer.records.is_empty());
-        if matches!(action, Action::Timeout { .. }) && is_silent && self.ticks < TICKS_MAX {
+        let is_member = world
+            .replica(node)
+            .members()
+            .is_none_or(|members| members.contains(&node));
+        if matches!(action, Action::Timeout { .. }) && is_silent && is_member && self.ticks < TICKS_MAX {
             self.ticks += 1;
             return self.planned.push_back(action.clone());
         }
@@ -166,17 +184,37 @@ impl Schedule {
         self.go_on_with_turn(world, habits, action, moment);
     }
 
-    /// The `leader` is busy, and has one follower left. Nothing fails, but replies are slow, so several appends are in flight.
+    /// The `leader` is busy, and a follower is cut off. Nothing else fails, but replies are slow, so several
+    /// appends are in flight.
     fn load(&mut self, world: &mut World, leader: u8) {
-        let follower = (leader + self.dice.one_of(&[1, 2])) % 3;
+        let follower = self.peer_of(world, leader);
         self.cuts.mend(world, &mut self.dice);
-        self.cuts.isolate(follower, &mut self.dice);
+        self.cuts.isolate(world, follower, leader, &mut self.dice);
         self.loaded = Some(leader);
+        self.avoid_faults();
+        self.pulse = self.dice.one_of(&[0.3, 1.0]);
+    }
+
+    /// Hardly anything fails, so that membership changes, the node's own actions and the commits of a large
+    /// cluster complete. Later walks bring their faults to those states.
+    fn calm_down(&mut self, world: &mut World) {
+        self.change_cuts(world);
+        self.avoid_faults();
+        self.is_calm = true;
+        self.disorder = 0.0;
+        self.pulse = 0.03;
+        self.curiosity = 0.01;
+    }
+
+    fn avoid_faults(&mut self) {
         self.bias.held = 0.0;
         self.spite = 0.0;
         self.loss = 0.0;
         self.haste = 0.0003;
-        self.pulse = self.dice.one_of(&[0.3, 1.0]);
+    }
+
+    fn is_guided(&self) -> bool {
+        self.turn.is_some() || self.loaded.is_some() || self.is_calm
     }
 
     /// Clients see what `node` has. Then it crashes, or is cut off, or both.
@@ -188,8 +226,12 @@ impl Schedule {
         }
         if fault > 0 {
             self.cuts.mend(world, &mut self.dice);
-            self.cuts.disturb(node, &mut self.dice);
+            self.cuts.disturb(world, node, &mut self.dice);
         }
+    }
+
+    fn peer_of(&mut self, world: &World, node: u8) -> u8 {
+        world.after(node, 1 + self.dice.below(world.replicas.len() - 1))
     }
 
     fn plan_crash(&mut self, world: &World, node: u8) {
@@ -207,8 +249,8 @@ impl Schedule {
 
     fn change_cuts(&mut self, world: &mut World) {
         self.cuts.mend(world, &mut self.dice);
-        if let Some(node) = NODES.get(self.dice.below(5)) {
-            self.cuts.disturb(*node, &mut self.dice);
+        if let Some(node) = world.nodes().nth(self.dice.below(world.replicas.len() + 2)) {
+            self.cuts.disturb(world, node, &mut self.dice);
         }
     }
 
@@ -216,7 +258,7 @@ impl Schedule {
     fn thin_out(&mut self, world: &mut World) {
         loop {
             let on_their_way = Vec::from_iter(world.network.iter().filter(|letter| !letter.is_aside));
-            if on_their_way.len() <= IN_FLIGHT_MAX {
+            if on_their_way.len() <= world.scaled(IN_FLIGHT_MAX) {
                 return;
             }
             let drawn = [0; 3].map(|_| self.dice.one_of(&on_their_way));

@@ -3,15 +3,16 @@
 
 use crate::promises::action::Action;
 use crate::promises::answer::Outcome;
-use crate::promises::world::{NODES, World};
-use katakv_core::REPLICAS;
+use crate::promises::offers::REPLICAS_MAX;
+use crate::promises::world::{Replica, World};
 use katakv_model_lib::world::digest::{digest, mix};
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 /// What the steps of a path have shown of each replica.
 #[derive(Clone, Default)]
 pub struct Habits {
-    replicas: [Habit; REPLICAS],
+    replicas: [Habit; REPLICAS_MAX],
     /// The highest index at which a read was answered.
     revealed: u64,
 }
@@ -57,8 +58,7 @@ impl Habits {
     /// The replica that has begun to lead last.
     pub fn last_to_lead(&self) -> Option<u8> {
         let led_since = |node: &u8| self.replicas[usize::from(*node)].led_since;
-        NODES
-            .into_iter()
+        (0..REPLICAS_MAX as u8)
             .filter(|node| led_since(node) > 0)
             .max_by_key(led_since)
     }
@@ -89,6 +89,7 @@ impl Habits {
             }
             Action::Deliver { message, again, .. } => mix([message.kind, u64::from(*again)]),
             Action::Timeout { timer, .. } => digest(timer),
+            Action::Named { name, .. } => digest(name),
             _ => digest(&discriminant(action)),
         };
         let messages = answer
@@ -150,17 +151,12 @@ impl Habits {
     /// A digest of the kind of the last step of `node`, once there is something to lose.
     pub fn last_step(&self, world: &World, node: u8) -> Option<u64> {
         let habit = &self.replicas[usize::from(node)];
-        let has_stake = self.revealed > 0
-            || world
-                .judge
-                .writes
-                .values()
-                .any(|fate| fate.acknowledged.is_some());
+        let has_stake = self.revealed > 0 || world.judge.has_acknowledged();
         has_stake.then_some(mix([habit.recent[2], u64::from(habit.seems_to_lead)]))
     }
 
     /// Digests of the situation after a step of `node`: of what that replica has just done, and of how all
-    /// three stand.
+    /// replicas stand.
     pub fn situations(&self, world: &World, node: u8) -> [u64; 2] {
         let index = |node: u8| world.judge.views[usize::from(node)].at.map_or(0, |at| at.index);
         let standing = |node: u8| {
@@ -175,15 +171,23 @@ impl Habits {
                 habit.leaderships.min(2) as u64,
                 later_leaders as u64,
                 u64::from(habit.is_informed),
-                u64::from(NODES.into_iter().any(|other| index(other) > index(node))),
+                u64::from(world.nodes().any(|other| index(other) > index(node))),
             ])
         };
         let habit = &self.replicas[usize::from(node)];
         let [first, second, third] = habit.recent;
         let is_synced = u64::from(world.replica(node).unsynced() == 0);
         let own = mix([first, second, third, is_synced, u64::from(habit.has_crashed)]);
-        let all = NODES.into_iter().map(standing).fold(0, u64::wrapping_add);
-        [own, mix([all, standing(node), third])]
+        let all = world.nodes().map(standing).fold(0, u64::wrapping_add);
+        // Replicas that disagree on the members are in the middle of a change.
+        let views = BTreeSet::from_iter(world.replicas.iter().map(Replica::members));
+        let first = BTreeSet::from_iter(0..world.setup.replicas);
+        let changed = world
+            .replica(node)
+            .members()
+            .map_or(0, |members| (members ^ &first).len());
+        let membership = digest(&(views.len(), changed));
+        [own, mix([all, standing(node), third, membership])]
     }
 }
 

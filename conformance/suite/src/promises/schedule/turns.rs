@@ -4,7 +4,7 @@ use super::Schedule;
 use super::situation::{Habits, Moment};
 use super::weights::Choice;
 use crate::promises::action::Action;
-use crate::promises::world::{NODES, World};
+use crate::promises::world::World;
 
 /// The lengths of turns.
 const TURN_STEPS: [usize; 5] = [16, 24, 32, 48, 80];
@@ -27,12 +27,16 @@ pub struct Turn {
 
 impl Schedule {
     pub(super) fn begin_turn(&mut self, world: &mut World, habits: &Habits) {
-        let before = habits.last_to_lead().unwrap_or_else(|| self.dice.one_of(&NODES));
-        let node = (before + self.dice.one_of(&[0, 1, 1, 1, 2, 2, 2])) % 3;
-        let other = (node + self.dice.one_of(&[1, 2])) % 3;
-        let voter = NODES.into_iter().find(|voter| ![before, node].contains(voter));
-        let voter = voter.expect("there are three replicas");
-        // Both that have voted in the turn before must remember that: the leader, and the third replica.
+        let count = world.replicas.len();
+        let before = habits
+            .last_to_lead()
+            .unwrap_or_else(|| self.dice.below(count) as u8);
+        // Each peer is three times as likely as the same replica again.
+        let node = world.after(before, self.dice.below(3 * count - 2).div_ceil(3));
+        let other = self.peer_of(world, node);
+        let voter = world.nodes().find(|voter| ![before, node].contains(voter));
+        let voter = voter.expect("there are at least three replicas");
+        // Both voters of the turn before must remember their votes: the leader, and a third replica.
         let crashing = match self.dice.below(8) {
             0 | 1 => Some(voter),
             2 if node != before => Some(before),
@@ -41,9 +45,9 @@ impl Schedule {
         self.cuts.mend(world, &mut self.dice);
         match self.dice.below(8) {
             0 => {}
-            _ if crashing == Some(before) => self.cuts.isolate(voter, &mut self.dice),
-            1..6 if node != before => self.cuts.isolate(before, &mut self.dice),
-            _ => self.cuts.isolate(other, &mut self.dice),
+            _ if crashing == Some(before) => self.cuts.isolate(world, voter, node, &mut self.dice),
+            1..6 if node != before => self.cuts.isolate(world, before, node, &mut self.dice),
+            _ => self.cuts.isolate(world, other, node, &mut self.dice),
         }
         if self.dice.below(2) == 0 {
             self.planned.push_back(Action::Read {
@@ -55,6 +59,9 @@ impl Schedule {
         if habits.seems_to_lead(before) && self.dice.below(3) == 0 {
             let put = self.detailed(world, Choice::Put(before));
             self.planned.push_back(put);
+        }
+        if habits.seems_to_lead(before) && world.setup.changes_members() && self.dice.below(2) == 0 {
+            self.plan_change(world, before);
         }
         self.crash_the_doomed();
         if let Some(crashing) = crashing {
@@ -74,7 +81,7 @@ impl Schedule {
         self.turn = Some(Turn {
             node,
             until: moments.get(self.dice.below(moments.len() + 2)).copied(),
-            steps: self.dice.one_of(&TURN_STEPS),
+            steps: world.scaled(self.dice.one_of(&TURN_STEPS)),
             campaigns: 0,
         });
     }
@@ -83,13 +90,13 @@ impl Schedule {
     /// is shorter then, so the peer's late messages no longer fit it.
     fn come_back(&mut self, world: &mut World, node: u8, peer: u8) {
         self.cuts.mend(world, &mut self.dice);
-        self.cuts.isolate(peer, &mut self.dice);
+        self.cuts.isolate(world, peer, node, &mut self.dice);
         self.doomed = None;
         self.planned.push_back(Action::Crash { node, keep: 0 });
         self.turn = Some(Turn {
             node,
             until: None,
-            steps: self.dice.one_of(&TURN_STEPS),
+            steps: world.scaled(self.dice.one_of(&TURN_STEPS)),
             campaigns: 0,
         });
     }
@@ -104,6 +111,7 @@ impl Schedule {
         if let (Some(Moment::Hears), Action::Deliver { from, to, .. }) = (moment, action)
             && world.replica(*to).unsynced() > 0
             && self.loaded.is_none()
+            && !self.is_calm
             && self.dice.below(COMEBACKS) == 0
         {
             return self.come_back(world, *to, *from);
@@ -120,11 +128,10 @@ impl Schedule {
             self.begin_turn(world, habits);
         } else if campaigns && turn.campaigns == 2 {
             // With pre-votes or leases, a replica refuses for as long as it remembers a leader.
-            let voter = NODES
-                .into_iter()
-                .find(|voter| *voter != node && self.cuts.connects(node, *voter));
-            if let Some(voter) = voter.filter(|_| self.dice.below(2) == 0) {
-                self.plan_crash(world, voter);
+            let is_voter = |voter: &u8| *voter != node && self.cuts.connects(node, *voter);
+            let voters = Vec::from_iter(world.nodes().filter(is_voter).take(world.replicas.len() / 2));
+            if !voters.is_empty() && self.dice.below(2) == 0 {
+                voters.into_iter().for_each(|voter| self.plan_crash(world, voter));
             }
         }
     }

@@ -10,8 +10,13 @@ fn a_wrong_answer_gets_an_error_that_names_it() {
         (r#""seq":0,"records":7"#, "`records` is no list"),
         (
             r#""seq":0,"messages":[{"to":3,"message":0}]"#,
-            "must be 0, 1 or 2",
+            "the replicas are n0 to n2",
         ),
+        (
+            r#""seq":0,"members":[9],"offers":{"membership":true}"#,
+            "it names n9",
+        ),
+        (r#""seq":0,"offers":{"replicas":[6]}"#, "some of 3, 4 and 5"),
         (r#""seq":0,"messages":[{"to":1}]"#, "has no `message`"),
         (r#""seq":0,"replies":[{"id":1,"type":"value"}]"#, "has no `at`"),
         (
@@ -125,6 +130,29 @@ fn what_new_processes_do_not_repeat_is_no_finding_of_its_kind() {
         "{text}"
     );
     assert_eq!(json["finding"]["kind"], "not-deterministic");
+}
+
+/// A file counts the processes. The first ones hang. The others answer `start` rightly, and nothing else.
+#[test]
+fn a_slow_answer_is_tried_again_and_is_never_more_than_a_timeout() {
+    let search = |slow_processes: usize| {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("processes");
+        let source = format!(
+            r#"echo >> {file:?}; [ $(wc -l < {file:?}) -gt {slow_processes} ] || sleep 60
+               while read line; do echo '{{"seq":0}}'; done"#
+        );
+        let mut program = script("sh", &source);
+        program.timeout = Duration::from_secs(3);
+        search(&program, 1)
+    };
+    let (once, (text, twice)) = std::thread::scope(|threads| {
+        let twice = threads.spawn(|| search(2));
+        (search(1).1, twice.join().unwrap())
+    });
+    assert_eq!(once["finding"]["kind"], "no-answer");
+    assert_eq!(twice["finding"]["kind"], "hangs");
+    assert!(text.contains("the machine may have been busy"), "{text}");
 }
 
 #[test]

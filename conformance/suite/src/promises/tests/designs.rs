@@ -2,11 +2,11 @@
 //! with three seeds.
 
 use super::*;
-use crate::promises::Promise;
+use crate::promises::Guarantee;
 use crate::tests::{is_whole, read};
 
 #[track_caller]
-fn assert_nothing_found(program: &Program, steps: usize) -> (String, Value) {
+pub(super) fn assert_nothing_found(program: &Program, steps: usize) -> (String, Value) {
     let (text, json) = search(program, steps);
     assert_eq!(json["result"], "nothing found", "{text}");
     assert!(
@@ -17,7 +17,7 @@ fn assert_nothing_found(program: &Program, steps: usize) -> (String, Value) {
 }
 
 /// `node.py`, which declares this.
-fn offering(offers: &str, edits: &[[&str; 2]]) -> Program {
+pub(super) fn offering(offers: &str, edits: &[[&str; 2]]) -> Program {
     let declares = format!("case \"start\":\n                self.output['offers'] = {offers}");
     example(&[&[["case \"start\":", declares.as_str()]], edits].concat())
 }
@@ -74,8 +74,8 @@ fn a_seed_takes_the_same_steps_in_every_build() {
     assert_eq!(
         [says_who_leads, does_not],
         [
-            "[8052,48,159,2,547,153,177,4353,1181,10]",
-            "[3226,10,54,1,429,0,77,1486,525,3]"
+            "[8123,51,160,2,547,166,149,4069,1022,10]",
+            "[3283,10,54,1,429,0,77,1482,525,3]"
         ]
     );
 }
@@ -207,11 +207,8 @@ fn a_cluster_that_does_not_recover_is_told_what_it_lacks() {
             json["finding"]["kind"] == "progress" && text.contains(lack),
             "{text}"
         );
-        assert!(
-            text.contains("more steps without a fault") && text.contains("--without progress"),
-            "{text}"
-        );
-        let without = vec![Promise::Progress];
+        assert!(text.contains("more steps without a fault"), "{text}");
+        let without = vec![Guarantee::Progress];
         let (text, _) = told(
             &Plan {
                 without,
@@ -231,7 +228,7 @@ fn mistakes_that_break_a_promise_are_found() {
         ("follower-acknowledges-before-sync", 1),
         ("vote-is-forgotten-in-a-crash", 1),
         ("copies-of-older-epochs-commit", 1),
-        ("matched-outlives-a-leadership", 6),
+        ("matched-outlives-a-leadership", 1),
         ("store-keeps-only-its-last-put", 1),
     ];
     let variants = variants();

@@ -111,6 +111,74 @@ fn a_path_is_told_and_drawn_with_the_nodes_own_words() {
 }
 
 #[test]
+fn each_step_shows_what_the_node_has_logged_in_it() {
+    let logs = [
+        "        return self.output\n",
+        "        print('input', event['seq'], event['type'], file=sys.stderr)\n        return self.output\n",
+    ];
+    let forgets = [r#"record["epoch"], record["vote"]"#, r#"record["epoch"], None"#];
+    let dir = tempfile::tempdir().unwrap();
+    let verdict = plan(0, 1).replay(&example(&[logs, forgets]), &path(SAVED));
+    let (text, _) = verdict.unwrap().tell(dir.path());
+    let lines = Vec::from_iter(text.lines().map(str::trim));
+    let logged = lines.iter().filter(|line| line.contains(" logs: ")).count();
+    assert_eq!(
+        logged,
+        3 + Path::read(&path(SAVED)).unwrap().steps.len(),
+        "{text}"
+    );
+    let first = lines
+        .iter()
+        .position(|line| line.starts_with("1. the timer"))
+        .unwrap();
+    assert_eq!(lines[first - 1], "n2 logs: input 0 start");
+    assert!(lines[first + 1].ends_with(" logs: input 1 timeout"), "{text}");
+    let page = std::fs::read_to_string(dir.path().join("finding.html")).unwrap();
+    assert!(page.contains(" logs: input 1 timeout"));
+}
+
+#[test]
+fn a_search_that_keeps_going_reports_each_finding_once() {
+    let program = example(&[
+        ["copies == REPLICAS", "copies >= 1"],
+        [
+            "        if prev <= follower.matched or",
+            "        assert prev < 1, f'rejected at {prev}'\n        if prev <= follower.matched or",
+        ],
+    ]);
+    let plan = Plan {
+        keeps_going: true,
+        offers: Map::from_iter([("reads".to_owned(), json!("none"))]),
+        ..plan(1, 1500)
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let verdict = plan.search(&program).unwrap();
+    let (text, json) = verdict.tell(dir.path());
+    let findings = json["findings"].as_array().unwrap();
+    let mut kinds = Vec::from_iter(findings.iter().map(|finding| finding["kind"].as_str().unwrap()));
+    kinds.sort_unstable();
+    assert_eq!(kinds, ["durability", "exits"], "{text}");
+    assert_eq!(json["finding"], findings[0]);
+    assert!(text.contains("one-leader  nothing found"), "{text}");
+    assert!(Path::read(&dir.path().join("finding-2.json")).is_ok());
+}
+
+#[test]
+fn the_path_of_the_manual_is_replayed_however_an_editor_saves_it() {
+    let page = crate::tests::read("specs/promises.md");
+    let (_, rest) = page.split_once("```json\n").unwrap();
+    let marked = format!("\u{feff}{}", rest.split_once("```").unwrap().0);
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("path.json");
+    let wide = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+    for bytes in [marked.as_bytes(), &wide] {
+        std::fs::write(&file, bytes).unwrap();
+        let (text, json) = told(&plan(0, 1).replay(&variant(MISTAKE), &file).unwrap());
+        assert_eq!(json["finding"]["kind"], "one-leader", "{text}");
+    }
+}
+
+#[test]
 fn a_file_that_is_no_finding_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("finding.json");

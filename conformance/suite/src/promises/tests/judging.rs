@@ -3,7 +3,7 @@
 use super::*;
 use crate::lines::Level::{self, All, Leader, Quorum};
 use crate::promises::action::Write;
-use crate::promises::alarm::Promise::{self, Agreement, Durability, OneLeader, Sessions};
+use crate::promises::alarm::Guarantee::{self, Agreement, Durability, Linearizable, OneLeader, Sessions};
 use crate::promises::answer::Answer;
 use crate::promises::judge::{Heard, Judge, Objection};
 use crate::promises::offers::{Offers, Reads, Setup};
@@ -14,25 +14,20 @@ const STEP: usize = 5;
 
 struct History {
     judge: Judge,
-    durable: [Heard; 3],
+    durable: [Heard; 5],
     /// The first objection. One without a promise is to a reply that makes no sense.
-    objection: Option<(Option<Promise>, String)>,
+    objection: Option<(Option<Guarantee>, String)>,
 }
 
 fn history() -> History {
     history_with(Offers::default(), &[])
 }
 
-fn history_with(offers: Offers, without: &[Promise]) -> History {
-    let setup = Setup {
-        offers,
-        limits: Default::default(),
-        seed: 0,
-        without: without.into(),
-    };
+fn history_with(offers: Offers, without: &[Guarantee]) -> History {
+    let setup = Setup::plain(&offers, without);
     History {
         judge: Judge::new(&Arc::new(setup)),
-        durable: [[STEP, 0, 0]; 3],
+        durable: [[STEP, 0, 0, 0, 0]; 5],
         objection: None,
     }
 }
@@ -107,7 +102,7 @@ impl History {
     }
 
     #[track_caller]
-    fn breaks(self, promise: impl Into<Option<Promise>>, words: &str) {
+    fn breaks(self, promise: impl Into<Option<Guarantee>>, words: &str) {
         let (found, why) = self.objection.expect("nothing is objected");
         assert!(found == promise.into() && why.contains(words), "{found:?}: {why}");
     }
@@ -129,19 +124,56 @@ fn an_epoch_has_one_leader() {
         .leads(0, 1)
         .leads(1, 1)
         .passes();
-    assert_eq!(led().judge.judged, [2, 0, 0, 0, 0]);
+    assert_eq!(led().judge.judged, [2, 0, 0, 0, 0, 0]);
+}
+
+#[test]
+fn a_linearizable_read_shows_what_any_client_was_told_before_it_began() {
+    let first = || {
+        let offers = Offers {
+            reads: Reads::Linearizable,
+            ..Offers::default()
+        };
+        history_with(offers, &[]).written(1, Quorum, [1, 1])
+    };
+    first()
+        .shows(1, None, 0)
+        .breaks(Linearizable, "Then a client reads the key, and n1 shows no value");
+    first()
+        .written(2, Leader, [1, 2])
+        .shows(1, Some("v1"), 1)
+        .passes();
+    let shown = first().put(2, "k", Quorum).shows(0, Some("v2"), 2);
+    shown
+        .shows(1, Some("v1"), 1)
+        .breaks(Linearizable, "n0 shows v2 at index 2. Then");
+
+    let mut history = first();
+    let early = history.gets(1, Some("k")).remove(0);
+    let reply = json!({"id": early["id"], "type": "value", "value": "v1", "at": at([1, 1])});
+    history
+        .written(2, Quorum, [1, 2])
+        .says(1, json!({"replies": [reply]}))
+        .passes();
 }
 
 #[test]
 fn a_level_needs_so_many_disks_that_can_have_heard_of_the_write() {
-    for (level, disks, words) in [
-        (Leader, 1, "one disk. But no replica has"),
-        (Quorum, 2, "two disks. But only n0 has"),
-        (All, 3, "three disks. But only n0 and n1 have"),
+    for (replicas, level, disks, words) in [
+        (3, Leader, 1, "one disk. But no replica has"),
+        (3, Quorum, 2, "two disks. But only n0 has"),
+        (3, All, 3, "three disks. But only n0 and n1 have"),
+        (4, Quorum, 3, "three disks"),
+        (5, Quorum, 3, "three disks"),
+        (5, All, 5, "five disks"),
     ] {
         let on = |disks: usize| {
-            let mut history = history();
-            history.durable[disks..].fill([STEP - 1, 99, 99]);
+            let offers = Offers {
+                replicas: vec![replicas],
+                ..Offers::default()
+            };
+            let mut history = history_with(offers, &[]);
+            history.durable[disks..].fill([STEP - 1, 99, 99, 99, 99]);
             history.written(1, level, [1, 1])
         };
         on(disks).passes();

@@ -4,13 +4,15 @@ mod broken;
 mod designs;
 mod findings;
 mod judging;
+mod members;
+mod offers;
 mod world;
 
 use super::{Plan, Verdict};
 use crate::Program;
 use crate::tests::{example, script, variants};
 use katakv_model_search::shard::Shard;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::time::Duration;
 
 fn plan(seed: u64, steps: usize) -> Plan {
@@ -20,6 +22,9 @@ fn plan(seed: u64, steps: usize) -> Plan {
         time: Duration::MAX,
         steps,
         without: Vec::new(),
+        offers: Map::new(),
+        limits: Map::new(),
+        keeps_going: false,
     }
 }
 

@@ -84,7 +84,7 @@ class Replica:
             case ["accepted", ballot, slot] if ballot == self.ballot and self.proposals is not None:
                 batch, acceptors = self.proposals[slot]
                 acceptors.add(sender)
-                if len(acceptors) == 2:
+                if len(acceptors) >= 2 and slot not in self.chosen:
                     self.broadcast("chosen", slot, [batch])
             case ["chosen", first, batches]:
                 self.chosen.update(enumerate(batches, first))

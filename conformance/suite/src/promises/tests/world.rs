@@ -14,19 +14,15 @@ struct Cluster {
     nodes: Nodes,
 }
 
-/// A node that answers `start` so, and each other input with a record of it.
+/// Three replicas. Each answers `start` with the value of this Python expression, and records each other
+/// input.
 fn cluster(start: &str) -> Cluster {
     let program = answering(&format!(
         "{start} if event['type'] == 'start' else {{'records': [event, 0], 'stop_timers': ['heartbeat']}}"
     ));
     let mut nodes = Nodes::new(&program);
-    let offers = ask_for_offers(&mut nodes).unwrap();
-    let mut world = World::new(Arc::new(Setup {
-        limits: offers.draw_limits(None),
-        offers,
-        seed: 0,
-        without: Vec::new(),
-    }));
+    let offers = ask_for_offers(&mut nodes, &Map::new()).unwrap();
+    let mut world = World::new(Arc::new(Setup::plain(&offers, &[])));
     world.start(&mut nodes).unwrap();
     Cluster { world, nodes }
 }
@@ -90,6 +86,28 @@ fn links_do_what_the_node_allows() {
         cluster.take(Action::Crash { node: 1, keep: 0 });
         assert_eq!(cluster.has(deliver(3, false)), after_crash, "{links}");
     }
+}
+
+#[test]
+fn a_connection_delivers_a_prefix_and_both_ends_learn_of_its_loss() {
+    let broken = |cluster: &Cluster| Vec::from_iter(cluster.world.broken_connections());
+    let mut cluster = with_links("connections");
+    assert!(!cluster.has(deliver(2, false)));
+    cluster.world.network.remove(1);
+    assert!(broken(&cluster).is_empty());
+    cluster.take(deliver(1, false));
+    for (node, peer) in [(1, 0), (0, 1)] {
+        assert_eq!(broken(&cluster), [(node, peer)]);
+        cluster.take(Action::Disconnect { node, peer });
+        assert_eq!(cluster.last_record(node)["peer"], peer);
+        assert!(!cluster.has(deliver(3, false)));
+    }
+    assert!(broken(&cluster).is_empty());
+    cluster.take(Action::Crash { node: 0, keep: 0 });
+    assert_eq!(broken(&cluster), [(1, 0), (2, 0)]);
+    assert!(!cluster.has(deliver(1, false)));
+    cluster.take(Action::Disconnect { node: 1, peer: 0 });
+    assert!(cluster.has(deliver(1, false)));
 }
 
 #[test]

@@ -5,17 +5,26 @@
 //! it. So a design that needs many quiet heartbeats in a row gets them, even if it starts elections without
 //! need.
 //!
-//! [`fail_over`] and [`rival`] run in the same way with one fault that lasts. They judge no progress.
+//! One [`Fault`] may last, which a majority has to tolerate. `branches` has short recoveries that judge no
+//! progress.
+
+mod branches;
+mod fault;
+
+pub use branches::{fail_over, read_at_deposed, resize, rival, split};
+pub use fault::Fault;
 
 use super::action::{Action, Write};
-use super::alarm::{Alarm, Kind, Promise};
+use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
 use super::offers::{Links, Reads};
-use super::world::{NODES, World};
+use super::schedule::seems_to_lead;
+use super::world::World;
 use crate::lines::Level;
+use katakv_model_lib::process::terminal::Progress;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_search::mix::dice::Dice;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// How long a recovery may take, in beats. A beat is the shortest timer, or a tenth of the longest one if
 /// that is more.
@@ -41,8 +50,7 @@ struct Recovery<'a> {
     nodes: &'a mut Nodes,
     /// The replicas that take part.
     present: Vec<u8>,
-    /// Two of them that do not reach each other.
-    apart: Option<[u8; 2]>,
+    lasting: Option<Fault>,
     taken: &'a mut Vec<Action>,
     dice: Dice,
     /// The latest write before the faults have ended.
@@ -53,6 +61,17 @@ struct Recovery<'a> {
     now: f64,
     /// For each replica and timer: the step that has started it, and when it fires.
     deadlines: BTreeMap<(u8, String), (usize, f64)>,
+    progress: Progress,
+    has_shown_progress: bool,
+}
+
+impl Drop for Recovery<'_> {
+    /// Most recoveries are short, and leave the line of the search as it is.
+    fn drop(&mut self) {
+        if self.has_shown_progress {
+            self.progress.clear();
+        }
+    }
 }
 
 /// Runs until a write at `level` is acknowledged and read everywhere, or the `time_limit` ends. The steps go to
@@ -61,73 +80,31 @@ pub fn recover(
     world: &mut World,
     nodes: &mut Nodes,
     level: Level,
+    lasting: Option<Fault>,
     time_limit: f64,
     taken: &mut Vec<Action>,
 ) -> Result<(), Alarm> {
-    let is_judged = !world.setup.without.contains(&Promise::Progress);
+    let is_judged = !world.setup.without.contains(&Guarantee::Progress);
     let time_limit = if is_judged { time_limit } else { SHORT_TIME_LIMIT };
-    let mut recovery = Recovery::new(world, nodes, NODES.into(), taken);
+    let mut recovery = Recovery::new(world, nodes, lasting, taken);
     recovery.run(level, time_limit)?;
-    recovery.world.judge.judged[Promise::Progress as usize] += 1;
+    recovery.world.judge.judged[Guarantee::Progress as usize] += 1;
     match recovery.lack().filter(|_| is_judged) {
         Some(lack) => {
             let steps = grouped(recovery.taken.len());
-            let why = format!("The faults have ended, and {steps} steps later {lack}");
-            Err(Alarm::new(Kind::Breaks(Promise::Progress), why))
+            let except = Fault::exception(lasting);
+            let why = format!("The faults have ended{except}, and {steps} steps later {lack}");
+            Err(Alarm::new(Kind::Breaks(Guarantee::Progress), why))
         }
         None => Ok(()),
     }
-}
-
-/// A short recovery, with one replica `away`. Before it leaves, that replica gets what is on its way to it, and so
-/// acknowledges all that it can. Progress is not judged: the reads show what the other two have kept.
-pub fn fail_over(
-    world: &mut World,
-    nodes: &mut Nodes,
-    away: u8,
-    taken: &mut Vec<Action>,
-) -> Result<(), Alarm> {
-    for delivery in world.due(&NODES, away) {
-        if let Some(delivery) = world.closest(&delivery) {
-            taken.push(delivery.clone());
-            world.take(nodes, &delivery)?;
-        }
-    }
-    let level = world.setup.offers.weakest_level();
-    let present = NODES.into_iter().filter(|node| *node != away).collect();
-    Recovery::new(world, nodes, present, taken).run(level, SHORT_TIME_LIMIT)
-}
-
-/// Two `leaders` cannot reach each other, and both get writes. The third replica must not follow both.
-pub fn rival(
-    world: &mut World,
-    nodes: &mut Nodes,
-    leaders: [u8; 2],
-    taken: &mut Vec<Action>,
-) -> Result<(), Alarm> {
-    let level = world.setup.offers.weakest_level();
-    let mut recovery = Recovery::new(world, nodes, NODES.into(), taken);
-    recovery.apart = Some(leaders);
-    recovery.steps_max = STEPS_EACH * SHORT_TIME_LIMIT as usize;
-    recovery.fire_timers_of(leaders[0])?;
-    // Mostly nobody answers the earlier one.
-    let is_answer = |step: &Action| matches!(step, Action::Deliver { to, .. } if *to == leaders[0]);
-    if !recovery.taken.iter().any(is_answer) {
-        return Ok(());
-    }
-    recovery.fire_timers_of(leaders[1])?;
-    for leader in leaders {
-        recovery.put_at(leader, level)?;
-        recovery.fire_timers_of(leader)?;
-    }
-    recovery.read()
 }
 
 impl<'a> Recovery<'a> {
     fn new(
         world: &'a mut World,
         nodes: &'a mut Nodes,
-        present: Vec<u8>,
+        lasting: Option<Fault>,
         taken: &'a mut Vec<Action>,
     ) -> Recovery<'a> {
         world.network.clear();
@@ -135,19 +112,25 @@ impl<'a> Recovery<'a> {
             dice: Dice::new([world.setup.seed.into()]),
             earlier: world.judge.latest_write(),
             beat: (world.setup.offers.longest_timer() / 10.0).max(1.0),
-            apart: None,
+            present: world
+                .nodes()
+                .filter(|node| !lasting.is_some_and(|fault| fault.keeps_away(*node)))
+                .collect(),
+            lasting,
             steps_max: 0,
             now: 0.0,
             deadlines: BTreeMap::new(),
+            progress: Progress::new(),
+            has_shown_progress: false,
             world,
             nodes,
-            present,
             taken,
         }
     }
 
     fn run(&mut self, level: Level, time_limit: f64) -> Result<(), Alarm> {
-        self.steps_max = STEPS_EACH * (time_limit as usize + self.world.steps);
+        self.steps_max = self.world.scaled(STEPS_EACH) * (time_limit as usize + self.world.steps);
+        self.disconnect_the_unreachable()?;
         self.settle()?;
         while self.now < time_limit && self.taken.len() < self.steps_max {
             self.put(level)?;
@@ -155,12 +138,44 @@ impl<'a> Recovery<'a> {
             // up.
             let next_timer = self.next_timer().map_or(0.0, |(_, due)| due);
             let until = next_timer.max(self.now + (self.now / 4.0).max(2.0));
-            while self.fire_next_timer(until, time_limit)? {}
-            self.now = self.now.max(until);
+            self.wait(until, time_limit)?;
             if self.acknowledged().is_some() {
                 self.read()?;
                 if self.lack().is_none() {
                     break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets time pass. Removed replicas run on and may depose every leader soon, so after a membership change
+    /// clients come as soon as there is a new one.
+    fn wait(&mut self, until: f64, time_limit: f64) -> Result<(), Alarm> {
+        let leaders = |world: &World| world.nodes().filter(|node| seems_to_lead(world, *node)).count();
+        let mut before = leaders(self.world);
+        while self.fire_next_timer(until, time_limit)? {
+            let after = leaders(self.world);
+            if after > before && !self.world.judge.knows_members {
+                return Ok(());
+            }
+            before = after;
+        }
+        self.now = self.now.max(until);
+        Ok(())
+    }
+
+    fn reaches(&self, from: u8, to: u8) -> bool {
+        let is_cut =
+            matches!(self.lasting, Some(Fault::Cut(ends)) if ends == [from, to] || ends == [to, from]);
+        self.present.contains(&from) && self.present.contains(&to) && !is_cut
+    }
+
+    fn disconnect_the_unreachable(&mut self) -> Result<(), Alarm> {
+        for node in self.present.clone() {
+            for peer in self.world.nodes() {
+                if self.world.has_connection(node, peer) && !self.reaches(node, peer) {
+                    self.take(Action::Disconnect { node, peer })?;
                 }
             }
         }
@@ -195,15 +210,6 @@ impl<'a> Recovery<'a> {
         self.settle()
     }
 
-    fn fire_timers_of(&mut self, node: u8) -> Result<(), Alarm> {
-        for timer in self.world.replica(node).timers.clone().into_keys() {
-            if let Some(timeout) = self.world.closest(&Action::Timeout { node, timer }) {
-                self.take(timeout)?;
-            }
-        }
-        self.settle()
-    }
-
     fn read(&mut self) -> Result<(), Alarm> {
         if self.world.setup.offers.reads != Reads::None {
             for node in self.present.clone() {
@@ -215,7 +221,15 @@ impl<'a> Recovery<'a> {
 
     /// Syncs and delivers, until nothing is left or the clock must go on.
     fn settle(&mut self) -> Result<(), Alarm> {
+        self.progress.show(|| {
+            self.has_shown_progress = true;
+            let [steps, most] = [self.taken.len(), self.steps_max].map(grouped);
+            format!("waiting for a new write: {steps} of at most {most} steps")
+        });
         for _ in 0..WAVES_MAX {
+            while let Some(step) = self.world.reconnection(|node, peer| self.reaches(node, peer)) {
+                self.take(step)?;
+            }
             for node in self.present.clone() {
                 let answers = self.world.replica(node).unsynced();
                 if answers > 0 {
@@ -223,10 +237,7 @@ impl<'a> Recovery<'a> {
                 }
             }
             let mut wave = std::mem::take(&mut self.world.network);
-            wave.retain(|letter| self.present.contains(&letter.to));
-            if let Some([one, other]) = self.apart {
-                wave.retain(|letter| ![(one, other), (other, one)].contains(&(letter.from, letter.to)));
-            }
+            wave.retain(|letter| self.reaches(letter.from, letter.to));
             // Where links may repeat a message, a second copy means nothing. Answered twice each time, it
             // would swamp them.
             if self.world.setup.offers.links == Links::Duplicating {
@@ -242,8 +253,16 @@ impl<'a> Recovery<'a> {
                 break;
             }
             for letter in wave.iter().take(self.steps_max.saturating_sub(self.taken.len())) {
-                self.taken.push(letter.delivery());
-                self.world.deliver(self.nodes, letter)?;
+                if self.world.is_early(letter) {
+                    self.take(Action::Disconnect {
+                        node: letter.to,
+                        peer: letter.from,
+                    })?;
+                }
+                if self.world.can_arrive(letter) {
+                    self.taken.push(letter.delivery());
+                    self.world.deliver(self.nodes, letter)?;
+                }
             }
         }
         Ok(())
@@ -315,13 +334,32 @@ impl<'a> Recovery<'a> {
         let Some(id) = self.acknowledged() else {
             return Some("no replica has acknowledged a new write".to_owned());
         };
-        let mut lacks = self.present.iter().map(|node| self.lack_at(*node));
+        // A replica that cannot reach the leader need not get the write.
+        if let Some(Fault::Cut(_)) = self.lasting {
+            return None;
+        }
+        let members = self.members(id);
+        let is_member = |node: &&u8| members.as_ref().is_none_or(|members| members.contains(node));
+        let mut lacks = self
+            .present
+            .iter()
+            .filter(is_member)
+            .map(|node| self.lack_at(*node));
         let lack = match self.world.setup.offers.reads {
-            Reads::Session | Reads::Stale => lacks.find_map(|lack| lack),
-            Reads::Leader => lacks.collect::<Option<Vec<_>>>().map(|all| all.join(", ")),
             Reads::None => None,
+            Reads::Session | Reads::Stale if members.is_some() => lacks.find_map(|lack| lack),
+            _ => lacks.collect::<Option<Vec<_>>>().map(|all| all.join(", ")),
         };
         Some(format!("{}. But {}", self.world.judge.writes[&id].told(), lack?))
+    }
+
+    /// The replicas that must get the write `id`. After a membership change only its leader can name them.
+    fn members(&self, id: u16) -> Option<BTreeSet<u8>> {
+        if self.world.judge.knows_members {
+            return Some((0..self.world.setup.replicas).collect());
+        }
+        let (node, _) = self.world.judge.writes[&id].acknowledged?;
+        self.world.replica(node).members().cloned()
     }
 
     fn lack_at(&self, node: u8) -> Option<String> {

@@ -1,25 +1,31 @@
 //! Random walks. Each round draws the limits, and its walks mostly go on from situations that have been rare
 //! in it.
 
+mod tries;
+
 use super::action::Action;
-use super::alarm::{Alarm, Kind, Promise};
-use super::figure_eight::figure_eight;
-use super::finding::Finding;
+use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
 use super::offers::{Offers, Setup};
 use super::path::{Path, Replayed};
-use super::recovery::{TIME_LIMIT, fail_over, recover, rival};
-use super::schedule::{Cuts, Habits, Moment, Schedule};
-use super::verdict::{Effort, Verdict};
-use super::world::{NODES, World, ask_for_offers};
+use super::plan::Plan;
+use super::recovery::{Fault, SHORT_TIME_LIMIT, TIME_LIMIT, recover};
+use super::schedule::{Cuts, Habits, Schedule};
+use super::scripted::{duel, figure_eight, interludes};
+use super::settings::Settings;
+use super::story::sentence;
+use super::verdict::Effort;
+use super::world::World;
+use crate::lines::Level;
 use crate::process::Program;
-use katakv_model_lib::process::terminal::Progress;
+use katakv_model_lib::process::terminal::{Progress, note};
+use katakv_model_lib::process::text::grouped;
 use katakv_model_search::mix::archive::{Archive, PathEnd};
 use katakv_model_search::mix::dice::Dice;
-use katakv_model_search::shard::Shard;
-use std::collections::HashMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
+use tries::Tries;
 
 /// The steps of a round. Many rounds find sooner what needs certain limits, and deep faults need many steps
 /// in one. So every second round gets twice as many, every fourth four times as many, and so on, for so many
@@ -29,6 +35,7 @@ const DOUBLINGS: u32 = 4;
 
 /// The lengths of walks.
 const WALK_STEPS: [usize; 5] = [12, 24, 48, 48, 96];
+const CALM_STEPS: usize = 120;
 
 /// The longest paths of rounds. Most faults need few entries and epochs, and steps are cheap while logs are
 /// short.
@@ -37,22 +44,8 @@ const DEPTHS: [usize; 8] = [60, 90, 90, 120, 120, 120, 200, 600];
 /// At the end of one walk in so many the faults end. That takes longer than most walks.
 const RECOVERY_EVERY: usize = 6;
 
-/// One failover is tried for so many steps of the search.
-const FAILOVER_EVERY: usize = 100;
-
-/// What to search.
-pub struct Plan {
-    /// Decides every step.
-    pub seed: u64,
-    /// The share of the rounds.
-    pub shard: Shard,
-    /// No walk begins after this time.
-    pub time: Duration,
-    /// No walk begins after so many steps.
-    pub steps: usize,
-    /// The promises that are not judged.
-    pub without: Vec<Promise>,
-}
+/// A search that keeps going ends with so many findings.
+const FINDINGS_MAX: usize = 10;
 
 /// The end of a path.
 #[derive(Clone)]
@@ -64,6 +57,12 @@ struct End {
     step: Option<usize>,
 }
 
+impl End {
+    fn leaders_members(&self) -> Option<&BTreeSet<u8>> {
+        self.world.replica(self.habits.last_to_lead()?).members()
+    }
+}
+
 impl PathEnd for End {
     fn cost(&self) -> (usize, usize) {
         (self.world.steps, 0)
@@ -71,113 +70,84 @@ impl PathEnd for End {
 }
 
 /// A path with the alarm at its end.
-type Raised = Box<(Path, Alarm)>;
+pub type Raised = Box<(Path, Alarm)>;
 
-struct Search<'a> {
+pub struct Search<'a> {
     plan: &'a Plan,
-    nodes: Nodes,
+    pub nodes: Nodes,
     started: Instant,
     progress: Progress,
     effort: Effort,
-    /// For each kind of step, how often a failover was tried right after it.
-    failovers: HashMap<u64, usize>,
+    failovers: Tries,
+    splits: Tries,
+    /// How many recoveries could have had a lasting fault.
+    fault_turn: usize,
+    /// The first path to each different alarm.
+    found: Vec<(Path, Alarm)>,
 }
 
-impl Plan {
-    /// Searches up to the first finding. It is an error if the program cannot be started.
-    pub fn search(&self, program: &Program) -> anyhow::Result<Verdict> {
-        self.verdict(program, Search::run)
-    }
-
-    /// Takes the steps of a saved finding as far as they are possible, and then ends the faults.
-    pub fn replay(&self, program: &Program, file: &std::path::Path) -> anyhow::Result<Verdict> {
-        let saved = Path::read(file)?;
-        let mut verdict = self.verdict(program, |search, offers| search.replay(saved, offers))?;
-        verdict.replayed = Some(file.to_owned());
-        Ok(verdict)
-    }
-
-    fn verdict<'a>(
-        &'a self,
-        program: &Program,
-        run: impl FnOnce(&mut Search<'a>, &Offers) -> Result<(), Raised>,
-    ) -> anyhow::Result<Verdict> {
-        let mut search = Search {
-            plan: self,
+impl<'a> Search<'a> {
+    pub fn new(plan: &'a Plan, program: &Program) -> Search<'a> {
+        Search {
+            plan,
             nodes: Nodes::new(program),
             started: Instant::now(),
             progress: Progress::new(),
-            failovers: HashMap::new(),
+            failovers: Tries::default(),
+            splits: Tries::default(),
+            fault_turn: 0,
+            found: Vec::new(),
             effort: Effort {
-                seed: self.seed,
-                without: self.without.clone(),
+                seed: plan.seed,
+                without: plan.without.clone(),
                 ..Effort::default()
             },
-        };
-        let mut offers = Offers::default();
-        let raised = match ask_for_offers(&mut search.nodes) {
-            Ok(declared) => {
-                offers = declared;
-                run(&mut search, &offers).err()
-            }
-            Err(alarm) if alarm.kind == Kind::CannotStart => anyhow::bail!(alarm.why),
-            Err(alarm) => Some(Box::new((
-                Path::new(&search.setup(&offers, None), Vec::new()),
-                alarm,
-            ))),
-        };
-        search.progress.clear();
-        search.effort.time = search.started.elapsed();
-        let Search {
-            mut nodes, effort, ..
-        } = search;
-        let finding = raised.map(|raised| {
-            let (path, alarm) = *raised;
-            match effort.replayed {
-                Some(_) => Finding::told(&mut nodes, &offers, path, alarm),
-                None => Finding::shrunk(&mut nodes, &offers, path, alarm),
-            }
-        });
-        nodes.finish();
-        Ok(Verdict {
-            offers,
-            effort,
-            replayed: None,
-            finding,
-        })
+        }
     }
-}
 
-impl Search<'_> {
-    fn run(&mut self, offers: &Offers) -> Result<(), Raised> {
+    /// Returns the processes, the effort, and all that was found. `last` has ended the search.
+    pub fn end(mut self, last: Option<Raised>) -> (Nodes, Effort, Vec<(Path, Alarm)>) {
+        self.progress.clear();
+        self.effort.time = self.started.elapsed();
+        self.effort.is_cut_short = last.is_some();
+        self.found.extend(last.map(|raised| *raised));
+        (self.nodes, self.effort, self.found)
+    }
+
+    pub fn run(&mut self, offers: &Offers) -> Result<(), Raised> {
         // Without any fault first, and twice. That gives the plainest error for a node that does not work at
         // all, or whose answers differ from process to process.
-        let mut path = Path::new(&self.setup(offers, None), Vec::new());
+        let mut path = Path::new(&Setup::plain(offers, &self.plan.without), Vec::new());
         path.recovery = Some(offers.levels[0]);
         self.follow(&path, offers)?;
         self.nodes.renew();
         self.follow(&path, offers)?;
         let first = self.plan.shard.first_walk(0);
+        let mut settings = Settings::new(offers);
         for round in 1u64.. {
             if !self.goes_on() {
                 break;
             }
             self.nodes.forget();
             let mut dice = Dice::new([self.plan.seed, first + round]);
-            let setup = self.setup(offers, Some(&mut dice));
-            self.round(
-                setup,
-                &mut dice,
-                ROUND_STEPS << round.trailing_zeros().min(DOUBLINGS),
-            )?;
+            let steps = ROUND_STEPS << round.trailing_zeros().min(DOUBLINGS);
+            let setup = Setup {
+                seed: dice.word() as u32,
+                replicas: settings.next_size(steps),
+                limits: settings.next(&mut dice, steps),
+                ..Setup::plain(offers, &self.plan.without)
+            };
+            self.round(setup, &mut dice, steps)?;
         }
         Ok(())
     }
 
-    fn replay(&mut self, mut path: Path, offers: &Offers) -> Result<(), Raised> {
+    pub fn replay(&mut self, mut path: Path, offers: &Offers) -> Result<(), Raised> {
         path.without.extend(&self.plan.without);
         self.effort.without.clone_from(&path.without);
-        let level = path.recovery.filter(|level| offers.levels.contains(level));
+        path.lasting = path.lasting.filter(|fault| fault.is_tolerated(offers));
+        let level = path.lasting.map_or(path.recovery, |_| Some(Level::Quorum));
+        let level = level.filter(|level| offers.levels.contains(level));
         path.recovery = level.or(Some(offers.levels[0]));
         self.effort.replayed = Some((0, path.steps.len()));
         self.follow(&path, offers)
@@ -198,17 +168,30 @@ impl Search<'_> {
         alarm.map_or(Ok(()), |alarm| Err(Box::new((taken, alarm))))
     }
 
-    fn setup(&self, offers: &Offers, mut dice: Option<&mut Dice>) -> Setup {
-        Setup {
-            offers: offers.clone(),
-            seed: dice.as_mut().map_or(0, |dice| dice.word() as u32),
-            limits: offers.draw_limits(dice),
-            without: self.plan.without.clone(),
-        }
-    }
-
     fn goes_on(&self) -> bool {
         self.effort.steps < self.plan.steps && self.started.elapsed() < self.plan.time
+    }
+
+    /// Keeps an alarm that is new, if the search can go on after it. Any other alarm ends the search.
+    fn get_past(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
+        let Err(raised) = outcome else { return Ok(()) };
+        let (_, alarm) = &*raised;
+        if self.found.iter().any(|(_, known)| known.is_like(alarm)) {
+            return Ok(());
+        }
+        // Each further hang would cost the whole timeout, and the other kinds make all results doubtful.
+        let is_harmless = matches!(alarm.kind, Kind::Breaks(_) | Kind::Exits | Kind::Garbles);
+        if !self.plan.keeps_going || !is_harmless || self.found.len() + 1 == FINDINGS_MAX {
+            return Err(raised);
+        }
+        self.progress.clear();
+        let steps = grouped(self.effort.steps);
+        note(format_args!(
+            "Found after {steps} steps, and the search goes on: {}",
+            sentence(alarm)
+        ));
+        self.found.push(*raised);
+        Ok(())
     }
 
     fn round(&mut self, setup: Setup, dice: &mut Dice, steps: usize) -> Result<(), Raised> {
@@ -222,18 +205,30 @@ impl Search<'_> {
             return Err(Box::new((Path::new(&start.world.setup, Vec::new()), alarm)));
         }
         self.effort.rounds += 1;
+        // A fault after a membership change lies deeper.
+        let phases = if start.world.setup.changes_members() { 2 } else { 1 };
         let mut round = Round {
-            depth: dice.one_of(&DEPTHS),
+            depth: phases * start.world.scaled(dice.one_of(&DEPTHS)),
             archive: Archive::default(),
             taken: Vec::new(),
         };
-        self.branch(&round, &start, figure_eight)?;
+        let played = self.branch(&round, &start, figure_eight);
+        self.get_past(played)?;
+        for interlude in interludes(&start.world.setup) {
+            let played = self.branch(&round, &start, |world, nodes, steps| {
+                duel(world, nodes, &interlude, steps)
+            });
+            self.get_past(played)?;
+        }
+        let resized = self.try_resize(&round, &start);
+        self.get_past(resized)?;
         while round.taken.len() < steps && self.goes_on() && !self.nodes.is_full() {
             let mut end = round.archive.draw(dice).unwrap_or(&start).clone();
-            self.walk(&mut round, &mut end, dice)?;
-            if self.effort.walks.is_multiple_of(RECOVERY_EVERY) {
-                self.recover(&round, end, dice)?;
+            let mut walked = self.walk(&mut round, &mut end, dice);
+            if walked.is_ok() && self.effort.walks.is_multiple_of(RECOVERY_EVERY) {
+                walked = self.recover(&round, end, dice);
             }
+            self.get_past(walked)?;
             self.progress
                 .show(|| format!("searching: {}", self.effort.sizes()));
         }
@@ -250,23 +245,25 @@ impl Search<'_> {
             &mut end.world,
             &end.habits,
         );
-        for _ in 0..dice.one_of(&WALK_STEPS).max(round.depth / 5) {
+        let steps_min = if schedule.is_calm {
+            CALM_STEPS
+        } else {
+            round.depth / 5
+        };
+        for _ in 0..dice.one_of(&WALK_STEPS).max(steps_min) {
             let action = schedule.next(&mut end.world, &end.habits);
             round
                 .taken
                 .push((end.step.replace(round.taken.len()), action.clone()));
             self.effort.steps += 1;
             self.effort.crashes += usize::from(matches!(action, Action::Crash { .. }));
+            let members = end.leaders_members().cloned();
             let taken = end.world.take(&mut self.nodes, &action);
             self.effort.collect(&mut end.world);
             taken.map_err(|alarm| Box::new((round.path(end), alarm)))?;
+            self.effort.changes += usize::from(end.leaders_members() != members.as_ref());
             let moment = end.habits.note(&end.world, &action);
-            if moment == Some(Moment::Wins) {
-                self.try_rivalry(round, end, action.node())?;
-            }
-            if moment.is_some() {
-                self.try_failover(round, end, action.node())?;
-            }
+            self.try_branches(round, end, &action, moment)?;
             if end.world.steps < round.depth {
                 end.cuts = schedule.cuts;
                 for situation in end.habits.situations(&end.world, action.node()) {
@@ -276,38 +273,6 @@ impl Search<'_> {
             schedule.react(&mut end.world, &end.habits, &action, moment);
         }
         Ok(())
-    }
-
-    /// What if the leader failed right after this step of `node`? A state in which that loses a write may
-    /// last for one step. Each kind of step gets the same number of tries, so a rare one is tried each time.
-    fn try_failover(&mut self, round: &Round, end: &End, node: u8) -> Result<(), Raised> {
-        let Some(kind) = end.habits.last_step(&end.world, node) else {
-            return Ok(());
-        };
-        let share = self.effort.steps / FAILOVER_EVERY / self.failovers.len().max(1);
-        let tries = self.failovers.entry(kind).or_default();
-        if *tries > share {
-            return Ok(());
-        }
-        *tries += 1;
-        let away = end.habits.last_to_lead().unwrap_or(node);
-        self.branch(round, end, |world, nodes, steps| {
-            fail_over(world, nodes, away, steps)
-        })
-    }
-
-    /// What if the `winner` and an earlier leader both went on? If the node does not say who leads, nothing
-    /// else shows two leaders in one epoch.
-    fn try_rivalry(&mut self, round: &Round, end: &End, winner: u8) -> Result<(), Raised> {
-        let earlier = NODES
-            .into_iter()
-            .find(|node| *node != winner && end.habits.seems_to_lead(*node));
-        match earlier.filter(|_| end.world.judge.leaders.is_empty()) {
-            Some(earlier) => self.branch(round, end, |world, nodes, steps| {
-                rival(world, nodes, [earlier, winner], steps)
-            }),
-            None => Ok(()),
-        }
     }
 
     /// Lets `run` take steps from a copy of `end`.
@@ -329,13 +294,59 @@ impl Search<'_> {
         })
     }
 
+    /// A second lack of progress would not be reported, so it is not worth the wait.
+    fn has_stalled(&self) -> bool {
+        let stall = Kind::Breaks(Guarantee::Progress);
+        self.found.iter().any(|(_, alarm)| alarm.kind == stall)
+    }
+
+    /// Up to half of the recoveries have a lasting fault, once the cluster has served: a bootstrap may need
+    /// all replicas.
+    fn next_lasting_fault(&mut self, world: &World) -> Option<Fault> {
+        if !world.judge.has_acknowledged() {
+            return None;
+        }
+        let turn = self.fault_turn;
+        self.fault_turn += 1;
+        // The place moves on by one with each cycle through the four faults, so each replica gets each fault.
+        let one = world.after(0, turn / 4 + turn % 4);
+        let pair = [one, world.after(one, 1)];
+        let minority = Some(Fault::BothAway(pair)).filter(|fault| fault.leaves_quorum(world));
+        let faults = [
+            minority.or(Some(Fault::Away(one))),
+            Some(Fault::Cut(pair)),
+            None,
+            None,
+        ];
+        faults[turn % faults.len()].filter(|fault| fault.may_last(world))
+    }
+
     fn recover(&mut self, round: &Round, mut end: End, dice: &mut Dice) -> Result<(), Raised> {
         let level = dice.one_of(&end.world.setup.offers.levels);
+        let lasting = self.next_lasting_fault(&end.world);
+        let level = lasting.map_or(level, |_| Level::Quorum);
         let mut steps = Vec::new();
-        let recovered = recover(&mut end.world, &mut self.nodes, level, TIME_LIMIT, &mut steps);
+        let time_limit = if self.has_stalled() {
+            SHORT_TIME_LIMIT
+        } else {
+            TIME_LIMIT
+        };
+        let recovered = recover(
+            &mut end.world,
+            &mut self.nodes,
+            level,
+            lasting,
+            time_limit,
+            &mut steps,
+        );
         self.effort.steps += steps.len();
         self.effort.collect(&mut end.world);
-        recovered.map_err(|alarm| Box::new((round.path(&end).with_recovery(level, steps, &alarm), alarm)))
+        recovered.map_err(|alarm| {
+            Box::new((
+                round.path(&end).with_recovery(level, lasting, steps, &alarm),
+                alarm,
+            ))
+        })
     }
 }
 

@@ -1,0 +1,106 @@
+//! Links that lose no message in silence, as those of TCP.
+//!
+//! Two replicas have one connection after the other. Of what was sent on a connection, a prefix arrives. Each
+//! end learns in a step of its own that the connection is lost, and uses the next one from then on.
+
+use super::action::Action;
+use super::offers::{Links, REPLICAS_MAX};
+use super::world::{Letter, World};
+
+/// The number of a connection, and of a message on it.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub struct Position {
+    connection: u32,
+    message: u32,
+}
+
+/// The next message that a replica sends to one peer, and the next one that it can receive.
+#[derive(Clone, Copy, Default)]
+struct Socket {
+    sends: Position,
+    expects: Position,
+}
+
+/// A socket for each replica and peer.
+#[derive(Clone, Default)]
+pub struct Connections([[Socket; REPLICAS_MAX]; REPLICAS_MAX]);
+
+impl Connections {
+    fn socket(&self, node: u8, peer: u8) -> Socket {
+        self.0[usize::from(node)][usize::from(peer)]
+    }
+
+    fn socket_mut(&mut self, node: u8, peer: u8) -> &mut Socket {
+        &mut self.0[usize::from(node)][usize::from(peer)]
+    }
+
+    pub fn send(&mut self, from: u8, to: u8) -> Position {
+        let position = self.socket(from, to).sends;
+        self.socket_mut(from, to).sends.message += 1;
+        position
+    }
+
+    pub fn receive(&mut self, letter: &Letter) {
+        self.socket_mut(letter.to, letter.from).expects.message += 1;
+    }
+
+    /// `node` gives up its connection to `peer`, and takes the one that the peer has opened, or opens one.
+    pub fn renew(&mut self, node: u8, peer: u8) {
+        let next = self.socket(node, peer).sends.connection + 1;
+        let first = Position {
+            connection: next.max(self.socket(peer, node).sends.connection),
+            message: 0,
+        };
+        *self.socket_mut(node, peer) = Socket {
+            sends: first,
+            expects: first,
+        };
+    }
+}
+
+impl World {
+    /// Whether the two are joined by connections. A replica needs none to reach itself.
+    pub fn has_connection(&self, node: u8, peer: u8) -> bool {
+        self.setup.offers.links == Links::Connections && node != peer && self.nodes().contains(&peer)
+    }
+
+    pub fn can_arrive(&self, letter: &Letter) -> bool {
+        let Letter { from, to, .. } = *letter;
+        !self.has_connection(to, from) || letter.position == self.connections.socket(to, from).expects
+    }
+
+    /// Whether `letter` is on a connection that its receiver has not taken yet.
+    pub fn is_early(&self, letter: &Letter) -> bool {
+        let Letter { from, to, .. } = *letter;
+        let expected = self.connections.socket(to, from).expects;
+        self.has_connection(to, from) && letter.position.connection > expected.connection
+    }
+
+    /// Each replica and peer of which the replica has yet to learn that their connection is lost: the peer
+    /// has gone on, and its next message will not arrive.
+    pub fn broken_connections(&self) -> impl Iterator<Item = (u8, u8)> {
+        let is_broken = |&(node, peer): &(u8, u8)| {
+            let expected = self.connections.socket(node, peer).expects;
+            let next = self.connections.socket(peer, node).sends;
+            let is_expected = |letter: &Letter| {
+                letter.from == peer && letter.to == node && letter.position == expected && !letter.is_aside
+            };
+            self.has_connection(node, peer)
+                && next != expected
+                && next.connection >= expected.connection
+                && !self.network.iter().any(is_expected)
+        };
+        let pairs = self
+            .nodes()
+            .flat_map(|node| self.nodes().map(move |peer| (node, peer)));
+        pairs.filter(is_broken)
+    }
+
+    /// The next step that mends a broken connection between two replicas that can `reach` each other.
+    pub fn reconnection(&self, reach: impl Fn(u8, u8) -> bool) -> Option<Action> {
+        let (node, peer) = self
+            .broken_connections()
+            .find(|(node, peer)| reach(*node, *peer))?;
+        Some(Action::Disconnect { node, peer })
+    }
+}

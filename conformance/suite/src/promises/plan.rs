@@ -1,0 +1,86 @@
+//! What to search or replay, and the way from there to a verdict.
+
+use super::alarm::{Guarantee, Kind};
+use super::finding::Finding;
+use super::offers::{Offers, Setup};
+use super::path::Path;
+use super::search::{Raised, Search};
+use super::verdict::Verdict;
+use super::world::ask_for_offers;
+use crate::process::Program;
+use katakv_model_search::shard::Shard;
+use serde_json::{Map, Value};
+use std::time::Duration;
+
+/// What to search.
+pub struct Plan {
+    /// Decides every step.
+    pub seed: u64,
+    /// The share of the rounds.
+    pub shard: Shard,
+    /// No walk begins after this time.
+    pub time: Duration,
+    /// No walk begins after so many steps.
+    pub steps: usize,
+    /// The promises that are not judged.
+    pub without: Vec<Guarantee>,
+    /// Offers that replace the node's offers of the same names.
+    pub offers: Map<String, Value>,
+    /// Limits that the search keeps at one value.
+    pub limits: Map<String, Value>,
+    /// Whether the search goes on after a finding, and reports each different one.
+    pub keeps_going: bool,
+}
+
+impl Plan {
+    /// The search fails if the program cannot be started, or lacks an offer or a limit that the plan names.
+    pub fn search(&self, program: &Program) -> anyhow::Result<Verdict> {
+        self.verdict(program, &self.offers, Search::run)
+    }
+
+    /// Takes the steps of a saved finding as far as they are possible, and then ends the faults.
+    pub fn replay(&self, program: &Program, file: &std::path::Path) -> anyhow::Result<Verdict> {
+        let saved = Path::read(file)?;
+        let replaced = saved.offers.clone();
+        let mut verdict = self.verdict(program, &replaced, |search, offers| search.replay(saved, offers))?;
+        verdict.replayed = Some(file.to_owned());
+        Ok(verdict)
+    }
+
+    fn verdict<'a>(
+        &'a self,
+        program: &Program,
+        replaced: &Map<String, Value>,
+        run: impl FnOnce(&mut Search<'a>, &Offers) -> Result<(), Raised>,
+    ) -> anyhow::Result<Verdict> {
+        let mut search = Search::new(self, program);
+        let mut offers = Offers::default();
+        let raised = match ask_for_offers(&mut search.nodes, replaced) {
+            Ok(declared) => {
+                offers = declared;
+                for (name, value) in &self.limits {
+                    offers.fix_limit(name, value).map_err(anyhow::Error::msg)?;
+                }
+                run(&mut search, &offers).err()
+            }
+            Err(alarm) if alarm.kind == Kind::CannotStart => anyhow::bail!(alarm.why),
+            Err(alarm) => Some(Box::new((
+                Path::new(&Setup::plain(&offers, &self.without), Vec::new()),
+                alarm,
+            ))),
+        };
+        let (mut nodes, effort, found) = search.end(raised);
+        let finding = |(path, alarm)| match effort.replayed {
+            Some(_) => Finding::told(&mut nodes, &offers, path, alarm),
+            None => Finding::shrunk(&mut nodes, &offers, path, alarm),
+        };
+        let findings = found.into_iter().map(finding).collect();
+        nodes.finish();
+        Ok(Verdict {
+            offers,
+            effort,
+            replayed: None,
+            findings,
+        })
+    }
+}

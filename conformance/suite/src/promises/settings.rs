@@ -1,0 +1,119 @@
+//! Chooses the limits of each round, and its number of replicas.
+//!
+//! A search has few rounds, so chance alone would leave out values, and most pairs of values. Each limit
+//! therefore gets a value that no round has had, or else one that lags far behind in steps, or else one that
+//! makes new pairs with the other limits. Otherwise chance decides, so no larger combination is ruled out.
+
+use super::offers::Offers;
+use katakv_model_search::mix::dice::Dice;
+use serde_json::{Map, Value};
+use std::collections::{HashMap, HashSet};
+
+/// How much more a limit counts that the node has declared. The node may ignore the others.
+const DECLARED_WEIGHT: usize = 8;
+
+/// Values count as equally tried while their steps are the same multiple of this.
+const STEPS_UNIT: usize = 12_000;
+
+/// The place of a limit, and that of a value in its list. A value that is listed twice gets twice the steps.
+type Choice = (usize, usize);
+
+struct Limit {
+    name: String,
+    values: Vec<Value>,
+    weight: usize,
+}
+
+pub struct Settings {
+    limits: Vec<Limit>,
+    /// The steps that each offered number of replicas has had, and that number.
+    sizes: Vec<(usize, u8)>,
+    steps: HashMap<Choice, usize>,
+    /// The choices that a round has had together.
+    pairs: HashSet<[Choice; 2]>,
+}
+
+impl Settings {
+    pub fn new(offers: &Offers) -> Settings {
+        let limit = |(name, values): (String, Vec<Value>)| {
+            let is_declared = offers.limits.contains_key(&name);
+            let weight = if is_declared { DECLARED_WEIGHT } else { 1 };
+            Limit { name, values, weight }
+        };
+        Settings {
+            limits: offers.all_limits().into_iter().map(limit).collect(),
+            sizes: offers.replicas.iter().map(|size| (0, *size)).collect(),
+            steps: HashMap::new(),
+            pairs: HashSet::new(),
+        }
+    }
+
+    /// The limits of a round of so many `steps`. The dice decide among values that are equally due.
+    pub fn next(&mut self, dice: &mut Dice, steps: usize) -> Map<String, Value> {
+        let drawn = self.limits.iter().map(|limit| dice.below(limit.values.len()));
+        let mut setting = Vec::from_iter(drawn.enumerate());
+        for (place, limit) in self.limits.iter().enumerate() {
+            let count = limit.values.len();
+            let choices = (0..count).map(|offset| (place, (setting[place].1 + offset) % count));
+            let most_due = choices.min_by_key(|choice| self.wear(*choice, &setting));
+            setting[place] = most_due.expect("the offers are checked");
+        }
+        for one in &setting {
+            *self.steps.entry(*one).or_default() += steps;
+            self.pairs.extend(setting.iter().map(|other| [*one, *other]));
+        }
+        let named = |(place, value): Choice| {
+            let limit = &self.limits[place];
+            (limit.name.clone(), limit.values[value].clone())
+        };
+        setting.into_iter().map(named).collect()
+    }
+
+    /// The number of replicas for a round of so many `steps`.
+    pub fn next_size(&mut self, steps: usize) -> u8 {
+        let (had, size) = self.sizes.iter_mut().min().expect("the offers are checked");
+        *had += steps;
+        *size
+    }
+
+    /// How much `choice` was tried: by itself, and then together with the other choices of `setting`.
+    fn wear(&self, choice: Choice, setting: &[Choice]) -> (usize, usize) {
+        let steps = self.steps.get(&choice).copied().unwrap_or(0);
+        let is_old_pair = |other: &&Choice| other.0 != choice.0 && self.pairs.contains(&[choice, **other]);
+        let old_pairs = setting.iter().filter(is_old_pair);
+        let weights = old_pairs.map(|other| self.limits[other.0].weight);
+        (steps.div_ceil(STEPS_UNIT), weights.sum())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn the_first_rounds_have_each_value_and_soon_each_pair() {
+        let values = Vec::from_iter((0..3).map(Value::from));
+        let offers = Offers {
+            limits: ["a", "b", "c"]
+                .map(|name| (name.to_owned(), values.clone()))
+                .into(),
+            ..Offers::default()
+        };
+        for seed in 0..20 {
+            let mut settings = Settings::new(&offers);
+            let mut dice = Dice::new([seed]);
+            let rounds = Vec::from_iter((0..16).map(|_| settings.next(&mut dice, 1500)));
+            let different = |rounds: &[Map<String, Value>], names: [&str; 2]| {
+                let pairs = rounds
+                    .iter()
+                    .map(|limits| names.map(|name| limits[name].as_u64()));
+                BTreeSet::from_iter(pairs).len()
+            };
+            for [one, other] in [["a", "b"], ["b", "c"], ["c", "a"]] {
+                assert_eq!(different(&rounds[..3], [one, one]), 3, "seed {seed}");
+                assert_eq!(different(&rounds, [one, other]), 9, "seed {seed}");
+            }
+        }
+    }
+}
