@@ -22,6 +22,7 @@ jobs:
         with:
           # The releases are built from the history.
           fetch-depth: 0
+      - run: rustup target add wasm32-unknown-unknown
       - name: The parts that the change calls for, or all of them
         env:
           SINCE: ${{ github.event.pull_request.base.sha || github.event.before }}

@@ -1,7 +1,9 @@
 """Runs the checks. By default: lints, tests, the main job, the promises to the releases, the parts that the changed paths
-call for, and one of the others in turn. If it cannot tell what has changed, it runs all of them."""
+call for, and one of the others in turn. If it cannot tell what has changed, it runs all of them. An optional part
+starts only if it can end within 80 minutes of the run's beginning. Parts that you name, and `--all`, have no such limit."""
 
 import argparse
+import math
 import signal
 import sys
 from pathlib import Path
@@ -10,6 +12,9 @@ from katakv_checks.ci import plan
 from katakv_checks.ci.lanes import Run
 from katakv_checks.ci.parts import PARTS
 
+#: CI allows 90 minutes.
+LIMIT_SECONDS = 80 * 60
+
 
 def main() -> int:
     listed = "".join(f"\n  {part.name:<10} {part.about}" for part in PARTS)
@@ -17,7 +22,7 @@ def main() -> int:
         ".ci/run", description=__doc__, epilog=f"parts:{listed}", formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("parts", nargs="*", metavar="PART", help="run only these, and what they need")
-    parser.add_argument("--all", action="store_true", help="run every part")
+    parser.add_argument("--all", action="store_true", help="run every part, however long that takes")
     since = "what has been checked; by default the upstream branch, or else the last commit that is four hours older"
     parser.add_argument("--since", metavar="COMMIT", help=since)
     parser.add_argument("--dry-run", action="store_true", help="say what would run, and why")
@@ -34,7 +39,6 @@ def main() -> int:
         return 0
 
     variables = {
-        "programs": "target/release" if "release" in reasons else "target/debug",
         "since": change.since or "",
         "commits": str(change.commits),
         # Each crate is compiled once here, so nothing is gained by preparing for the next time.
@@ -42,7 +46,8 @@ def main() -> int:
         # Nobody debugs here. A panic names its line all the same.
         "CARGO_PROFILE_DEV_DEBUG": "false",
     }
-    run = Run([part for part in PARTS if part.name in reasons], variables, Path("target/ci"))
+    limit = math.inf if options.all or options.parts else LIMIT_SECONDS
+    run = Run([part for part in PARTS if part.name in reasons], variables, Path("target/ci"), limit)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         return 0 if run.all() else 1

@@ -1,5 +1,6 @@
 """Runs parts side by side, and says how each has ended."""
 
+import math
 import os
 import re
 import signal
@@ -10,8 +11,9 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import TextIO
 
-from katakv_checks.ci.parts import Part
+from katakv_checks.ci.parts import BUILD_SECONDS, Part
 
 #: How a check says that it has left something out.
 LEFT_OUT = re.compile(r"^NOT (?:CHECKED|RUN|INSTALLED):.*", re.MULTILINE)
@@ -24,45 +26,59 @@ class Result:
     verdict: str = "not run"
     seconds: float = 0
     why: str = ""
+    #: It was not run, or not to its end, because the time was too short. That is no failure.
+    lacks_time: bool = False
     left_out: list[str] = field(default_factory=list)
     has_ended: threading.Event = field(default_factory=threading.Event)
 
 
 class Run:
-    """`parts` has all that they need. The output of each goes to a file in `logs`."""
+    """`parts` has all that they need. The output of each goes to a file in `logs`.
 
-    def __init__(self, parts: Sequence[Part], variables: dict[str, str], logs: Path) -> None:
+    The parts that always run come first, so that no other part can delay them. The others must end within `limit` seconds.
+    """
+
+    def __init__(self, parts: Sequence[Part], variables: dict[str, str], logs: Path, limit: float = math.inf) -> None:
         self.parts, self.variables, self.logs = parts, variables, logs
         self.results = {part.name: Result() for part in parts}
+        self.required = {name for part in parts if part.is_always_run for name in (part.name, *part.needs)}
         self.began = time.monotonic()
+        self.limit = limit
         self.groups: set[int] = set()
         self.is_stopped = False
 
     def all(self) -> bool:
-        """Returns whether every part has passed. One that fails stops only those that need it."""
+        """Returns whether no part has failed. One that fails stops only those that need it."""
         self.logs.mkdir(parents=True, exist_ok=True)
         try:
-            for names in ("fetching", "waiting", "computing"), ("alone",):
-                lanes = [threading.Thread(target=self.lane, args=(name,), daemon=True) for name in names]
-                for lane in lanes:
-                    lane.start()
-                for lane in lanes:
-                    lane.join()
+            self.side_by_side([part for part in self.parts if part.name in self.required])
+            self.side_by_side([part for part in self.parts if part.name not in self.required])
         finally:
             self.is_stopped = True
             for group in list(self.groups):
                 with suppress(ProcessLookupError):
                     os.killpg(group, signal.SIGTERM)
-        return all(result.verdict == "passed" for result in self.results.values())
+        return all(result.verdict == "passed" or result.lacks_time for result in self.results.values())
 
-    def lane(self, name: str) -> None:
-        for part in (part for part in self.parts if part.lane == name):
+    def side_by_side(self, parts: Sequence[Part]) -> None:
+        for names in ("fetching", "waiting", "computing"), ("alone",):
+            shares = [[part for part in parts if part.lane == name] for name in names]
+            lanes = [threading.Thread(target=self.lane, args=(share,), daemon=True) for share in shares]
+            for lane in lanes:
+                lane.start()
+            for lane in lanes:
+                lane.join()
+
+    def lane(self, parts: Sequence[Part]) -> None:
+        for part in parts:
             result = self.results[part.name]
             try:
                 for other in part.needs:
                     self.results[other].has_ended.wait()
-                if failed := [other for other in part.needs if self.results[other].verdict != "passed"]:
-                    result.why = f"it needs {failed[0]}"
+                if missing := [other for other in part.needs if self.results[other].verdict != "passed"]:
+                    result.why, result.lacks_time = f"it needs {missing[0]}", self.results[missing[0]].lacks_time
+                elif part.seconds * self.slowness() > self.seconds_left(part):
+                    result.why, result.lacks_time = f"it would not end in time: run `.ci/run {part.name}`", True
                 elif not self.is_stopped:
                     self.one(part, result)
             except OSError as error:
@@ -70,32 +86,57 @@ class Run:
             finally:
                 result.has_ended.set()
 
+    def slowness(self) -> float:
+        """How many times longer than their estimates the parts take on this machine."""
+        return max(1, self.results.get("build", Result()).seconds / BUILD_SECONDS)
+
+    def seconds_left(self, part: Part) -> float:
+        return math.inf if part.name in self.required else self.began + self.limit - time.monotonic()
+
     def one(self, part: Part, result: Result) -> None:
         began, log = time.monotonic(), self.logs / f"{part.name}.log"
         self.say(f"{part.name} begins: {part.about}")
-        nice = ["nice", "-n", "19"] if part.lane == "computing" else []
         with log.open("w") as output:
             for command in part.commands:
-                print(f"$ {command}", file=output, flush=True)
-                process = subprocess.Popen(
-                    [*nice, "bash", "-euo", "pipefail", "-c", command],
-                    stdin=subprocess.DEVNULL,
-                    stdout=output,
-                    stderr=output,
-                    env=os.environ | self.variables,
-                    process_group=0,
-                )
-                self.groups.add(process.pid)
-                if process.wait() != 0:
-                    result.why = result.why or command
-                self.groups.remove(process.pid)
+                code = self.execute(part, command, output)
                 if self.is_stopped:
                     return
+                if code is None:
+                    break
+                if code != 0:
+                    result.why = result.why or command
+        if code is None and not result.why:
+            result.why, result.lacks_time = f"it was stopped at the limit: run `.ci/run {part.name}`", True
+            return
         text = log.read_text(errors="replace")
         result.verdict, result.seconds = "FAILED" if result.why else "passed", time.monotonic() - began
         result.left_out = list(dict.fromkeys(LEFT_OUT.findall(text)))
         shown = text if result.why else "\n".join(text.splitlines()[-TAIL_LINES:])
         self.say(f"{part.name}: {result.verdict}. The whole output is in {log}\n{shown}")
+
+    def execute(self, part: Part, command: str, output: TextIO) -> int | None:
+        """The exit code of one command. `None` if the time has run out, because an estimate was too low."""
+        print(f"$ {command}", file=output, flush=True)
+        nice = ["nice", "-n", "19"] if part.lane == "computing" else []
+        has_release = self.results.get("release", Result()).verdict == "passed"
+        process = subprocess.Popen(
+            [*nice, "bash", "-euo", "pipefail", "-c", command],
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            env=os.environ | self.variables | {"programs": "target/release" if has_release else "target/debug"},
+            process_group=0,
+        )
+        self.groups.add(process.pid)
+        seconds = self.seconds_left(part)
+        try:
+            return process.wait(None if math.isinf(seconds) else seconds)
+        except subprocess.TimeoutExpired:
+            os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+            return None
+        finally:
+            self.groups.remove(process.pid)
 
     def say(self, text: str) -> None:
         print(f"\n== after {time.monotonic() - self.began:.0f} s, {text}", flush=True)
@@ -104,8 +145,7 @@ class Run:
         """A row for each of the `known` parts, and then all that they have left out."""
         lines = [f"{'part':<10} {'seconds':>7}  {'result':<8} why"]
         for part in known:
-            within = [f"{other.name} has it" for other in self.parts if other.includes == part.name]
-            result = self.results.get(part.name, Result(why="".join(within) or "nothing calls for it"))
+            result = self.results.get(part.name, Result(why="nothing calls for it"))
             seconds = "" if result.verdict == "not run" else f"{result.seconds:.0f}"
             lines.append(f"{part.name:<10} {seconds:>7}  {result.verdict:<8} {result.why or reasons[part.name]}")
         lines.append(f"{'in all':<10} {time.monotonic() - self.began:>7.0f}")

@@ -13,16 +13,19 @@ class Part:
     name: str
     about: str
     lane: Lane
-    #: For bash. `$programs` is the folder of the release build if the run has one, and else that of the tests.
+    #: For bash. `$programs` is the folder of the release build once the run has made one, and else that of the tests.
     commands: tuple[str, ...]
     #: It waits for these, and is not run if one of them fails.
     needs: tuple[str, ...] = ()
     is_always_run: bool = False
     #: The changed paths that call for it, as a regular expression. Without one, it runs only for other parts.
     paths: str | None = None
-    #: It has all of that part, which is then left out.
-    includes: str | None = None
+    #: About how long an optional part takes, on a machine on which `build` takes `BUILD_SECONDS`.
+    seconds: float = 0
 
+
+#: How long `build` takes from a fresh clone on two fast cores. A run measures its machine by that.
+BUILD_SECONDS = 470
 
 PROTOCOL = r"model/core/src/"
 STORE = rf"{PROTOCOL}|impl/(platform|codec|storage|common|client|net|driver|node|server)/src/"
@@ -51,8 +54,6 @@ PARTS = (
         needs=("build",),
         is_always_run=True,
     ),
-    Part("releases", "the programs of the releases", "computing", (".ci/promises --build",), needs=("build",)),
-    Part("release", "the optimised programs", "computing", ("cargo build --release --locked",)),
     Part(
         "lints",
         "format, links, purity, lints, dependencies, scripts, the workflow",
@@ -80,12 +81,30 @@ PARTS = (
         is_always_run=True,
     ),
     Part(
+        "main",
+        "the main job, with a page of the run in target/report",
+        "alone",
+        ('"$programs/katakv-conformance" report target/report',),
+        needs=("install", "build"),
+        is_always_run=True,
+    ),
+    Part("release", "the optimised programs", "computing", ("cargo build --release --locked",), seconds=600),
+    Part(
+        "releases",
+        "the programs of the releases",
+        "computing",
+        (".ci/promises --build",),
+        needs=("build",),
+        seconds=700,
+    ),
+    Part(
         "upgrades",
         "a cluster goes from each release to today's program while it serves",
         "waiting",
         (".ci/promises --upgrades",),
         needs=("install", "build", "releases"),
         paths=rf"{STORE}|impl/src/|conformance/releases/(build|\w+/samples)|{PYTHON}",
+        seconds=300,
     ),
     Part(
         "faults",
@@ -94,6 +113,7 @@ PARTS = (
         ("conformance/faults/run",),
         needs=("install", "release"),
         paths=rf"{STORE}|conformance/faults/|{PYTHON}",
+        seconds=300,
     ),
     Part(
         "operators",
@@ -102,6 +122,7 @@ PARTS = (
         ("conformance/operators/run",),
         needs=("install", "release"),
         paths=rf"{STORE}|impl/(src|deploy)/|conformance/(python/tests/)?operators/|{PYTHON}",
+        seconds=400,
     ),
     Part(
         "documents",
@@ -113,6 +134,7 @@ PARTS = (
         ),
         needs=("install", "build"),
         paths=r"specs/(operations|redis)\.md|conformance/operators/runbooks|impl/(src|examples|server/src|redis/src)/",
+        seconds=200,
     ),
     Part(
         "redis",
@@ -121,6 +143,7 @@ PARTS = (
         ("conformance/redis/run", "conformance/redis/programs"),
         needs=("install", "release"),
         paths=rf"impl/redis/|impl/(net|client)/src/|conformance/(python/tests/)?redis/|{PYTHON}",
+        seconds=300,
     ),
     Part(
         "golden",
@@ -129,6 +152,16 @@ PARTS = (
         ('"$programs/katakv-model" golden --check',),
         needs=("build",),
         paths=r"model/\w+/src/|specs/(traces|pictures)/",
+        seconds=300,
+    ),
+    Part(
+        "explorer",
+        "the Explorer's scripts are linted and typed, and its one file shows what the server shows",
+        "computing",
+        (".ci/page",),
+        needs=("install", "build"),
+        paths=r"model/(\w+/src|page|check/tests/browser)/|specs/traces/",
+        seconds=500,
     ),
     Part(
         "node",
@@ -137,25 +170,28 @@ PARTS = (
         ('"$programs/katakv-conformance" test -- python3 conformance/examples/node/node.py',),
         needs=("build",),
         paths=r"conformance/(suite|examples/node)/",
+        seconds=50,
     ),
     Part(
         "libraries",
-        "real Raft libraries, by their promises: two raise no alarm, and the search finds both faults of the third",
+        "five consensus libraries: each finding is repeated",
         "computing",
         ('conformance/examples/libraries/check "$programs/katakv-conformance"',),
         needs=("install", "build"),
         paths=r"conformance/(suite|examples/libraries)/",
+        seconds=180,
     ),
     Part(
         "cvc5",
         "a second solver proves each obligation of the proof, and so does the newest z3",
         "computing",
         (
-            "KATAKV_Z3=required cargo test --workspace --locked --test proof -- --ignored",
+            "KATAKV_Z3=required cargo test --workspace --locked --test searches proof:: -- --ignored",
             '.ci/second-solver "$programs/katakv-model"',
         ),
         needs=("install", "build"),
         paths=r"model/proof/src/\w+\.",
+        seconds=200,
     ),
     Part(
         "portable",
@@ -163,6 +199,7 @@ PARTS = (
         "computing",
         (".ci/portable",),
         paths=r"\.ci/portable",
+        seconds=300,
     ),
     Part(
         "mutate",
@@ -171,6 +208,7 @@ PARTS = (
         ('.ci/mutate "$since"',),
         needs=("install", "build"),
         paths=r"(.*/)?src/.*\.rs$|\.cargo/mutants\.toml",
+        seconds=600,
     ),
     Part(
         "scope",
@@ -179,14 +217,7 @@ PARTS = (
         ('"$programs/katakv-model" check full --except standard --shard "$((commits % 23 + 1))/23" --seconds 1200',),
         needs=("release",),
         paths=r"model/(core|lib)/src/",
-    ),
-    Part(
-        "main",
-        "the main job, with a page of the run in target/report",
-        "alone",
-        ('"$programs/katakv-conformance" report target/report',),
-        needs=("install", "build"),
-        is_always_run=True,
+        seconds=600,
     ),
     Part(
         "long",
@@ -194,7 +225,7 @@ PARTS = (
         "alone",
         ('"$programs/katakv-conformance" report target/report --long',),
         needs=("install", "release"),
-        paths=rf"{STORE}|model/(proof|lib|mutants|search)/src/|conformance/(validate/|simulation/)?src/",
-        includes="main",
+        paths=rf"{STORE}|impl/redis/|model/(proof|lib|mutants|search)/src/|conformance/(validate/|simulation/)?src/",
+        seconds=550,
     ),
 )

@@ -59,7 +59,9 @@ def called_for(change: Change) -> dict[str, str]:
     chosen = {part.name: "always" for part in PARTS if part.is_always_run}
     others = [part for part in PARTS if part.paths]
     for part in others:
-        if found := [path for path in change.paths if re.match(f"{part.paths}|{EVERYTHING}", path)]:
+        pattern = re.compile(f"{part.paths}|{EVERYTHING}")
+        # A crate's manifest calls for the same parts as its sources, but has nothing to mutate.
+        if found := [path for path in change.paths if pattern.match(path.replace("/Cargo.toml", "/src/lib.toml"))]:
             chosen[part.name] = found[0]
     # Without changed code there is nothing to mutate.
     if left := [part for part in others if part.name not in chosen and part.name != "mutate"]:
@@ -68,9 +70,8 @@ def called_for(change: Change) -> dict[str, str]:
 
 
 def completed(chosen: dict[str, str]) -> dict[str, str]:
-    """With what they need, and without what another one includes. In the order of the parts."""
+    """With what they need, in the order of the parts."""
     parts = [part for part in PARTS if part.name in chosen]
-    included = [part.includes for part in parts]
     needed = {name: f"for {part.name}" for part in reversed(parts) for name in part.needs}
-    reasons = {name: why for name, why in (needed | chosen).items() if name not in included}
+    reasons = needed | chosen
     return {part.name: reasons[part.name] for part in PARTS if part.name in reasons}

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from katakv_checks.ci import plan
 from katakv_checks.ci.lanes import Run
-from katakv_checks.ci.parts import PARTS, Part
+from katakv_checks.ci.parts import BUILD_SECONDS, PARTS, Part
 
 ALWAYS = {"tests", "pages", "lints", "promises", "main"}
 OTHERS = {
@@ -16,6 +16,7 @@ OTHERS = {
     "documents",
     "redis",
     "golden",
+    "explorer",
     "node",
     "libraries",
     "cvc5",
@@ -34,10 +35,15 @@ def chosen(*paths, commits=0):
     [
         ("specs/model.md", set()),
         ("specs/redis.md", {"documents"}),
-        ("impl/redis/src/request.rs", {"redis", "documents", "mutate"}),
+        ("impl/redis/src/request.rs", {"redis", "documents", "long", "mutate"}),
         ("impl/storage/src/wal/log.rs", {"upgrades", "faults", "operators", "long", "mutate"}),
-        ("model/core/src/step.rs", {"upgrades", "faults", "operators", "golden", "scope", "long", "mutate"}),
-        ("model/proof/src/protocol.txt", {"golden", "cvc5", "long"}),
+        (
+            "model/core/src/step.rs",
+            {"upgrades", "faults", "operators", "golden", "explorer", "scope", "long", "mutate"},
+        ),
+        ("impl/storage/Cargo.toml", {"upgrades", "faults", "operators", "long"}),
+        ("model/page/worker.js", {"explorer"}),
+        ("model/proof/src/protocol.txt", {"golden", "explorer", "cvc5", "long"}),
         ("Cargo.lock", OTHERS | {"mutate"}),
         (".ci/promises", OTHERS | {"mutate"}),
     ],
@@ -57,7 +63,6 @@ def test_a_part_comes_after_all_that_it_needs():
         names = list(plan.completed({part.name: "named"}))
         assert names[-1] == part.name
         assert {need for other in PARTS if other.name in names for need in other.needs} <= set(names)
-    assert "main" not in plan.completed(plan.everything())
 
 
 def test_the_change_is_what_is_recent_or_not_committed_and_else_unknown(tmp_path, monkeypatch):
@@ -99,3 +104,42 @@ def test_lanes_run_side_by_side(tmp_path):
     os.mkfifo(tmp_path / "pipe")
     ends = {"waiting": f"timeout 60 cat {tmp_path}/pipe", "computing": f"timeout 60 tee {tmp_path}/pipe"}
     assert Run([Part(lane, "", lane, (command,)) for lane, command in ends.items()], {}, tmp_path).all()
+
+
+def verdicts(run):
+    return {name: result.verdict for name, result in run.results.items()}
+
+
+def test_an_optional_part_starts_only_if_it_can_end_in_time_and_the_others_always_run(tmp_path):
+    parts = [
+        Part("long", "", "computing", ("false",), seconds=2000),
+        Part("needs-it", "", "waiting", ("false",), needs=("long",)),
+        Part("short", "", "computing", (f"test -e {tmp_path}/ran",), seconds=10),
+        Part("always", "", "alone", (f"touch {tmp_path}/ran",), is_always_run=True, seconds=2000),
+    ]
+    run = Run(parts, {}, tmp_path, limit=1000)
+    assert run.all()
+    assert verdicts(run) == {"long": "not run", "needs-it": "not run", "short": "passed", "always": "passed"}
+    assert "run `.ci/run long`" in run.table(parts, {part.name: "named" for part in parts})
+    assert not Run(parts, {}, tmp_path).all()
+
+
+@pytest.mark.parametrize(("slowness", "verdict"), [(0, "passed"), (1, "passed"), (2, "not run")])
+def test_a_slow_build_lengthens_the_estimates(tmp_path, slowness, verdict):
+    build, optional = Part("build", "", "waiting", ("true",)), Part("optional", "", "alone", ("true",), seconds=700)
+    run = Run([build, optional], {}, tmp_path, limit=1000)
+    run.results["build"].seconds = slowness * BUILD_SECONDS
+    run.lane([optional])
+    assert verdicts(run)["optional"] == verdict
+
+
+@pytest.mark.parametrize(("first", "verdict"), [("true", "not run"), ("false", "FAILED")])
+def test_a_part_that_outlasts_its_estimate_is_stopped_at_the_limit(tmp_path, first, verdict):
+    run = Run([Part("endless", "", "waiting", (first, "sleep 600"))], {}, tmp_path, limit=2)
+    assert run.all() == (first == "true")
+    assert verdicts(run) == {"endless": verdict}
+
+
+def test_every_optional_part_has_an_estimate():
+    required = Run(PARTS, {}, None).required
+    assert [part.name for part in PARTS if part.name not in required and not part.seconds] == []
