@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-/// Faster than the allocator of the system: see `specs/performance.md`.
+/// Faster than the allocator of the system.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -42,7 +42,7 @@ Examples:
   katakv-conformance replay --traces FILE a counterexample or another trace, on real nodes
   katakv-conformance test -- COMMAND...   your own implementation of a replica, stage by stage
   katakv-conformance test --promises -- COMMAND...
-                                          your own protocol: does it keep its promises?
+                                          your own protocol: does it keep its guarantees?
   katakv-conformance simulate             whole clusters with faults, each from one seed
   katakv-conformance validate DIR         check what `katakv serve --record DIR` has recorded
   katakv-conformance show DIR -o why.html the steps that have led to what is wrong there
@@ -147,10 +147,10 @@ pub struct SeedSelection {
     /// Only share K of N, to divide the seeds among machines.
     #[arg(long, value_name = "K/N")]
     pub shard: Option<Shard>,
-    /// In every seed one node falls sick for good, and the others must serve. Otherwise that is so in one of three.
+    /// In every seed one node falls sick for good, and the others must serve. Otherwise that is so in about one of four.
     #[arg(long, conflicts_with = "seed")]
     pub lasting: bool,
-    /// Every cluster lives through years: its nodes and addresses change until no founder is left. Otherwise one in ten does.
+    /// Every cluster lives through years: its nodes and addresses change until no initial node is left. Otherwise one in ten does.
     #[arg(long, conflicts_with_all = ["seed", "lasting"])]
     pub years: bool,
     /// Every seed is a bootstrap: nodes first start at different times, and lose disks. Otherwise one in eight is.
@@ -241,7 +241,7 @@ Examples:
     /// Simulate whole clusters with faults, each decided by one seed.
     ///
     /// Three to five nodes, a router and a dozen clients run in this process, on simulated machines: the real
-    /// code, with another network, disk and clock. Afterwards the clients' answers must keep every promise of the
+    /// code, with another network, disk and clock. Afterwards the clients' answers must keep every guarantee of the
     /// store, and the nodes must have done what the model says. A failing seed is made as small as possible.
     #[command(after_help = "\
 Examples:

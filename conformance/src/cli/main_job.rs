@@ -148,8 +148,10 @@ impl Runner {
     /// The parts that only compute. They open no file and start no program, so they can run beside
     /// [`Runner::processes`]: a child process would share their file locks until it has started.
     fn searches(&mut self) {
-        for promise in &model::PROMISES {
-            self.run(Task::whole(promise.name, promise.says), |_| Ok(promise.check()));
+        for guarantee in &model::GUARANTEES {
+            self.run(Task::whole(guarantee.name, guarantee.says), |_| {
+                Ok(guarantee.check())
+            });
         }
         let checks = "Membership changes end: once the faults stop, the replacement of a replica is finished \
                       or undone. Their safety is checked by `check`, `mix` and `prove`.";

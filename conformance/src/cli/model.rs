@@ -104,9 +104,9 @@ fn text(reports: &[ScopeReport], are_printed: bool) -> String {
 }
 
 /// One of the things that the project promises.
-pub struct Promise {
+pub struct Guarantee {
     pub name: &'static str,
-    /// The promise in words for the verdict.
+    /// The guarantee in words for the verdict.
     pub says: &'static str,
     /// A scope with a failover, and a client that reads.
     scope: &'static str,
@@ -121,8 +121,8 @@ pub struct Promise {
 const FAILOVER: &str = "a later epoch's leader serves";
 const READ: &str = "the client reads after its write";
 
-pub const PROMISES: [Promise; 3] = [
-    Promise {
+pub const GUARANTEES: [Guarantee; 3] = [
+    Guarantee {
         name: "replication",
         says: "All replicas apply the same log. A write that asks for three copies is acknowledged only once \
                three disks have it. Once the faults stop, a committed write reaches every running replica.",
@@ -135,7 +135,7 @@ pub const PROMISES: [Promise; 3] = [
         ],
         liveness: "a committed write reaches every replica",
     },
-    Promise {
+    Guarantee {
         name: "failover",
         says: "An epoch has at most one leader, and a later leader has every committed write. Once the \
                faults stop, a leader serves again, even if any one replica stays down.",
@@ -153,7 +153,7 @@ pub const PROMISES: [Promise; 3] = [
         ],
         liveness: "after a leader dies, another serves",
     },
-    Promise {
+    Guarantee {
         name: "read-your-writes",
         says: "A client reads its own write, whichever replica answers. If it had asked for one copy only, \
                and a failover has dropped the write, it gets the error LOST and never an older value. Once \
@@ -170,7 +170,7 @@ pub const PROMISES: [Promise; 3] = [
     },
 ];
 
-impl Promise {
+impl Guarantee {
     /// Checks it exhaustively: its safety on the Stateright actors, and its liveness with the limits of a server.
     pub fn check(&self) -> Part {
         let scope = Scope {
@@ -219,7 +219,7 @@ impl Promise {
     }
 }
 
-/// Checks the built-in liveness property that belongs to none of the [`PROMISES`].
+/// Checks the built-in liveness property that belongs to none of the [`GUARANTEES`].
 pub fn moves_end() -> Part {
     let live = [liveness("a move ends")];
     let [outcome] = &live;
@@ -308,21 +308,21 @@ mod tests {
 
     #[test]
     fn a_promise_has_two_halves_and_lack_of_memory_excuses_no_violation() {
-        let promise = Promise {
+        let guarantee = Guarantee {
             scope: "client with crashes=0,epochs=1",
             shows: &[],
             properties: &[],
-            ..PROMISES[2]
+            ..GUARANTEES[2]
         };
-        let mut part = promise.check();
+        let mut part = guarantee.check();
         assert!(
             part.holds && part.summary.contains("\nLiveness holds "),
             "{}",
             part.text
         );
-        let unexercised = Promise {
+        let unexercised = Guarantee {
             properties: &["linearizable"],
-            ..promise
+            ..guarantee
         };
         let unexercised = unexercised.check();
         assert!(!unexercised.holds);

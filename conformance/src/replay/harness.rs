@@ -239,8 +239,10 @@ impl Harness {
 
     /// Makes the trace's model, and three nodes with an unused partition, unless they are there.
     fn prepare(&mut self, trace: &Trace) -> Result<(), Mismatch> {
-        let is_same =
-            |(other, _): &(Trace, System)| (&other.scope, &other.mutant) == (&trace.scope, &trace.mutant);
+        // Traces of one scope may be from several releases, whose replicas start differently.
+        let is_same = |(other, system): &(Trace, System)| {
+            (&other.scope, &other.mutant) == (&trace.scope, &trace.mutant) && trace.replay(system).is_ok()
+        };
         if !self.system.as_ref().is_some_and(is_same) {
             self.system = Some((trace.clone(), trace.system()?));
             self.cluster = None;
@@ -256,7 +258,7 @@ impl Harness {
         let cluster = self.cluster.insert(RealCluster::of(
             self.binary.as_deref(),
             &self.data_dir.join("nodes"),
-            system.scope,
+            system,
         )?);
         if self.has_mistakes {
             cluster.build_in(system.rules);

@@ -18,7 +18,7 @@ use katakv_node::event_log::Checksum;
 #[derive(Default)]
 pub struct Group {
     /// The nodes with which the partition has begun. Known once one of them has started.
-    founders: Option<Members>,
+    initial_members: Option<Members>,
     /// The nodes to which it has come later. After the loss of a disk, such a node begins without it.
     came_later: ByNode<bool>,
     replicas: Replicas,
@@ -76,8 +76,8 @@ impl Group {
         };
         let (node, is_original) = (&replica.node, recorded.membership() == Membership::Original);
         // A node that has joined later is initialized under the placement of that time.
-        let is_founder = is_original && !node.is_new() && !replica.has_moved;
-        if is_founder && *self.founders.get_or_insert(node.members()) != node.members() {
+        let is_initial_member = is_original && !node.is_new() && !replica.has_moved;
+        if is_initial_member && *self.initial_members.get_or_insert(node.members()) != node.members() {
             return Err(EventError::OutOfPlace("a partition of other nodes than before"));
         }
         self.came_later[id] |= !is_original && restart == Restart::FirstRecorded;

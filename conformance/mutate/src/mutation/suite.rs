@@ -31,7 +31,7 @@ pub struct Suite {
     waiting: Vec<Test>,
     tests: Vec<Test>,
     /// The mistakes in the functions that a test calls which fails by itself.
-    in_doubt: BTreeSet<String>,
+    under_failing_tests: BTreeSet<String>,
     /// How many tests have a word in their names.
     words: BTreeMap<String, usize>,
 }
@@ -167,7 +167,7 @@ impl Suite {
                         "left out, since it fails by itself: {}",
                         test.names[0]
                     ));
-                    self.in_doubt.extend(reaches);
+                    self.under_failing_tests.extend(reaches);
                 }
             }
         }
@@ -200,7 +200,7 @@ impl Suite {
     pub fn has_missed(&self, mistake: &str) -> bool {
         let is_done = |test: &&Test| test.has_missed(mistake);
         self.waiting.is_empty()
-            && !self.in_doubt.contains(mistake)
+            && !self.under_failing_tests.contains(mistake)
             && self.tests_for(mistake).iter().all(is_done)
     }
 

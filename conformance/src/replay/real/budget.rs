@@ -9,15 +9,16 @@ pub struct Budget {
     scope: Scope,
     /// The scope with what is left of each bound.
     pub left: Scope,
-    /// Whether anything has counted towards `pre_votes`. If not, a learner that has campaigned gets one timeout even with a bound of 0.
+    /// Whether anything has counted towards `pre_votes`. If not, a learner that asks gets one timeout even with a bound of 0.
     has_asked: bool,
     clocks_ms: [u64; 2 * REPLICAS],
 }
 
-/// Whether it is a learner that has campaigned. Its timeouts send pre-votes, and begin no epoch.
-fn spreads_its_epoch(replica: &MemNode) -> bool {
+/// Whether it is a learner whose timeouts send pre-votes, and begin no epoch: it has campaigned, or asks if it is dismissed.
+fn asks_as_learner(replica: &MemNode) -> bool {
     let has_campaigned = replica.hard().vote == Some(replica.id());
-    has_campaigned && !replica.membership().is_voter() && !replica.is_recalling()
+    let may_be_dismissed = replica.start_id().is_some() && !replica.is_vacant();
+    (has_campaigned || may_be_dismissed) && !replica.membership().is_voter() && !replica.is_recalling()
 }
 
 impl Budget {
@@ -36,7 +37,7 @@ impl Budget {
 
     /// `replica` is about to take the step.
     pub fn spend(&mut self, action: &Action, replica: &MemNode) {
-        let asks = self.scope.limits.pre_vote || self.only_asks(replica) || spreads_its_epoch(replica);
+        let asks = self.scope.limits.pre_vote || self.only_asks(replica) || asks_as_learner(replica);
         let left = &mut self.left;
         let (bound, spent) = match action {
             Action::Write { count, .. } => (&mut left.writes, *count),
@@ -79,7 +80,7 @@ impl Budget {
             Timer::Heartbeat => self.left.heartbeats > 0,
             Timer::Election if self.only_asks(replica) => self.left.pre_votes > 0 && !replica.is_vacant(),
             Timer::Election => {
-                let may_ask = match (self.scope.limits.pre_vote, spreads_its_epoch(replica)) {
+                let may_ask = match (self.scope.limits.pre_vote, asks_as_learner(replica)) {
                     (true, _) => self.left.pre_votes > 0,
                     (false, true) => {
                         self.left.pre_votes > 0 || (self.scope.pre_votes == 0 && !self.has_asked)
@@ -108,11 +109,11 @@ impl Budget {
     }
 
     /// Whether the model drops a message to a replica whose disk is in `epoch`. Not while a disk may still be lost: a
-    /// rebuilt replica accepts it again. A dismissed replica gets an answer in any epoch, and gives one.
+    /// rebuilt replica accepts it again. A dismissed replica gets an answer in any epoch, and a vacant one gives one.
     pub fn drops(&self, message: &Message, to: &MemNode, epoch: Epoch) -> bool {
         let is_answered = match message {
             Message::PreVote { .. } | Message::RequestVote { .. } => self.scope.moves > 0,
-            Message::Append { .. } => self.scope.moves > 0 && to.is_vacant(),
+            Message::Append { .. } => to.is_vacant() && to.start_id().is_some(),
             _ => false,
         };
         self.scope.drop_dead_messages && self.left.losses.0 == 0 && message.is_stale(epoch) && !is_answered

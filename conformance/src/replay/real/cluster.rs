@@ -8,10 +8,12 @@ use super::node::{NodeError, RealNode, place};
 use super::snapshots;
 use katakv_codec as codec;
 use katakv_core::{
-    AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, Record, Regroup, Request,
-    RequestBody, RequestId, Snapshot, SnapshotData, Sound, Timer,
+    AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, Record, Request, RequestBody,
+    RequestId, Snapshot, SnapshotData, Sound, Timer,
 };
-use katakv_model_lib::{Action, Disks, DynRules, Loss, MEMBERS, Msg, Scope, State, System, Transition};
+use katakv_model_lib::{
+    Action, Disks, DynRules, Loss, MEMBERS, Msg, Replica, Scope, State, System, Transition,
+};
 use katakv_model_trace::divergence;
 use katakv_node::lockstep::Done;
 use std::collections::BTreeSet;
@@ -21,7 +23,8 @@ use std::path::Path;
 pub struct RealCluster {
     /// See [`place`].
     nodes: Vec<RealNode>,
-    scope: Scope,
+    /// For each node, the model's replica before its first start.
+    unstarted: Vec<Replica>,
     /// The partition that the current trace uses.
     partition: Partition,
     network: SimulatedNetwork,
@@ -33,19 +36,24 @@ pub struct RealCluster {
 impl RealCluster {
     /// Three nodes with empty directories below `data_dir`. What is there is removed.
     pub fn new(data_dir: &Path, scope: Scope) -> Result<RealCluster, NodeError> {
-        RealCluster::of(None, data_dir, scope)
+        RealCluster::of(None, data_dir, &System::new(scope, &Sound))
     }
 
-    /// The same. With a `binary`, each node is a process of it.
-    pub(crate) fn of(binary: Option<&Path>, data_dir: &Path, scope: Scope) -> Result<RealCluster, NodeError> {
+    /// The same, for the model `system`. With a `binary`, each node is a process of it.
+    pub(crate) fn of(
+        binary: Option<&Path>,
+        data_dir: &Path,
+        system: &System,
+    ) -> Result<RealCluster, NodeError> {
+        let scope = system.scope;
         if data_dir.exists() {
             fs::remove_dir_all(data_dir)?;
         }
-        let ids = MEMBERS.into_iter().chain(scope.newcomers());
-        let nodes = ids.map(|id| RealNode::new(data_dir, id, scope.limits, binary));
+        let ids = || MEMBERS.into_iter().chain(scope.newcomers());
+        let nodes = ids().map(|id| RealNode::new(data_dir, id, scope.limits, binary));
         let mut cluster = RealCluster {
             nodes: nodes.collect::<Result<_, _>>()?,
-            scope,
+            unstarted: ids().map(|id| system.unstarted(id)).collect(),
             partition: Partition(0),
             network: SimulatedNetwork::new(scope.network)?,
             enabled_steps: EnabledSteps::new(scope),
@@ -57,14 +65,8 @@ impl RealCluster {
 
     /// Brings the replicas of an unused partition to where the model's begin.
     fn begin(&mut self) -> Result<(), NodeError> {
-        for node in &mut self.nodes {
-            node.answer_questions(self.partition)?;
-            if self.scope.names_votes() {
-                node.handle(self.partition, Input::Regroup(Regroup::NameVotes))?;
-            }
-            if self.scope.moves > 0 {
-                node.allow_moves(self.partition)?;
-            }
+        for (node, unstarted) in self.nodes.iter_mut().zip(&self.unstarted) {
+            node.first_start(self.partition, unstarted)?;
         }
         Ok(())
     }
@@ -168,11 +170,9 @@ impl RealCluster {
         let config = *self.nodes[place(id)].replica().config();
         let mut effects = vec![Effect::Arm(Timer::Election)];
         // The model chooses what a server draws at random.
-        if let Some(start_id) = model.replica(id).node().start_id() {
-            effects.extend(self.input(id, Input::Regroup(Regroup::Allow { start_id }))?);
-        }
-        for input in model.replica(id).first_inputs() {
-            effects.extend(self.input(id, input)?);
+        let started = self.nodes[place(id)].read(self.partition)?;
+        for input in model.replica(id).first_inputs(started) {
+            effects.extend(self.input(id, Input::Regroup(input))?);
         }
         if config.limits.recall_attempts > 0 {
             self.network.restart(id);

@@ -132,7 +132,7 @@ impl EnabledSteps {
                 | Action::NoOp { .. } => true,
                 Action::Regroup {
                     node,
-                    wish: Regroup::Begun,
+                    wish: Regroup::Begun | Regroup::Successor,
                 } => nodes[place(*node)].replica().is_new(),
                 Action::Regroup {
                     node,

@@ -7,10 +7,10 @@ use super::records::Records;
 use katakv_codec as codec;
 use katakv_common::wire::Items;
 use katakv_core::{
-    Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, Regroup,
-    SnapshotData, Store, StoreData, Timer,
+    Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, SnapshotData,
+    Store, StoreData, Timer,
 };
-use katakv_model_lib::{DynRules, MemNode, NEWCOMER, StoreAfterCrash, first_start_id};
+use katakv_model_lib::{DynRules, MemNode, NEWCOMER, Replica, StoreAfterCrash};
 use katakv_node::lockstep::{Done, Flushed, LockstepError, Setup};
 use katakv_storage::store::Stores;
 use std::collections::BTreeMap;
@@ -57,7 +57,7 @@ const FLUSHED: u64 = 1 << 32;
 
 const OPEN: &str = "a node is open between two steps";
 
-/// Where a node is in a list of all: the newcomers come after the three founders.
+/// Where a node is in a list of all: the newcomers come after the three initial members.
 pub fn place(node: NodeId) -> usize {
     usize::from(node.0 - u8::from(node >= NEWCOMER))
 }
@@ -272,7 +272,7 @@ impl RealNode {
     }
 
     /// Nobody has promised anything yet in `partition`: its replica need not ask.
-    pub fn answer_questions(&mut self, partition: Partition) -> Result<(), NodeError> {
+    fn answer_questions(&mut self, partition: Partition) -> Result<(), NodeError> {
         for from in Vec::from_iter(self.read(partition)?.unanswered()) {
             let (epoch, promise, last) = (Epoch::ZERO, Promise::default(), EntryId::ZERO);
             let message = Message::Promised { epoch, promise, last };
@@ -282,14 +282,15 @@ impl RealNode {
         Ok(())
     }
 
-    /// The first input of a replica in a scope with moves. The record of a newcomer is synced.
-    pub fn allow_moves(&mut self, partition: Partition) -> Result<(), NodeError> {
-        let start_id = first_start_id(self.setup.id);
-        if self.setup.id >= NEWCOMER {
-            self.handle(partition, Input::Regroup(Regroup::Join { start_id }))?;
-            self.handle(partition, Input::Synced(1))?;
-        } else {
-            self.handle(partition, Input::Regroup(Regroup::Allow { start_id }))?;
+    /// The first start of a replica, with the inputs that the model's `unstarted` one gets. The record of a newcomer is synced.
+    pub fn first_start(&mut self, partition: Partition, unstarted: &Replica) -> Result<(), NodeError> {
+        self.answer_questions(partition)?;
+        for input in unstarted.first_inputs(self.read(partition)?) {
+            self.handle(partition, Input::Regroup(input))?;
+        }
+        let records = self.read(partition)?.records_in_flight();
+        if records > 0 {
+            self.handle(partition, Input::Synced(records))?;
         }
         self.read(partition).map(drop)
     }

@@ -83,7 +83,8 @@ impl Before {
             epoch: node.epoch(),
             is_transferring: node.transfer_target().is_some(),
             membership: node.membership(),
-            is_new: node.is_new(),
+            // A restored directory that the founding does not name may stand for a lost one, as an empty one may.
+            is_new: node.is_new() || matches!(input, Input::Regroup(Regroup::Successor)),
             compacted: node.log().compacted(),
             receives_message: matches!(input, Input::Receive { .. }),
             transfer_epoch,

@@ -1,7 +1,7 @@
 //! Each kind of file that a release has written. `impl/convert` has the data directories from before 0.1.0.
 
-use crate::samples::{CLUSTER, Nodes, Samples};
-use crate::{RELEASES, run_in};
+use super::samples::{CLUSTER, Nodes, Samples};
+use super::{RELEASES, run_in};
 use katakv::client::{AckLevel, ClusterId, Error, Partition, Session};
 use katakv::config::ConfigFile;
 use katakv::node::driver::{Driver, inspect};
@@ -43,7 +43,7 @@ async fn a_cluster_whose_partitions_have_moved_serves_every_key_and_its_event_lo
 #[test]
 fn scope_files_open_and_so_do_traces_with_restarts_and_moves() {
     for samples in since_0_2_0() {
-        let files = crate::samples::files(&samples.path("scopes"));
+        let files = super::samples::files(&samples.path("scopes"));
         assert!(files.len() > 80);
         for file in files.keys() {
             let scope = katakv_model::scopes::chosen(file.to_str().unwrap(), "");
@@ -232,9 +232,18 @@ fn an_event_log_from_before_0_1_0_is_refused_with_both_versions() {
         .unwrap_err()
         .to_string();
     assert!(
-        error.contains("version 3, where this build reads up to 11"),
+        error.contains("version 3, where this build reads up to 12"),
         "{error}"
     );
+}
+
+#[test]
+fn a_finding_breaks_the_same_promise_in_the_node_that_it_is_of() {
+    for samples in RELEASES[4..].iter().map(|release| Samples::of(release)) {
+        let replay = "test --replay finding/finding.json -- python3 finding/node.py";
+        let (printed, _) = run_in(samples.dir.path(), "katakv-conformance", replay, 1);
+        assert!(printed.contains("BROKEN"), "{printed}");
+    }
 }
 
 #[test]
@@ -268,7 +277,7 @@ fn traces_are_replayed() {
         );
     }
     for samples in since_0_1_0() {
-        let texts = crate::samples::files(&samples.path("traces"));
+        let texts = super::samples::files(&samples.path("traces"));
         assert!(texts.len() > 100);
         for (file, text) in texts {
             let text = String::from_utf8(text).unwrap();

@@ -92,7 +92,7 @@ impl Drop for Cluster<'_> {
 
 #[test]
 fn every_command_prints_what_the_tour_says() {
-    let tour = include_str!("../../specs/tour.md");
+    let tour = include_str!("../../../specs/tour.md");
     let dir = tempfile::tempdir().expect("a temporary directory");
     let _cluster = Cluster(&dir);
     let path = format!(

@@ -1,7 +1,7 @@
 //! Tampered restarts: a replica comes back without something that it had synced.
 
-use crate::event_logs::{EventLogs, PARTITION};
-use crate::tampered::{
+use super::event_logs::{EventLogs, PARTITION};
+use super::tampered::{
     event_logs, events, find, is_input, is_message, is_restarted_voter, never_sent, next, rejected,
     rejects_change,
 };

@@ -1,7 +1,7 @@
 //! What another program has written and this one cannot read is refused untouched, with both versions named.
 
-use crate::samples::{Samples, files};
-use crate::{RELEASES, run_in};
+use super::samples::{Samples, files};
+use super::{RELEASES, run_in};
 use std::fs;
 
 const SERVE: &str = "serve --config cluster.toml --cluster a7 --id 0 --data node0";
@@ -96,6 +96,6 @@ fn an_event_log_of_a_later_format() {
         &samples,
         "katakv-conformance",
         &["validate events"],
-        ["version 200", "reads up to 11"],
+        ["version 200", "reads up to 12"],
     );
 }

@@ -418,9 +418,11 @@ fn a_node_is_tested_by_its_promises() {
         junit.contains(r#"tests="6" failures="0" errors="0" skipped="0""#),
         "{junit}"
     );
-    assert_eq!(
-        test("--promises --seconds 1 --without progress,sessions --", &ours).0,
-        0
+    let flags = "--seconds 1 --without progress,sessions --keep-going --limit window=1 --offer links=ordered";
+    let (code, out, _) = test(&format!("--promises {flags} --"), &ours);
+    assert!(
+        code == 0 && out.contains("not tested: reordered messages"),
+        "{out}"
     );
 
     let (code, out, _) = test("--promises -o found --", &["false"]);
@@ -437,6 +439,8 @@ fn a_node_is_tested_by_its_promises() {
         "--seed 1 --",
         "--without progress --",
         "--explore --",
+        "--promises --limit window --",
+        "--replay finding.json --keep-going --",
         "--promises --stage 1 --",
         "--promises --seconds 0 --",
         "--promises --replay finding.json --steps 1 --",

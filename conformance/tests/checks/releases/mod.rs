@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The commits that are released, the oldest first.
-const RELEASES: [&str; 4] = ["03a69246", "8eb902ca", "41acab82", "d16d5332"];
+const RELEASES: [&str; 5] = ["03a69246", "8eb902ca", "41acab82", "d16d5332", "2f9d5708"];
 
 /// Runs `program` in `dir`, and expects its exit code. Returns what it has printed to stdout, and to stderr.
 #[track_caller]

@@ -1,7 +1,7 @@
 //! One valid recording, changed in one place at a time. Each change is rejected there, and for its own reason.
 
-use crate::event_logs::{EventLogs, PARTITION};
-use crate::tampered::{EventPosition, event_logs, events, find, is_message, next, rejected};
+use super::event_logs::{EventLogs, PARTITION};
+use super::tampered::{EventPosition, event_logs, events, find, is_message, next, rejected};
 use katakv::node::event_log::{Checksum, Event};
 use katakv_conformance::replay::traces::Suite;
 use katakv_conformance::validate::validate;

@@ -1,7 +1,7 @@
 //! `show` lists and draws the steps that have led to an event.
 
-use crate::event_logs::EventLogs;
-use crate::tampered::{event_logs, events, find};
+use super::event_logs::EventLogs;
+use super::tampered::{event_logs, events, find};
 use katakv::node::event_log::Event;
 use std::process::Command;
 
@@ -49,7 +49,16 @@ fn validate_names_the_command_that_shows_what_is_wrong() {
 #[test]
 fn the_steps_end_at_the_event_that_is_named() {
     let event_logs = event_logs();
-    let (node, _, event) = find(&event_logs, |event| matches!(event, Event::Input { .. })).unwrap();
+    let times_out = |event: &Event| {
+        matches!(
+            event,
+            Event::Input {
+                input: katakv_core::Input::Timeout(_),
+                ..
+            }
+        )
+    };
+    let (node, _, event) = find(&event_logs, times_out).unwrap();
     let (is_shown, printed, _) = run(
         &event_logs,
         "show",

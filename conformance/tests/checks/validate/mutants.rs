@@ -1,7 +1,7 @@
 //! Recordings of wrong protocols. The replay has the same mistakes, so only a property can show what is wrong.
 
-use crate::event_logs::{EventLogs, QUESTIONS};
-use crate::tampered::is_message;
+use super::event_logs::{EventLogs, QUESTIONS};
+use super::tampered::is_message;
 use katakv::node::event_log::Event;
 use katakv_conformance::replay::traces::{Suite, sample};
 use katakv_conformance::validate::{EventError, KnownFaults, ValidateError, validate_with};
@@ -26,7 +26,7 @@ rejects! {
     vote_not_persisted: "election safety",
     vote_sent_before_sync: "election safety",
     vote_without_freshness: "leader completeness",
-    early_vote_request: "leader completeness",
+    early_vote_request: "no valid message is refused",
     append_without_prev_check: "log matching",
     snapshot_epoch_unchecked: "state machine safety",
     commit_on_one_copy: "quorum acknowledgements durable",

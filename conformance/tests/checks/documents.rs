@@ -1,9 +1,8 @@
 //! What the documents name exists: commands with their options, scopes, mutants, files, and names in the code. Each
 //! property is in the specification, and figures that the code decides are right.
 
-use katakv::placement::NODES_MAX;
 use katakv::server::{CHECKPOINT_BYTES, DISK_RESERVE_BYTES, TTL_KEYS_MAX, Timing};
-use katakv_core::{Limits, WRITES_IN_FLIGHT_MAX, limits};
+use katakv_core::{Limits, WRITES_IN_FLIGHT_MAX};
 use katakv_model::show::table::grouped;
 use katakv_model::{ScopeSet, mutants, properties, scopes};
 use katakv_model_search::mix::{FEATURES, Features};
@@ -18,7 +17,8 @@ fn root() -> PathBuf {
 /// Every document, with its name. The change log also has what was.
 fn documents() -> Vec<(String, String)> {
     let of = |dir: PathBuf| std::fs::read_dir(dir).expect("the sources are here");
-    let files = of(root()).chain(of(root().join("specs")));
+    let folders = [".", "specs", "conformance", "impl", "impl/convert"];
+    let files = folders.iter().flat_map(|folder| of(root().join(folder)));
     let files = files.map(|file| file.expect("it can be read").path());
     let documents = files.filter(|file| file.extension().is_some_and(|kind| kind == "md"));
     documents
@@ -237,11 +237,15 @@ fn figures_are_those_of_the_code() {
     let (bounds, timing) = (Limits::default(), Timing::default());
     let [heartbeat, election_min, election_max] =
         [timing.heartbeat, timing.election_min, timing.election_max].map(|time| time.as_millis());
-    let (scopes, mutants) = (scopes::of(ScopeSet::Standard).len(), mutants::ALL.len());
-    let parts = number(limits::TRANSACTION_PARTS_MAX);
+    let [quick, standard, full, deep] = ScopeSet::ALL.map(|set| scopes::of(set).len());
+    let mutants = mutants::ALL.len();
     let [pairs, triples] = [2, 3].map(|count| Features::combinations(count).len());
     let figures = [
-        format!("{scopes} bounded worlds"),
+        format!("{standard} bounded worlds"),
+        format!("| {quick} small scopes"),
+        format!("`quick` and {} more", standard - quick),
+        format!("`standard` and {} more", full - standard),
+        format!("| {deep} large scopes"),
         format!("{} features and faults", FEATURES.len()),
         format!("{pairs} pairs exhausted, {triples} triples walked"),
         format!("{mutants} of {mutants} caught"),
@@ -251,11 +255,7 @@ fn figures_are_those_of_the_code() {
         format!("`Limits::transfer_heartbeats` ({}", bounds.transfer_heartbeats),
         format!("{WRITES_IN_FLIGHT_MAX} (`WRITES_IN_FLIGHT_MAX`)"),
         format!("{} (`Limits::clients_max`)", number(bounds.clients_max as usize)),
-        format!("{parts} changes, {parts} conditions"),
         format!("at most {} such keys", number(TTL_KEYS_MAX as usize)),
-        format!("1 to {} keys and", number(limits::SCAN_KEYS_MAX as usize)),
-        format!("keys and {} KiB", limits::SCAN_BYTES_MAX >> 10),
-        format!("`nodes` may name up to {NODES_MAX}"),
         format!("After each {} MiB of log", CHECKPOINT_BYTES >> 20),
         format!("`reserve_bytes` ({} GiB)", DISK_RESERVE_BYTES >> 30),
     ];

@@ -2,8 +2,8 @@
 
 #![allow(deprecated, reason = "the former names are the subject")]
 
-use crate::run_in;
-use crate::samples::{CLUSTER, Nodes};
+use super::run_in;
+use super::samples::{CLUSTER, Nodes};
 use katakv::client::{
     Client, Cluster, Got, GotAny, Options, Prefer, ReadError, Scanned, Told, TransactError, WriteError,
     Written, put_for,

@@ -1,7 +1,7 @@
 //! Tampered recordings of lost disks, snapshots and linearizable reads.
 
-use crate::event_logs::{EventLogs, PARTITION, empty};
-use crate::tampered::{
+use super::event_logs::{EventLogs, PARTITION, empty};
+use super::tampered::{
     EventPosition, change_sender, events, find, is_input, is_message, next, other, rejected, rejects_change,
     rejects_removal, unexpected,
 };

@@ -9,7 +9,7 @@ use std::process::Command;
 
 /// The rows of the table in a section.
 fn table(section: &str) -> BTreeMap<String, String> {
-    let page = include_str!("../../specs/reference.md");
+    let page = include_str!("../../../specs/reference.md");
     let section = page.split("\n## ").find(|text| text.starts_with(section));
     let lines = section.expect("the page has this section").lines();
     let rows = lines.filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "));

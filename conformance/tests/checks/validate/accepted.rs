@@ -1,7 +1,7 @@
 //! Sound recordings are accepted.
 
-use crate::event_logs::{EventLogs, QUESTIONS};
-use crate::tampered::event_logs;
+use super::event_logs::{EventLogs, QUESTIONS};
+use super::tampered::event_logs;
 use katakv::node::event_log::{End, Event};
 use katakv_conformance::replay::traces::{Suite, of_specification, sample};
 use katakv_conformance::validate::{Report, validate};
@@ -139,7 +139,7 @@ fn an_event_log_that_reached_its_limit_is_accepted() {
 /// The follower's copy is in no event log, and the leader is right to count it.
 #[test]
 fn a_follower_may_have_acknowledged_a_write_after_its_recording_ended() {
-    let text = include_str!("../../../specs/traces/witnesses/acknowledged-at-quorum.trace");
+    let text = include_str!("../../../../specs/traces/witnesses/acknowledged-at-quorum.trace");
     let mut event_logs = EventLogs::of(&Trace::from_text(text).unwrap());
     let acknowledges =
         |event: &Event| matches!(event, Event::Replied { request, .. } if *request < QUESTIONS);
@@ -248,7 +248,7 @@ fn every_snapshot_and_every_lost_disk_is_followed() {
 /// followed any further.
 #[test]
 fn a_snapshot_from_a_gap_hides_what_follows() {
-    let text = include_str!("../../../specs/traces/witnesses/a-follower-installs-a-snapshot.trace");
+    let text = include_str!("../../../../specs/traces/witnesses/a-follower-installs-a-snapshot.trace");
     let trace = Trace::from_text(text).unwrap();
     let receiver = trace
         .steps

@@ -9,7 +9,7 @@ use katakv_core::{
     Partition, REPLICAS, Request, RequestBody, RequestId, SnapshotData, Timer, rebuild, recover,
 };
 use katakv_model::process::panic_guard::guard_panic;
-use katakv_model::{Action, Disks, State, StoreAfterCrash, System, Trace, Transition};
+use katakv_model::{Action, Disks, Replica, State, StoreAfterCrash, System, Trace, Transition};
 use std::path::Path;
 
 /// The events of three nodes, by node and start.
@@ -88,7 +88,7 @@ impl EventLogs {
 
     fn until(system: &System, trace: &Trace) -> (EventLogs, State) {
         let mut state = system.empty();
-        let mut event_logs = EventLogs(MEMBERS.map(|node| vec![started(node, state.replica(node).node())]));
+        let mut event_logs = EventLogs(MEMBERS.map(|node| vec![started(node, state.replica(node))]));
         // A name for each snapshot that may be received.
         for (name, action) in (1..).zip(system.prelude().iter().chain(&trace.steps)) {
             let transition = system.perform(&state, action).unwrap();
@@ -166,7 +166,7 @@ impl EventLogs {
 
     fn restart(&mut self, node: NodeId, state: &State) {
         self.last(node).push(Event::Ended(End::Stopped));
-        self.0[usize::from(node.0)].push(started(node, state.replica(node).node()));
+        self.0[usize::from(node.0)].push(started(node, state.replica(node)));
     }
 
     fn stop(&mut self) {
@@ -232,9 +232,9 @@ impl EventLogs {
 }
 
 /// What a process records when it starts: this replica in the trace's partition, and empty ones in the
-/// others.
-fn started(node: NodeId, replica: &Node<MemLog, MemStore>) -> Vec<Event> {
-    let cluster = ClusterId(1);
+/// others. Then the replica gets its first inputs.
+fn started(node: NodeId, of_model: &Replica) -> Vec<Event> {
+    let (cluster, replica) = (ClusterId(1), of_model.node());
     let mut events = vec![Event::Started { cluster, node }];
     for partition in Partition::all() {
         let replica = if partition == PARTITION {
@@ -259,6 +259,12 @@ fn started(node: NodeId, replica: &Node<MemLog, MemStore>) -> Vec<Event> {
     let timer = Timer::Election;
     events.extend(Partition::all().map(|partition| Event::Armed { partition, timer }));
     events.push(Event::EffectsExecuted);
+    // The bytes of a replica lack what those inputs have told it.
+    let recovered = codec::decode(&codec::encode(replica)).unwrap();
+    for wish in of_model.first_inputs(&recovered) {
+        let (partition, input) = (PARTITION, Input::Regroup(wish));
+        events.extend([Event::Input { partition, input }, Event::EffectsExecuted]);
+    }
     events
 }
 

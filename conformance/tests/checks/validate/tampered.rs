@@ -1,6 +1,6 @@
 //! Tampered recordings: each is rejected at the very event that was changed.
 
-use crate::event_logs::EventLogs;
+use super::event_logs::EventLogs;
 use katakv::node::event_log::{Checksum, Event, EventLogError};
 use katakv_conformance::replay::traces::Suite;
 use katakv_conformance::validate::{EventError, ValidateError, validate};
@@ -161,7 +161,7 @@ fn the_recording_is_valid_before_it_is_tampered_with() {
 
 #[test]
 fn a_received_message_is_changed() {
-    let is_vote = |event: &Event| is_message(event, |message| matches!(message, Message::Vote { .. }));
+    let is_vote = |event: &Event| is_message(event, |message| matches!(message, Message::VoteFor { .. }));
     // No disk contradicts the second one. But its sender has no gap in which it could have sent it.
     for forged in [
         Message::Vote { epoch: Epoch(7) },
