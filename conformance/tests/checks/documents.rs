@@ -255,9 +255,9 @@ fn figures_are_those_of_the_code() {
         format!("`Limits::transfer_heartbeats` ({}", bounds.transfer_heartbeats),
         format!("{WRITES_IN_FLIGHT_MAX} (`WRITES_IN_FLIGHT_MAX`)"),
         format!("{} (`Limits::clients_max`)", number(bounds.clients_max as usize)),
-        format!("at most {} such keys", number(TTL_KEYS_MAX as usize)),
-        format!("After each {} MiB of log", CHECKPOINT_BYTES >> 20),
-        format!("`reserve_bytes` ({} GiB)", DISK_RESERVE_BYTES >> 30),
+        format!("| `limits.ttl_keys_max` | `{TTL_KEYS_MAX}` |"),
+        format!("| `wal.checkpoint_bytes` | `{CHECKPOINT_BYTES}` |"),
+        format!("| `disk.reserve_bytes` | `{DISK_RESERVE_BYTES}` |"),
     ];
     let texts = documents().into_iter().map(|(_, text)| text.replace('\n', " "));
     let texts: Vec<String> = texts.collect();
