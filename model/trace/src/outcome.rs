@@ -312,7 +312,7 @@ fn answer(state: &State, request: RequestId, reply: &Reply) -> String {
         .and_then(|write| state.ledger.levels.get(write));
     match (reply, level) {
         (Reply::Written { at, outcome, .. }, Some(level)) if outcome.is_done() => {
-            format!("acknowledges v{} ({at}) at level {level}", request.0)
+            format!("acknowledges the write v{} ({at}) at level {level}", request.0)
         }
         (Reply::Refused(refusal), _) => format!("refuses the request (“{refusal}”)"),
         (_, Some(_)) => format!("answers the write with “{reply}”"),

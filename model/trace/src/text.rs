@@ -374,8 +374,11 @@ fn essence(sentence: &str) -> String {
     let sentence = sentence.replace("->", "→").replace("=>", "→").to_lowercase();
     let letters = sentence.trim_end().trim_end_matches('.').chars();
     let dense = String::from_iter(letters.filter(|letter| !letter.is_whitespace()));
-    // Up to release 0.4.0, a delivery named the client by its id.
-    dense.replace("n3→", "theclient→").replace("→n3:", "→theclient:")
+    // Up to release 0.4.0, a delivery named the client by its id, and a batch of writes was "2 values".
+    dense
+        .replace("n3→", "theclient→")
+        .replace("→n3:", "→theclient:")
+        .replace("valuesat", "timesat")
 }
 
 /// The same without what an answer says about promises, and without a rebuild id. Earlier releases have other values there.

@@ -159,7 +159,8 @@ fn several_paths_differ_in_more_than_names_and_order() {
         "{printed}"
     );
     assert_eq!(
-        printed.matches(", and acknowledges v0").count() + printed.matches(" n0 acknowledges v0").count(),
+        printed.matches(", and acknowledges the write v0").count()
+            + printed.matches(" n0 acknowledges the write v0").count(),
         4
     );
     assert!(!printed.contains("does not need all"), "{printed}");

@@ -119,7 +119,7 @@ fn a_step_names_no_result_that_it_lacks_and_is_read_in_either_wording() {
                 );
             }
         }
-        for wording in [text, released] {
+        for wording in [text, released.replace(" times at ", " values at ")] {
             assert_eq!(&Trace::from_text(&wording).unwrap(), trace);
         }
     }

@@ -90,7 +90,7 @@ fn mutants_prints_counterexamples() {
         "   1. a client writes at n0, to be acknowledged at level leader"
     );
     assert!(
-        outcome.ends_with("acknowledges v0 (e1:2) at level leader."),
+        outcome.ends_with("acknowledges the write v0 (e1:2) at level leader."),
         "{text}"
     );
     assert!(violation.starts_with("      After this, “"), "{text}");

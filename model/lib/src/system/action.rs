@@ -191,13 +191,13 @@ impl fmt::Display for Action {
             },
             Action::Sync { .. } => write!(f, "{node} syncs its oldest unsynced record"),
             Action::Write { level, count, .. } => {
-                let values = match count {
+                let times = match count {
                     1 => String::new(),
-                    _ => format!(" {count} values"),
+                    _ => format!(" {count} times"),
                 };
                 write!(
                     f,
-                    "a client writes{values} at {node}, to be acknowledged at level {level}"
+                    "a client writes{times} at {node}, to be acknowledged at level {level}"
                 )
             }
             Action::Read { .. } => write!(f, "a linearizable read arrives at {node}"),
