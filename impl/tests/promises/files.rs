@@ -57,7 +57,7 @@ async fn a_directory_that_has_lost_a_file_or_was_set_aside_is_refused_by_every_c
         let (file, aside) = (data.join(name), data.with_file_name("aside"));
         fs::rename(&file, &aside).unwrap();
         for command in [&serve, &check] {
-            // Of the log, the error names the segment after the gap.
+            // If a segment of the log is missing, the error names the next one.
             cli.run(command, 7).await.notes(name.trim_end_matches("1.seg"));
         }
         cli.run(&nodes.command("init", node), 1).await.notes("not empty");

@@ -298,7 +298,7 @@ impl<'a> World<'a> {
         self.finish(&slot)
     }
 
-    /// The same as `katakv status` does it: a client knows only the addresses of the file until it has the layout.
+    /// Asks as `katakv status` does: the client knows only the addresses of the file until it has the layout.
     pub fn ask_all_nodes<F>(
         &mut self,
         question: impl FnOnce(Client) -> F + Send + 'static,

@@ -15,7 +15,7 @@ pub(super) struct Lags {
     own: Lag,
     /// Whether the replica has kept up with a leader at some time since the node started.
     has_caught_up: bool,
-    /// Of the followers in this epoch, if the replica leads it.
+    /// The followers' lags in `epoch`, if the replica leads that epoch.
     followers: BTreeMap<NodeId, Lag>,
     epoch: Epoch,
 }

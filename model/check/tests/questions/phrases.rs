@@ -286,7 +286,7 @@ impl<'a> Run<'a> {
         Some(kinds.into_iter().find(|(start, _)| phrase.starts_with(start))?.1)
     }
 
-    /// The same for phrases on the disk, on a failure, and on what a peer reports.
+    /// Whether the step does what a phrase about the disk, a failure or a peer's report says.
     fn machine_does(&self, phrase: &str, old: &Replica, new: &Replica) -> Option<bool> {
         let says = |words: String| phrase.contains(&words);
         let applied = new.node().applied();

@@ -49,7 +49,7 @@ fn is_a_pattern(command: &str) -> bool {
     ) || words.iter().any(is_placeholder)
 }
 
-/// The same command, changed so that it ends or serves soon after it has read its arguments.
+/// Changes `command` so that it ends or serves soon after it has read its arguments.
 fn shortened(command: &str) -> String {
     let mut words = Vec::from_iter(command.split(' '));
     let serves = words[0] == "explore" || words.contains(&"--explore");

@@ -22,7 +22,7 @@ pub fn listed<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     }
 }
 
-/// The same for parts of a sentence, which may have an `and` of their own.
+/// Joins the clauses of a sentence, which may have an `and` of their own.
 pub fn clauses<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     match &texts[..] {
