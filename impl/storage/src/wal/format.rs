@@ -238,6 +238,17 @@ impl<'a> Record<'a> {
     }
 }
 
+/// Where the last byte that is not zero ends. No record begins after that, since no lsn is zero.
+pub(super) fn used_bytes(content: &[u8]) -> usize {
+    let mut used = content;
+    // First in blocks, since most of a segment may be free.
+    while let Some(rest) = used.strip_suffix(&[0; 4096]) {
+        used = rest;
+    }
+    let last = used.iter().rposition(|byte| *byte != 0);
+    last.map_or(0, |last| last + 1)
+}
+
 /// Covers the number of the segment, then all of the record except the CRC itself.
 fn record_crc(segment: u64, record: &[u8]) -> u32 {
     let seed = crc32c::crc32c(&segment.to_le_bytes());

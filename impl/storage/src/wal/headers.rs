@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 
 use super::directory::Directory;
 use super::error::WalError;
-use super::format::{HEADER_BYTES, Header, IDENTITY_AT, Identity, Lsn, Record, SEGMENT_AT, VERSION_AT};
+use super::format::{
+    HEADER_BYTES, Header, IDENTITY_AT, Identity, Lsn, Record, SEGMENT_AT, VERSION_AT, used_bytes,
+};
 use crate::disk::{Mode, disk};
 
 /// The format of a segment, and its header.
@@ -99,7 +101,7 @@ pub(super) fn check_headerless(directory: &Directory, number: u64, last_lsn: Lsn
     let file = directory.segment_path(number);
     let content = disk().read(&file).map_err(WalError::io("read", &file))?;
     let lsns = last_lsn.next().range_within(content.len());
-    match Record::find_all(&content, 0..content.len(), number, lsns).next() {
+    match Record::find_all(&content, 0..used_bytes(&content), number, lsns).next() {
         Some(_) => Err(WalError::damaged_header(file)),
         None => Ok(()),
     }

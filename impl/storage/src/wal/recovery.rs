@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::directory::Directory;
 use super::error::{DamagedPart, ReplayError, WalError};
-use super::format::{HEADER_BYTES, Header, Identity, Lsn, RECORD_HEADER_BYTES, Record, seals_of};
+use super::format::{HEADER_BYTES, Header, Identity, Lsn, RECORD_HEADER_BYTES, Record, seals_of, used_bytes};
 use super::headers;
 use crate::disk::disk;
 
@@ -224,15 +224,4 @@ fn damaged_record(file: PathBuf, prefix: &ValidPrefix) -> WalError {
 
 fn is_zero(bytes: &[u8]) -> bool {
     bytes.iter().fold(0, |all, byte| all | byte) == 0
-}
-
-/// Where the last byte that is not zero ends.
-fn used_bytes(content: &[u8]) -> usize {
-    let mut used = content;
-    // First in blocks, since most of a segment may be free.
-    while let Some(rest) = used.strip_suffix(&[0; 4096]) {
-        used = rest;
-    }
-    let last = used.iter().rposition(|byte| *byte != 0);
-    last.map_or(0, |last| last + 1)
 }
