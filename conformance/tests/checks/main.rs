@@ -12,3 +12,7 @@ mod shrink;
 mod structure;
 mod tour;
 mod validate;
+
+/// As in the program: searches are faster than with the allocator of the system.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -45,13 +45,13 @@ pub fn script(interpreter: &str, source: &str) -> Program {
             .trim()
             .to_owned()
     };
-    let interpreter = if interpreter == "python3" {
-        PYTHON.get_or_init(python)
-    } else {
-        interpreter
+    // With `-S`, Python does not look for installed packages. The tests start it hundreds of times.
+    let (interpreter, flags) = match interpreter {
+        "python3" => (PYTHON.get_or_init(python).as_str(), "-Sc"),
+        other => (other, "-c"),
     };
     Program {
-        command: vec![interpreter.into(), "-c".into(), source.into()],
+        command: vec![interpreter.into(), flags.into(), source.into()],
         timeout: Duration::from_secs(60),
     }
 }

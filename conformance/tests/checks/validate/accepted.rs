@@ -10,7 +10,7 @@ use katakv_model::show::trace_source;
 use katakv_model::{Action, Msg, Scope, Trace};
 use std::path::Path;
 
-fn delivers_a_snapshot(step: &Action) -> bool {
+pub fn delivers_a_snapshot(step: &Action) -> bool {
     match step {
         Action::Deliver { msg, .. } => matches!(msg, Msg::Peer(Message::Snapshot { .. })),
         _ => false,

@@ -1,5 +1,6 @@
 //! Tampered recordings of lost disks, snapshots and linearizable reads.
 
+use super::accepted::delivers_a_snapshot;
 use super::event_logs::{EventLogs, PARTITION, empty};
 use super::tampered::{
     EventPosition, change_sender, events, find, is_input, is_message, next, other, rejected, rejects_change,
@@ -25,7 +26,11 @@ fn run_with<T>(scope: &str, find: impl Fn(&EventLogs) -> Option<T>) -> (EventLog
 /// A run in which a snapshot is sent and received.
 fn with_snapshots() -> EventLogs {
     static EVENT_LOGS: OnceLock<EventLogs> = OnceLock::new();
-    let make = || run_with("compaction", |run| find(run, is_snapshot)).0;
+    let make = || {
+        let mut traces = Suite::named("compaction").unwrap().traces.into_iter();
+        let trace = traces.find(|trace| trace.steps.iter().any(delivers_a_snapshot));
+        EventLogs::of_restarted(&trace.expect("there is such a run"))
+    };
     EVENT_LOGS.get_or_init(make).clone()
 }
 

@@ -19,7 +19,8 @@ fn report() -> Report {
         ..SearchOptions::with_threads(2)
     };
     report.checked = scopes.map(|scope| check::run(scope, how, |_| {})).into();
-    let some: Vec<_> = mutants::ALL.iter().take(6).collect();
+    let is_small = |mutant: &&mutants::Mutant| mutant.scope != "main";
+    let some: Vec<_> = mutants::ALL.iter().filter(is_small).take(6).collect();
     report.mutant_results = mutant_search::run_all(&some, 2, |_, _| {});
     let long = "5 of 6 killed, and this line is longer than a narrow window";
     report.parts = vec![

@@ -19,3 +19,7 @@ mod renaming;
 mod salvage;
 mod scopes;
 mod upgrade;
+
+/// As in the program: searches are faster than with the allocator of the system.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
