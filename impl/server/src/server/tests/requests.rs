@@ -217,12 +217,19 @@ async fn large_replies_of_one_partition_do_not_hold_up_another_one() {
         })
     });
     let frames: Vec<u8> = frames.collect();
-    client.stream.get_mut().write_all(&frames).await.unwrap();
-    let mut before = 0;
-    while client.receive().await.id != LARGE {
-        before += 1;
+    // A worker that keeps up with the connection has no queue, and rightly answers the last request last. So there are
+    // several attempts. A worker that takes no turns fails each of them.
+    for attempt in 1.. {
+        client.stream.get_mut().write_all(&frames).await.unwrap();
+        let mut before = 0;
+        while client.receive().await.id != LARGE {
+            before += 1;
+        }
+        if before < LARGE {
+            break;
+        }
+        assert!(attempt < 10, "it was always answered last");
     }
-    assert!(before < LARGE, "it was answered last");
     cluster.stop_all().await;
 }
 
