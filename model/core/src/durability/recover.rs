@@ -8,7 +8,8 @@ use crate::moves::dismissal::{empty_log, empty_store};
 use crate::sync_queue::SyncQueue;
 use crate::{
     Base, Config, Effect, Entry, EntryId, EpochHistory, HardState, Index, Input, Limits, Log, Membership,
-    Node, NodeId, Payload, Record, RecoverError, Role, Snapshot, Sound, Store, Tail, Timer, step,
+    Node, NodeId, Payload, Record, RecoverError, Role, Snapshot, SnapshotData, Sound, Store, Tail, Timer,
+    step,
 };
 use std::collections::BTreeMap;
 
@@ -44,6 +45,12 @@ impl<L: Log> Recovery<L> {
     /// The snapshot after which the log begins, until a record says that the store's own disk has it.
     pub fn staged(&self) -> Option<&Snapshot> {
         self.staged.as_ref()
+    }
+
+    /// The data in the record of that snapshot. The model turns it into a reference, as a server's record is.
+    #[doc(hidden)]
+    pub fn staged_data_mut(&mut self) -> Option<&mut SnapshotData> {
+        self.staged.as_mut().map(|snapshot| &mut snapshot.state)
     }
 
     /// Takes the next durable record.
@@ -156,6 +163,30 @@ impl<L: Log> Recovery<L> {
         }
     }
 
+    /// Checks that these records and `store` together have all of the replica's data.
+    ///
+    /// [`Recovery::agrees_with`] compares only positions, and lets a snapshot record fill the gap between the
+    /// store and the log. That is enough if the record contains the data. A server's record only refers to
+    /// data in the store, so a store that has lost the data cannot get it back from the record.
+    #[doc(hidden)]
+    pub fn check_store(&self, store: &impl Store) -> Result<(), RecoverError> {
+        let applied = store.applied();
+        self.agrees_with(applied)?;
+        match self.snapshot_to_install(applied) {
+            Some(SnapshotData::Stored(name)) if !store.has_snapshot(*name) => {
+                let compacted = self.log.compacted();
+                Err(RecoverError::StoreBehind { applied, compacted })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The snapshot whose record was synced, if a store at `applied` had not installed it before the crash.
+    fn snapshot_to_install(&self, applied: EntryId) -> Option<&SnapshotData> {
+        let snapshot = self.staged.as_ref()?;
+        (applied.index < self.log.compacted().index).then_some(&snapshot.state)
+    }
+
     /// The replica that restarts with these records and `store`: a follower that knows no leader.
     pub fn finish<S: Store>(
         self,
@@ -163,16 +194,12 @@ impl<L: Log> Recovery<L> {
         mut store: S,
         effects: &mut Vec<Effect>,
     ) -> Result<Node<L, S>, RecoverError> {
-        self.agrees_with(store.applied())?;
+        self.check_store(&store)?;
         if self.was_dismissed() {
             empty_store(&mut store);
         }
-        let compacted = self.log.compacted();
-        // The snapshot's record was synced, and the store did not have it yet, or has lost it again.
-        if store.applied().index < compacted.index
-            && let Some(staged) = &self.staged
-        {
-            store.install(compacted, &staged.state);
+        if let Some(data) = self.snapshot_to_install(store.applied()) {
+            store.install(self.log.compacted(), data);
         }
         // The store may have lost its quarantine again, too.
         let quarantined = self.quarantined.into_iter();

@@ -23,7 +23,7 @@ pub enum RecoverError {
         /// Where the log ends.
         last: EntryId,
     },
-    /// The log has dropped entries that the store has not applied, and no record has a snapshot of them.
+    /// The log has dropped entries that the store has not applied, and no snapshot has their data.
     StoreBehind {
         /// What the store has applied.
         applied: EntryId,

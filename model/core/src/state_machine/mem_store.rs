@@ -135,6 +135,11 @@ impl Store for MemStore {
         self.state.clone_from(state);
     }
 
+    /// A store in memory gets its snapshots inline, so no reference leads to any data.
+    fn has_snapshot(&self, _name: u64) -> bool {
+        false
+    }
+
     fn quarantine(&mut self, entries: Vec<Entry>) {
         for entry in entries {
             if let Err(place) = self.quarantine.binary_search_by_key(&entry.id, |known| known.id) {

@@ -45,6 +45,13 @@ pub trait Store {
     /// replica is dismissed: then `applied` is [`EntryId::ZERO`], and the snapshot is inline and empty.
     fn install(&mut self, applied: EntryId, state: &SnapshotData);
 
+    /// Whether the store holds all the data of the snapshot [`SnapshotData::Stored`]`(name)`. Recovery asks
+    /// before it installs such a snapshot. The default is for a store that cannot tell.
+    #[doc(hidden)]
+    fn has_snapshot(&self, _name: u64) -> bool {
+        true
+    }
+
     /// Keeps truncated entries beside the data. Some may be here already.
     fn quarantine(&mut self, entries: Vec<Entry>);
 

@@ -10,7 +10,7 @@ use crate::world::protocol::Protocol;
 use crate::world::start::Starts;
 use katakv_core::{
     Base, Config, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership, Message, Node,
-    NodeId, Promise, Record, Recovery, Sound, Timer, rebuild, recover, step,
+    NodeId, Promise, Record, Recovery, SnapshotData, Sound, Timer, rebuild, recover, step,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
@@ -307,7 +307,8 @@ impl Replica {
             }
             Loss::Latest(records) => self.disk.go_back(records),
             Loss::Record if rules.cuts_damage() => self.disk.go_back(DAMAGE_DEPTH),
-            Loss::Record | Loss::Disk => None,
+            Loss::Record => self.recover_without_snapshot_data(rules),
+            Loss::Disk => None,
         };
         // The next directory has another id.
         self.past.is_founder &= cut.is_some() && loss != Loss::ALL_RECORDS;
@@ -326,6 +327,16 @@ impl Replica {
         self.past.losses_summed += rebuild_id;
         self.past.has_gone_back = matches!(loss, Loss::Latest(_));
         self.restart(rules, found, self.flushed.clone(), effects);
+    }
+
+    /// If the log begins with a snapshot, the damage hits the snapshot's data. A server keeps that data in its
+    /// store, and the record only refers to it, so every record is still intact. Returns the records if
+    /// recovery accepts them beside the emptied store. Sound recovery refuses, and the replica is rebuilt.
+    fn recover_without_snapshot_data(&mut self, rules: &DynRules) -> Option<Recovery<MemLog>> {
+        let mut found = self.disk.crash(0);
+        *found.staged_data_mut()? = SnapshotData::Stored(1);
+        rules.edit_recovery(&mut found);
+        found.check_store(&MemStore::default()).is_ok().then_some(found)
     }
 
     /// Computes two digests that do not contain any replica's id: one with the peers in their order, one with
