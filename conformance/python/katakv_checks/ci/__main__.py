@@ -1,6 +1,7 @@
 """Runs the checks. By default: lints, tests, the main job, the promises to the releases, the parts that the changed paths
 call for, and one of the others in turn. If it cannot tell what has changed, it runs all of them. An optional part
-starts only if it can end within 80 minutes of the run's beginning. Parts that you name, and `--all`, have no such limit."""
+starts only if twice its estimate fits into the run's 83 minutes. Parts that you name, and `--all`, always start. A part
+that reaches that limit, or takes ten times its estimate, has failed."""
 
 import argparse
 import math
@@ -13,7 +14,7 @@ from katakv_checks.ci.lanes import Run
 from katakv_checks.ci.parts import PARTS
 
 #: CI allows 90 minutes.
-LIMIT_SECONDS = 80 * 60
+LIMIT_SECONDS = 83 * 60
 
 
 def main() -> int:
@@ -47,7 +48,7 @@ def main() -> int:
         "CARGO_PROFILE_DEV_DEBUG": "false",
     }
     limit = math.inf if options.all or options.parts else LIMIT_SECONDS
-    run = Run([part for part in PARTS if part.name in reasons], variables, Path("target/ci"), limit)
+    run = Run(plan.in_order(reasons, change.commits), variables, Path("target/ci"), limit)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         return 0 if run.all() else 1

@@ -10,6 +10,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import groupby
 from pathlib import Path
 from typing import TextIO
 
@@ -19,6 +20,10 @@ from katakv_checks.ci.parts import BUILD_SECONDS, Part
 LEFT_OUT = re.compile(r"^NOT (?:CHECKED|RUN|INSTALLED):.*", re.MULTILINE)
 #: So much of the end of its output is shown if a part passes.
 TAIL_LINES = 25
+#: An optional part starts only if this many times its estimate is left. So a part that reaches the limit has failed.
+MARGIN = 2
+#: After this many times its estimate, a part counts as hung, however much time is left.
+HUNG = 10
 
 
 @dataclass
@@ -26,7 +31,7 @@ class Result:
     verdict: str = "not run"
     seconds: float = 0
     why: str = ""
-    #: It was not run, or not to its end, because the time was too short. That is no failure.
+    #: The part was not started, because too little time was left. That is no failure.
     lacks_time: bool = False
     left_out: list[str] = field(default_factory=list)
     has_ended: threading.Event = field(default_factory=threading.Event)
@@ -61,8 +66,11 @@ class Run:
         return all(result.verdict == "passed" or result.lacks_time for result in self.results.values())
 
     def side_by_side(self, parts: Sequence[Part]) -> None:
-        for names in ("fetching", "waiting", "computing"), ("alone",):
-            shares = [[part for part in parts if part.lane == name] for name in names]
+        """A part that is `alone` waits for all parts before it, and those after it wait for that part."""
+        for _, group in groupby(parts, lambda part: part.lane == "alone"):
+            together = list(group)
+            names = {part.lane for part in together}
+            shares = [[part for part in together if part.lane == name] for name in names]
             lanes = [threading.Thread(target=self.lane, args=(share,), daemon=True) for share in shares]
             for lane in lanes:
                 lane.start()
@@ -77,8 +85,8 @@ class Run:
                     self.results[other].has_ended.wait()
                 if missing := [other for other in part.needs if self.results[other].verdict != "passed"]:
                     result.why, result.lacks_time = f"it needs {missing[0]}", self.results[missing[0]].lacks_time
-                elif part.seconds * self.slowness() > self.seconds_left(part):
-                    result.why, result.lacks_time = f"it would not end in time: run `.ci/run {part.name}`", True
+                elif MARGIN * part.seconds * self.slowness() > self.seconds_left(part):
+                    result.why, result.lacks_time = f"it might not end in time: run `.ci/run {part.name}`", True
                 elif not self.is_stopped:
                     self.one(part, result)
             except OSError as error:
@@ -96,26 +104,25 @@ class Run:
     def one(self, part: Part, result: Result) -> None:
         began, log = time.monotonic(), self.logs / f"{part.name}.log"
         self.say(f"{part.name} begins: {part.about}")
+        allowed = min(self.seconds_left(part), HUNG * part.seconds * self.slowness() or math.inf)
         with log.open("w") as output:
             for command in part.commands:
-                code = self.execute(part, command, output)
+                code = self.execute(part, command, output, began + allowed - time.monotonic())
                 if self.is_stopped:
                     return
                 if code is None:
+                    result.why = f"it was stopped far beyond its estimate of {part.seconds:.0f} s, in: {command}"
                     break
                 if code != 0:
                     result.why = result.why or command
-        if code is None and not result.why:
-            result.why, result.lacks_time = f"it was stopped at the limit: run `.ci/run {part.name}`", True
-            return
         text = log.read_text(errors="replace")
         result.verdict, result.seconds = "FAILED" if result.why else "passed", time.monotonic() - began
         result.left_out = list(dict.fromkeys(LEFT_OUT.findall(text)))
         shown = text if result.why else "\n".join(text.splitlines()[-TAIL_LINES:])
         self.say(f"{part.name}: {result.verdict}. The whole output is in {log}\n{shown}")
 
-    def execute(self, part: Part, command: str, output: TextIO) -> int | None:
-        """The exit code of one command. `None` if the time has run out, because an estimate was too low."""
+    def execute(self, part: Part, command: str, output: TextIO, seconds: float) -> int | None:
+        """The exit code of one command. `None` if the command was killed after `seconds`."""
         print(f"$ {command}", file=output, flush=True)
         nice = ["nice", "-n", "19"] if part.lane == "computing" else []
         has_release = self.results.get("release", Result()).verdict == "passed"
@@ -128,7 +135,6 @@ class Run:
             process_group=0,
         )
         self.groups.add(process.pid)
-        seconds = self.seconds_left(part)
         try:
             return process.wait(None if math.isinf(seconds) else seconds)
         except subprocess.TimeoutExpired:

@@ -1,10 +1,10 @@
-"""The parts of CI, in the order in which they run."""
+"""The parts of CI. `plan.py` chooses among them, and puts them in order."""
 
 from dataclasses import dataclass
 from typing import Literal
 
 #: Each lane runs one part at a time. Parts that mostly wait for disks and timers go first, and those that compute take
-#: what is left of the processors. A part that is `alone` has limits of time, and begins when the other lanes have ended.
+#: what is left of the processors. A part that is `alone` has limits of time, and runs while the other lanes rest.
 Lane = Literal["fetching", "waiting", "computing", "alone"]
 
 
@@ -95,7 +95,7 @@ PARTS = (
         "computing",
         (".ci/promises --build",),
         needs=("build",),
-        seconds=700,
+        seconds=850,
     ),
     Part(
         "upgrades",
@@ -104,7 +104,7 @@ PARTS = (
         (".ci/promises --upgrades",),
         needs=("install", "build", "releases"),
         paths=rf"{STORE}|impl/src/|conformance/releases/(build|\w+/samples)|{PYTHON}",
-        seconds=300,
+        seconds=400,
     ),
     Part(
         "faults",
@@ -208,7 +208,7 @@ PARTS = (
         ('.ci/mutate "$since"',),
         needs=("install", "build"),
         paths=r"(.*/)?src/.*\.rs$|\.cargo/mutants\.toml",
-        seconds=600,
+        seconds=1000,
     ),
     Part(
         "scope",
@@ -217,7 +217,7 @@ PARTS = (
         ('"$programs/katakv-model" check full --except standard --shard "$((commits % 23 + 1))/23" --seconds 1200',),
         needs=("release",),
         paths=r"model/(core|lib)/src/",
-        seconds=600,
+        seconds=650,
     ),
     Part(
         "long",

@@ -2,9 +2,10 @@
 
 import re
 import subprocess
+from collections.abc import Container
 from dataclasses import dataclass
 
-from katakv_checks.ci.parts import EVERYTHING, PARTS
+from katakv_checks.ci.parts import EVERYTHING, PARTS, Part
 
 #: Where nothing else says what is new, the commits of so many seconds before the last one are.
 RECENT_SECONDS = 4 * 3600
@@ -75,3 +76,17 @@ def completed(chosen: dict[str, str]) -> dict[str, str]:
     needed = {name: f"for {part.name}" for part in reversed(parts) for name in part.needs}
     reasons = needed | chosen
     return {part.name: reasons[part.name] for part in PARTS if part.name in reasons}
+
+
+def in_order(names: Container[str], commits: int) -> list[Part]:
+    """The parts, each after those that it needs.
+
+    The last optional parts may get no time, so each commit begins with another one.
+    """
+    parts = {part.name: part for part in PARTS if part.name in names}
+    optional = [part for part in parts.values() if part.paths]
+    first = commits % max(len(optional), 1)
+    always = [part for part in parts.values() if part.is_always_run]
+    wanted = [*always, *optional[first:], *optional[:first], *parts.values()]
+    ordered = dict.fromkeys(name for part in wanted for name in (*part.needs, part.name))
+    return [parts[name] for name in ordered]

@@ -1,5 +1,6 @@
 """Which parts `.ci/run` chooses, and that it fails if one of them does."""
 
+import math
 import os
 import subprocess
 
@@ -126,18 +127,42 @@ def test_an_optional_part_starts_only_if_it_can_end_in_time_and_the_others_alway
 
 @pytest.mark.parametrize(("slowness", "verdict"), [(0, "passed"), (1, "passed"), (2, "not run")])
 def test_a_slow_build_lengthens_the_estimates(tmp_path, slowness, verdict):
-    build, optional = Part("build", "", "waiting", ("true",)), Part("optional", "", "alone", ("true",), seconds=700)
+    build, optional = Part("build", "", "waiting", ("true",)), Part("optional", "", "alone", ("true",), seconds=350)
     run = Run([build, optional], {}, tmp_path, limit=1000)
     run.results["build"].seconds = slowness * BUILD_SECONDS
     run.lane([optional])
     assert verdicts(run)["optional"] == verdict
 
 
-@pytest.mark.parametrize(("first", "verdict"), [("true", "not run"), ("false", "FAILED")])
-def test_a_part_that_outlasts_its_estimate_is_stopped_at_the_limit(tmp_path, first, verdict):
-    run = Run([Part("endless", "", "waiting", (first, "sleep 600"))], {}, tmp_path, limit=2)
-    assert run.all() == (first == "true")
-    assert verdicts(run) == {"endless": verdict}
+@pytest.mark.parametrize("limit", [1000, math.inf])
+def test_a_part_that_hangs_has_failed(tmp_path, limit):
+    run = Run([Part("endless", "", "waiting", ("sleep 600",), seconds=0.01)], {}, tmp_path, limit)
+    assert not run.all()
+    assert verdicts(run) == {"endless": "FAILED"}
+
+
+def test_a_part_that_has_started_and_reaches_the_limit_has_failed(tmp_path):
+    part = Part("endless", "", "waiting", ("sleep 600",), seconds=100)
+    run = Run([part], {}, tmp_path, limit=0)
+    run.one(part, run.results["endless"])
+    assert verdicts(run) == {"endless": "FAILED"}
+
+
+def test_each_optional_part_is_the_first_in_turn_and_follows_what_it_needs():
+    firsts = set()
+    for commits in range(len(OTHERS) + 1):
+        parts = plan.in_order(plan.completed(plan.everything()), commits)
+        assert set(parts) == set(PARTS)
+        for place, part in enumerate(parts):
+            assert set(part.needs) <= {earlier.name for earlier in parts[:place]}
+        firsts.add(next(part.name for part in parts if part.paths))
+    assert firsts == OTHERS | {"mutate"}
+
+
+def test_a_part_that_runs_alone_keeps_its_place(tmp_path):
+    lanes = ["computing", "alone", "waiting"]
+    assert Run([Part(lane, "", lane, (f"echo {lane} >> {tmp_path}/order",)) for lane in lanes], {}, tmp_path).all()
+    assert (tmp_path / "order").read_text().split() == lanes
 
 
 def test_every_optional_part_has_an_estimate():
