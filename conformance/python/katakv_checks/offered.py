@@ -1,8 +1,10 @@
-"""What programs offer their users, a line for each thing. The lists in conformance/releases may only grow.
+"""What programs offer their users, a line for each thing. conformance/releases/offered.txt may only grow.
 
-Usage: run -m katakv_checks.offered check PROGRAMS PAGES   fails if something in the lists is gone, or is new and in no list
-       run -m katakv_checks.offered add PROGRAMS PAGES     adds what is new to next/offered.txt
-       run -m katakv_checks.offered list PROGRAMS [PAGES]  prints the list of a release
+Each line there begins with the first release that has offered the thing, or with `next`.
+
+Usage: run -m katakv_checks.offered check PROGRAMS PAGES   fails if something in the list is gone, or is new and not in it
+       run -m katakv_checks.offered add PROGRAMS PAGES     adds what is new to the list
+       run -m katakv_checks.offered list PROGRAMS [PAGES]  prints what these programs offer
 PROGRAMS is a folder with the three programs, such as target/debug. PAGES is what `cargo doc` writes: target/doc.
 """
 
@@ -20,7 +22,8 @@ from typing import Any
 from katakv_checks import public_paths
 from katakv_checks.cluster import NODES, ROUTER, Cluster, run
 
-LISTS = Path(__file__).parents[2] / "releases"
+LIST = Path(__file__).parents[2] / "releases/offered.txt"
+GONE = LIST.parent / "03a69246/gone.txt"
 PROGRAMS = ("katakv", "katakv-model", "katakv-conformance")
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -156,9 +159,10 @@ def is_hidden(programs: Path, line: str) -> bool:
     return False
 
 
-def lines(pattern: str) -> set[str]:
-    found = {line for file in LISTS.glob(pattern) for line in file.read_text().splitlines()}
-    return {line for line in found if line and not line.startswith("#")}
+def first_releases() -> dict[str, str]:
+    """Each thing in the list, with the first release that has offered it."""
+    rows = (row.split(" ", 1) for row in LIST.read_text().splitlines())
+    return {line: release for release, line in rows}
 
 
 def main(action: str, programs: Path, pages: Path | None) -> int:
@@ -166,10 +170,12 @@ def main(action: str, programs: Path, pages: Path | None) -> int:
     if action == "list":
         print("\n".join(sorted(today)))
         return 0
-    promised = lines("*/offered.txt") - lines("03a69246/gone.txt")
+    listed = first_releases()
+    promised = listed.keys() - set(GONE.read_text().splitlines())
     new = today - promised
     if action == "add":
-        (LISTS / "next" / "offered.txt").write_text("".join(f"{line}\n" for line in sorted(lines("next/*") | new)))
+        listed |= dict.fromkeys(new, "next")
+        LIST.write_text("".join(f"{listed[line]} {line}\n" for line in sorted(listed)))
         new = set()
     gone = sorted(line for line in promised - today if not is_hidden(programs, line))
     for line in gone:

@@ -14,6 +14,11 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
+/// The commits that are released, the oldest first.
+pub const RELEASES: [&str; 6] = [
+    "03a69246", "8eb902ca", "41acab82", "d16d5332", "2f9d5708", "291321a3",
+];
+
 /// The cluster that has written the samples.
 pub const CLUSTER: ClusterId = ClusterId(0xa7);
 

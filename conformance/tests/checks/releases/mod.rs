@@ -7,12 +7,9 @@ mod former_names;
 mod newer_data;
 mod stored_data;
 
-use katakv_test_support::samples;
+use katakv_test_support::samples::{self, RELEASES};
 use std::path::Path;
 use std::process::Command;
-
-/// The commits that are released, the oldest first.
-const RELEASES: [&str; 5] = ["03a69246", "8eb902ca", "41acab82", "d16d5332", "2f9d5708"];
 
 /// Runs `program` in `dir`, and expects its exit code. Returns what it has printed to stdout, and to stderr.
 #[track_caller]
@@ -34,16 +31,21 @@ fn run_in(dir: &Path, program: &str, arguments: &str, code: i32) -> (String, Str
 fn the_samples_are_as_their_releases_wrote_them() {
     let checksums = std::fs::read_to_string(samples::folder().join("SHA256SUMS")).unwrap();
     for release in RELEASES {
-        for file in ["samples.tar.xz", "expected.json", "offered.txt"] {
+        for file in ["samples.tar.xz", "expected.json"] {
             assert!(
                 checksums.contains(&format!("  {release}/{file}\n")),
                 "{release}/{file}"
             );
         }
     }
-    let mut check = Command::new("sha256sum");
+    // The checksum of `-` is that of the released lines in the list of what is offered.
+    assert!(checksums.contains("  -\n"));
+    let mut check = Command::new("sh");
     let checked = check
-        .args(["--check", "--quiet", "SHA256SUMS"])
+        .args([
+            "-c",
+            "grep -v '^next ' offered.txt | sha256sum --check --quiet SHA256SUMS",
+        ])
         .current_dir(samples::folder());
     assert!(checked.status().unwrap().success());
 }

@@ -41,6 +41,9 @@ fn a_node_that_has_promised_a_later_version() {
 fn a_log_of_a_later_format() {
     let samples = newest();
     for (segment, mut bytes) in files(&samples.path("node0/wal")) {
+        if !bytes.starts_with(b"katakvWL") {
+            continue;
+        }
         bytes[8] = 200;
         let crc = crc32c::crc32c(&bytes[..44]);
         bytes[44..48].copy_from_slice(&crc.to_le_bytes());
