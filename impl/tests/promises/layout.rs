@@ -212,6 +212,23 @@ async fn a_dead_node_is_replaced_and_its_disk_is_no_part_of_a_majority() {
     }
 }
 
+/// Runs `command`, and kills it once it `has_begun`. If it ends by itself, the test fails with its output.
+async fn interrupt(nodes: &Nodes, command: &str, has_begun: impl AsyncFn() -> bool) {
+    let line = format!("{command} --timeout-ms 60000 --config {}", nodes.file().display());
+    let mut process = katakv(&words(&line))
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    until(&format!("`{command}` has begun"), async || {
+        process.try_wait().unwrap().is_some() || has_begun().await
+    })
+    .await;
+    process.kill().unwrap();
+    let output = process.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), None, "{command}: {output:?}");
+}
+
 #[tokio::test]
 async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
     let (nodes, new) = (settled().await, unused_address());
@@ -227,30 +244,16 @@ async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
         cli.output(&format!("{slowly} --dry-run")).await.code == Some(0)
     })
     .await;
-    let begin = |command: &str| {
-        let command = words(&format!(
-            "{command} --timeout-ms 60000 --config {}",
-            nodes.file().display()
-        ));
-        katakv(&command)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap()
-    };
-    let mut command = begin(slowly);
     let is_shown = async || {
         cli.output("status")
             .await
             .stdout
             .contains("moving: p6 from n2 to n3")
     };
-    until("it is on its way", async || {
+    interrupt(&nodes, slowly, async || {
         is_shown().await && held(&nodes).await[3] == 1
     })
     .await;
-    command.kill().unwrap();
-    command.wait().unwrap();
     cli.run("move p6 --from 1 --to 3", 1)
         .await
         .notes("on its way from n2 to n3");
@@ -263,10 +266,10 @@ async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
     .await;
 
     // A node is marked before it is emptied, so that nobody moves anything to it meanwhile.
-    let mut command = begin("node remove 2 --rate-mib 1");
-    until("the first partition moves", async || held(&nodes).await[3] > 0).await;
-    command.kill().unwrap();
-    command.wait().unwrap();
+    interrupt(&nodes, "node remove 2 --rate-mib 1", async || {
+        held(&nodes).await[3] > 0
+    })
+    .await;
     until("n2 is marked", async || {
         status(&nodes).await["nodes"][2]["leaving"] == true
     })

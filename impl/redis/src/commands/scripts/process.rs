@@ -141,7 +141,12 @@ impl Process {
         Process::spawn(&file.into_temp_path())
     }
 
-    pub(super) fn spawn(program: &Path) -> io::Result<Process> {
+    fn spawn(program: &Path) -> io::Result<Process> {
+        Process::spawn_with(program, thread::sleep)
+    }
+
+    /// Calls `sleep` whenever the file of the program is busy.
+    pub(super) fn spawn_with(program: &Path, mut sleep: impl FnMut(Duration)) -> io::Result<Process> {
         let (mut channel, [input, output]) = Channel::open(START_TIMEOUT)?;
         let mut command = Command::new(program);
         command
@@ -158,7 +163,7 @@ impl Process {
         let child = loop {
             match command.spawn() {
                 Err(error) if error.kind() == ErrorKind::ExecutableFileBusy && waited < START_TIMEOUT => {
-                    thread::sleep(BUSY_INTERVAL);
+                    sleep(BUSY_INTERVAL);
                     waited += BUSY_INTERVAL;
                 }
                 spawned => break spawned?,

@@ -196,7 +196,9 @@ async fn writes_that_begin_together_register_their_client_once() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// The connection and the worker share one thread here, and the requests arrive in one write. So the requests
+/// queue up before the worker answers any.
+#[tokio::test]
 async fn large_replies_of_one_partition_do_not_hold_up_another_one() {
     const LARGE: u64 = 100;
     let cluster = Cluster::start().await;
@@ -217,19 +219,12 @@ async fn large_replies_of_one_partition_do_not_hold_up_another_one() {
         })
     });
     let frames: Vec<u8> = frames.collect();
-    // A worker that keeps up with the connection has no queue, and rightly answers the last request last. So there are
-    // several attempts. A worker that takes no turns fails each of them.
-    for attempt in 1.. {
-        client.stream.get_mut().write_all(&frames).await.unwrap();
-        let mut before = 0;
-        while client.receive().await.id != LARGE {
-            before += 1;
-        }
-        if before < LARGE {
-            break;
-        }
-        assert!(attempt < 10, "it was always answered last");
+    client.stream.get_mut().write_all(&frames).await.unwrap();
+    let mut before = 0;
+    while client.receive().await.id != LARGE {
+        before += 1;
     }
+    assert!(before < LARGE, "the small reply came last");
     cluster.stop_all().await;
 }
 

@@ -121,6 +121,20 @@ async fn each_connection_gets_its_own_answers_and_remembers_the_entry() {
     assert_eq!(lane.tickets.len(), 1);
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_scripts_that_wait_in_a_lane_share_one_entry() {
+    let script = "EVAL return(redis.call('incr',KEYS[1])) 1 a";
+    let (mut lane, _waiting) = lane(&[script; 50]);
+    let prepared = prepare(&lane.first_jobs());
+    assert_eq!(prepared.plan.answers.len(), 50);
+    assert!(lane.admit(&prepared));
+    let counts = prepared.plan.answers.iter().map(|(answer, _)| match answer {
+        Answer::Integer(count) => *count,
+        other => panic!("{other:?}"),
+    });
+    assert!(counts.is_sorted_by(|count, next| count + 1 == *next));
+}
+
 #[tokio::test]
 async fn a_contended_key_holds_up_only_the_jobs_that_depend_on_it() {
     let (mut lane, _waiting) = lane(&["INCR a", "SET a 1", "DEL {a}b", "SET {a}b 1;DEL a"]);

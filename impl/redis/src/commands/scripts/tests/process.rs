@@ -37,12 +37,14 @@ fn a_program_that_is_still_open_for_writing_starts_once_it_is_closed() {
     let folder = tempfile::tempdir().unwrap();
     let program = folder.path().join("program");
     std::fs::copy("/bin/true", &program).unwrap();
-    let open = std::fs::File::options().append(true).open(&program).unwrap();
-    std::thread::spawn(move || {
-        std::thread::sleep(Duration::from_millis(100));
-        drop(open);
-    });
-    Process::spawn(&program).unwrap();
+    let mut open = Some(std::fs::File::options().append(true).open(&program).unwrap());
+    // The file is closed only when a start has failed. A real child may still have it then.
+    let close = |pause| {
+        open = None;
+        std::thread::sleep(pause);
+    };
+    Process::spawn_with(&program, close).unwrap();
+    assert!(open.is_none(), "the first start has failed");
 }
 
 #[test]
