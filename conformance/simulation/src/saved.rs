@@ -16,6 +16,9 @@ pub struct Saved {
 }
 
 impl Saved {
+    /// The value of each key.
+    pub const VALUE: &str = "saved";
+
     /// Writes it. The caller must not be a simulated process.
     pub fn new() -> anyhow::Result<Saved> {
         let saved = Saved {
@@ -28,7 +31,7 @@ impl Saved {
         for (store, key) in partitions.iter_mut().zip(&saved.keys) {
             let change = Change {
                 key: key.as_str().into(),
-                value: Some("saved".into()),
+                value: Some(Saved::VALUE.into()),
                 deadline_ms: None,
             };
             store.apply(EntryId::new(Epoch(1), Index(1)), &[change], None, 0);

@@ -2,6 +2,7 @@
 
 use super::node::config;
 use katakv::node::driver::Driver;
+use katakv::store::Stores;
 use katakv::wal::{Wal, WalError};
 use std::path::Path;
 
@@ -23,6 +24,7 @@ pub fn records(mut input: &[u8]) {
     }
     wal.sync().expect("the disk works");
     drop(wal);
+    Stores::open(&dir.path().join("store"), config().identity()).expect("the store is new");
     let open = || Driver::open(dir.path(), config(), &mut Vec::new());
     let Ok((driver, wal)) = open() else { return };
     let status = driver.status();

@@ -1,12 +1,11 @@
-//! Keeps the file `origin` newer than any copy of it, and ends the node if its data directory disappears.
+//! Keeps the file `origin` newer than any copy of it, and ends the node if its files disappear.
 //!
 //! `rsync` and `cp -a` put a backup back without touching a file that has not changed. If `origin` never changed, it would
 //! survive that, and vouch for the old log beside it. So a node replaces `origin` when it starts, when it stops, and at
 //! intervals while it writes its log. A restored `origin` then names a file that no longer exists.
 
-use crate::driver::{OpenError, origin};
+use crate::driver::{OpenError, origin, survey};
 use katakv_platform::blocking;
-use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -40,25 +39,24 @@ impl DirectoryWatch {
         self.has_written.store(true, Ordering::Relaxed);
     }
 
-    /// Runs until the directory is gone. Whatever the node wrote from then on would vanish with the process.
+    /// Runs until a file is lost. The node could go on with the files that it has open, but it would
+    /// acknowledge writes that no later start can recover.
     pub(crate) async fn run(&self) -> OpenError {
-        let Some(dir) = &self.dir else {
-            return std::future::pending().await;
-        };
-        for look in 1.. {
-            tokio::time::sleep(LOOKS_EVERY).await;
-            let dir = dir.clone();
-            let marked = blocking(move || origin::is_marked(&dir)).await;
-            if marked.is_err_and(|error| error.kind() == ErrorKind::NotFound) {
-                break;
+        loop {
+            for _ in 0..LOOKS_UNTIL_RENEWAL {
+                tokio::time::sleep(LOOKS_EVERY).await;
+                if let Some(lost) = self.lost_file().await {
+                    return lost;
+                }
             }
-            if look % LOOKS_UNTIL_RENEWAL == 0 {
-                self.renew_if_written().await;
-            }
+            self.renew_if_written().await;
         }
-        OpenError::MissingPart {
-            part: dir.join(origin::FILE),
-        }
+    }
+
+    /// Looks once whether a file is lost.
+    pub(crate) async fn lost_file(&self) -> Option<OpenError> {
+        let dir = self.dir.clone()?;
+        blocking(move || survey::lost_file(&dir)).await
     }
 
     /// Replaces `origin` if the log has changed since the last time.
@@ -74,10 +72,39 @@ impl DirectoryWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::ServerConfig;
+    use crate::driver::Driver;
+    use katakv_common::wire::ClusterId;
+    use katakv_core::NodeId;
     use std::fs;
+    use std::net::SocketAddr;
+    use std::path::Path;
     use tokio::time::timeout;
 
     const RENEWED_EVERY: Duration = LOOKS_EVERY.saturating_mul(LOOKS_UNTIL_RENEWAL as u32);
+
+    fn init(dir: &Path) {
+        let nodes = [SocketAddr::from(([127, 0, 0, 1], 1)); 3];
+        let config = ServerConfig::new(ClusterId(1), NodeId(0), nodes, dir.to_owned());
+        Driver::init(dir, config.driver()).unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_notices_that_a_file_of_its_log_or_its_store_was_deleted() {
+        for name in [
+            "wal/wal-00000001.seg",
+            "wal/newest",
+            "store/current",
+            "store/tables/0",
+        ] {
+            let dir = tempfile::tempdir().unwrap();
+            init(dir.path());
+            let watch = DirectoryWatch::begin(dir.path().to_owned());
+            fs::remove_file(dir.path().join(name)).unwrap();
+            let lost = timeout(2 * LOOKS_EVERY, watch.run()).await.expect(name);
+            assert!(lost.needs_rebuild() && lost.to_string().contains(name), "{lost}");
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_copy_that_is_written_over_the_directory_is_noticed_once_the_node_has_started_or_written() {
@@ -91,7 +118,7 @@ mod tests {
             fs::write(&file, present).unwrap();
             passes
         };
-        origin::mark(dir.path()).unwrap();
+        init(dir.path());
         let before_the_start = fs::read(&file).unwrap();
         origin::renew(dir.path());
         let watch = DirectoryWatch::begin(dir.path().to_owned());

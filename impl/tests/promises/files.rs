@@ -53,12 +53,24 @@ async fn a_directory_that_has_lost_a_file_or_was_set_aside_is_refused_by_every_c
         nodes.command("serve", node),
         format!("check-data {}", data.display()),
     );
-    for name in ["founding", "version", "origin", "wal/wal-00000001.seg"] {
+    for name in [
+        "founding",
+        "version",
+        "origin",
+        "wal/wal-00000001.seg",
+        "wal/newest",
+        "store/current",
+    ] {
         let (file, aside) = (data.join(name), data.with_file_name("aside"));
         fs::rename(&file, &aside).unwrap();
         for command in [&serve, &check] {
-            // If a segment of the log is missing, the error names the next one.
-            cli.run(command, 7).await.notes(name.trim_end_matches("1.seg"));
+            let refused = cli.run(command, 7).await;
+            refused.notes(name);
+            refused.notes("katakv rebuild");
+        }
+        if name.contains('/') {
+            let recover = format!("recover {0} --to {0}.backup", data.display());
+            cli.run(&recover, 7).await.notes(name);
         }
         cli.run(&nodes.command("init", node), 1).await.notes("not empty");
         fs::rename(aside, file).unwrap();

@@ -1,6 +1,7 @@
 //! Searches every short life of one data directory. The real `init`, `rebuild` and `restore`, and the real start of a node, run in
 //! every order with the loss of the disk or of a file, and with the return of an earlier directory. Each command is also killed at
-//! each operation of the disk, with and without what it has not synced. After every step a node tries to start.
+//! each operation of the disk, with and without what it has not synced. After every step a node tries to start, and reads
+//! every key back. One file stands for the store here; the damage matrix in `impl/tests/promises/damage` has the real one.
 //!
 //! - `steps.rs`: what can happen; `node.rs`: the node, and its scripted peers
 //!
@@ -10,28 +11,38 @@ mod node;
 mod steps;
 
 use crate::machines::branching::BirthTimes;
-use katakv_core::Origin;
+use katakv_core::{NodeId, Origin};
+use node::{ADDED, FOUNDER};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::Write;
 use steps::{End, Operator, State};
 
 const FORGETFUL_VOTER: &str = "a directory that lacks a promise never starts as a voter";
+const NOTHING_LOST: &str = "a directory that starts has its epochs, votes, logs and keys";
+const NEVER_STUCK: &str =
+    "after a crash of `init` or `restore`, the node starts or the command can be repeated";
 const WHOLE_STARTS: &str = "a whole directory always starts";
 const VOTER_STAYS: &str = "a whole directory that was a voter stays one";
 const NO_OLD_FOUNDING: &str = "no directory of today takes itself for one of an older release";
 
 /// What is wrong with the way in which a node starts in `state`, if anything is.
 fn judge(operator: &Operator, state: &State) -> Option<&'static str> {
-    let started = operator.try_start(state, |node| {
-        (matches!(node.origin(), Origin::Known(..)), node.votes_with())
-    });
     let counts = state.is_whole && state.cluster.counts_on_directory;
+    let started = operator.try_start(state, |node| {
+        let replicas = node.replicas();
+        let is_kept = |(partition, earlier)| replicas.get(partition).is_some_and(|now| now.includes(earlier));
+        match node.votes_with() {
+            Some(last) if last < state.cluster.promised => Some(FORGETFUL_VOTER),
+            _ if !state.acknowledged.iter().all(is_kept) => Some(NOTHING_LOST),
+            _ if matches!(node.origin(), Origin::Known(..)) => Some(NO_OLD_FOUNDING),
+            None if counts => Some(VOTER_STAYS),
+            _ => None,
+        }
+    });
     match started {
+        Ok(broken) => broken,
+        Err(_) if state.is_half_made && !operator.is_vacant(state) => Some(NEVER_STUCK),
         Err(_) => state.is_whole.then_some(WHOLE_STARTS),
-        Ok((_, Some(last))) if last < state.cluster.promised => Some(FORGETFUL_VOTER),
-        Ok((true, _)) => Some(NO_OLD_FOUNDING),
-        Ok((_, None)) if counts => Some(VOTER_STAYS),
-        Ok(_) => None,
     }
 }
 
@@ -46,9 +57,9 @@ struct Searched {
 }
 
 /// Every sequence of up to `steps`, of which up to `crashes` are commands that crash.
-fn search(birth_times: BirthTimes, steps: usize, crashes: usize) -> Searched {
+fn search(id: NodeId, birth_times: BirthTimes, steps: usize, crashes: usize) -> Searched {
     let (operator, mut searched) = (Operator::new(), Searched::default());
-    let mut open = vec![(State::new(birth_times), crashes, String::new())];
+    let mut open = vec![(operator.first_state(id, birth_times), crashes, String::new())];
     let (mut judged, mut crashes_left_at) = (HashSet::new(), HashMap::new());
     for steps_left in (0..steps).rev() {
         for (state, crashes_left, path) in std::mem::take(&mut open) {
@@ -85,16 +96,17 @@ fn search(birth_times: BirthTimes, steps: usize, crashes: usize) -> Searched {
     searched
 }
 
-fn assert_holds(birth_times: BirthTimes, bounds: &[(usize, usize)]) {
+fn assert_holds(id: NodeId, birth_times: BirthTimes, bounds: &[(usize, usize)]) {
     for (steps, crashes) in bounds {
         let Searched {
             sequences,
             crash_points,
             states,
             broken,
-        } = search(birth_times, *steps, *crashes);
+        } = search(id, birth_times, *steps, *crashes);
         let mut report = format!(
-            "{birth_times:?}, {steps} steps, {crashes} crashes: {sequences} sequences, {crash_points} crash points, {states} states\n"
+            "{id}, {birth_times:?}, {steps} steps, {crashes} crashes: \
+             {sequences} sequences, {crash_points} crash points, {states} states\n"
         );
         report.extend(
             broken
@@ -119,7 +131,17 @@ fn a_directory_that_lacks_a_promise_never_starts_as_a_voter_and_a_whole_one_alwa
     } else {
         &[(5, 0), (3, 1)]
     };
-    assert_holds(BirthTimes::Kept, bounds);
+    assert_holds(FOUNDER, BirthTimes::Kept, bounds);
+}
+
+#[test]
+fn that_also_holds_for_an_added_node() {
+    let bounds: &[_] = if is_long() {
+        &[(5, 0), (3, 3)]
+    } else {
+        &[(4, 0), (2, 2)]
+    };
+    assert_holds(ADDED, BirthTimes::Kept, bounds);
 }
 
 #[test]
@@ -130,6 +152,6 @@ fn that_also_holds_where_files_have_no_time_of_creation_or_lose_it() {
         } else {
             &[(4, 0), (2, 1)]
         };
-        assert_holds(birth_times, bounds);
+        assert_holds(FOUNDER, birth_times, bounds);
     }
 }

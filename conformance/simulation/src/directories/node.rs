@@ -3,35 +3,83 @@
 
 use crate::cluster::process::CLUSTER;
 use crate::machines::DATA;
-use katakv_common::placement::Placement;
+use katakv_common::placement::{Layout, Placement};
 use katakv_common::wire::greeting::BOOTSTRAPS;
 use katakv_core::{
-    Bootstrap, Entry, EntryId, Epoch, Founding, Index, Input, Limits, Log, Membership, Message, NodeId, Op,
+    Bootstrap, Bytes, Entry, EntryId, Epoch, Founding, Index, Input, Log, Membership, Message, NodeId, Op,
     Origin, Partition, Payload, Pending, Promise, Startup, UpgradeState,
 };
-use katakv_node::driver::{Driver, DriverConfig, OpenError, Output, founding_file, version_file};
-use katakv_storage::wal::{Wal, WalConfig};
+use katakv_node::driver::{Driver, DriverConfig, Output, founding_file, version_file};
+use katakv_server::server::{ServeError, ServerConfig};
+use katakv_storage::wal::Wal;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::Path;
 
-const OWN: NodeId = NodeId(2);
+/// One of the three nodes that the configuration file names.
+pub const FOUNDER: NodeId = NodeId(2);
+/// A node that was added later. Only its file `layout` names it.
+pub const ADDED: NodeId = NodeId(3);
 const PEERS: [NodeId; 2] = [NodeId(0), NodeId(1)];
 const PARTITION: Partition = Partition(0);
 /// Two values do not fit into one segment of the log.
 const SEGMENT_BYTES: u64 = 2000;
 const VALUE_BYTES: usize = 1100;
 
-pub fn config() -> DriverConfig {
-    DriverConfig {
-        cluster: CLUSTER,
-        id: OWN,
-        placement: Placement::THREE_NODES,
-        limits: Limits {
-            recall_attempts: 1,
-            ..Limits::default()
-        },
-        wal: WalConfig {
-            segment_bytes: SEGMENT_BYTES,
-        },
+fn address(port: u16) -> SocketAddr {
+    SocketAddr::from(([127, 0, 0, 1], port))
+}
+
+fn config_file(id: NodeId) -> ServerConfig {
+    let mut config = ServerConfig::new(CLUSTER, id, [1, 2, 3].map(address), DATA.into());
+    config.limits.recall_attempts = 1;
+    config.wal.segment_bytes = SEGMENT_BYTES;
+    config
+}
+
+/// What a command knows that makes the directory of `id`. For an added node, it has asked the cluster for the layout.
+pub fn config(id: NodeId) -> (DriverConfig, Option<Layout>) {
+    let mut config = config_file(id);
+    if id != ADDED {
+        return (config.driver(), None);
+    }
+    config.nodes.addresses.push(address(4).into());
+    let layout = Layout::of(&config.nodes);
+    config.nodes = layout.to_nodes();
+    (config.driver(), Some(layout))
+}
+
+/// What the replica of one partition has on its disk.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Replica {
+    epoch: Epoch,
+    vote: Option<NodeId>,
+    last: EntryId,
+    /// The checksum of each value, whether it is in the store or only in the log.
+    keys: BTreeMap<Bytes, u32>,
+}
+
+pub type Replicas = BTreeMap<Partition, Replica>;
+
+impl Replica {
+    /// A replica that was restored with one key.
+    pub fn with_key(key: &str, value: &str) -> Replica {
+        let keys = [(key.into(), crc32c::crc32c(value.as_bytes()))].into();
+        Replica {
+            keys,
+            ..Replica::default()
+        }
+    }
+
+    /// Whether nothing of `earlier` is lost. No key is ever overwritten here.
+    pub fn includes(&self, earlier: &Replica) -> bool {
+        let keeps_vote = earlier.vote.is_none() || self.vote == earlier.vote;
+        (self.epoch > earlier.epoch || (self.epoch == earlier.epoch && keeps_vote))
+            && self.last >= earlier.last
+            && earlier
+                .keys
+                .iter()
+                .all(|(key, value)| self.keys.get(key) == Some(value))
     }
 }
 
@@ -47,6 +95,7 @@ pub struct Cluster {
 }
 
 pub struct Node {
+    config: DriverConfig,
     driver: Driver,
     wal: Wal,
     founding: Founding,
@@ -54,8 +103,7 @@ pub struct Node {
     time: u64,
 }
 
-fn founding_of(node: NodeId, origin: Origin, time: u64) -> Founding {
-    let placement = config().placement;
+fn founding_of(node: NodeId, origin: Origin, placement: Placement, time: u64) -> Founding {
     let groups = [placement.replicas(PARTITION)];
     Founding::new(
         origin,
@@ -66,14 +114,23 @@ fn founding_of(node: NodeId, origin: Origin, time: u64) -> Founding {
 impl Node {
     /// `katakv serve`, until the node knows its founding and its replica has the answers of its peers. `tell` gets each change of
     /// `cluster` at the moment at which it happens.
-    pub fn start(time: u64, cluster: &Cluster, mut tell: impl FnMut(Cluster)) -> Result<Node, OpenError> {
+    pub fn start(
+        id: NodeId,
+        time: u64,
+        cluster: &Cluster,
+        mut tell: impl FnMut(Cluster),
+    ) -> Result<Node, ServeError> {
         let dir = Path::new(DATA);
         Driver::check_directory(dir)?;
-        let (driver, wal, origin) = Driver::start(dir, config(), &mut Vec::new())?;
+        let mut file = config_file(id);
+        file.read_layout()?;
+        let config = file.driver();
+        let (driver, wal, origin) = Driver::start(dir, config, &mut Vec::new())?;
         let mut node = Node {
+            config,
             driver,
             wal,
-            founding: founding_of(OWN, origin, time),
+            founding: founding_of(id, origin, config.placement, time),
             time,
         };
         let origin = cluster.origin.clone().or_else(|| node.found(&mut tell));
@@ -90,16 +147,16 @@ impl Node {
     fn found(&mut self, tell: &mut impl FnMut(Cluster)) -> Option<Origin> {
         let (basis, is_voter) = match self.founding.origin().in_version_14()? {
             Origin::New { basis, .. } => (basis, true),
-            _ => (config().placement.checksum(), false),
+            _ => (Placement::THREE_NODES.checksum(), false),
         };
         let new = |peer: NodeId| Origin::Pending(Pending::new(peer.0.into(), basis, false));
-        let mut peers = PEERS.map(|peer| founding_of(peer, new(peer), self.time));
+        let mut peers = PEERS.map(|peer| founding_of(peer, new(peer), Placement::THREE_NODES, self.time));
         // The nodes hear of each other, then accept the proposal, and then the coordinator hears of that.
         for _ in 0..3 {
             let [first, second] = peers.each_ref().map(|peer| peer.origin().clone());
             for (peer, (other, origin)) in peers.iter_mut().zip([(PEERS[1], &second), (PEERS[0], &first)]) {
                 peer.hear(other, 0, Some(origin.clone()), false);
-                peer.hear(OWN, 0, Some(self.founding.origin().clone()), false);
+                peer.hear(FOUNDER, 0, Some(self.founding.origin().clone()), false);
             }
             if peers[0].origin().is_decided() {
                 break;
@@ -124,17 +181,17 @@ impl Node {
         let origin = self.founding.origin();
         if *origin != before {
             if let Origin::Committed { .. } = origin {
-                version_file::write(dir, config().identity(), UpgradeState::at(BOOTSTRAPS)).unwrap();
+                version_file::write(dir, self.config.identity(), UpgradeState::at(BOOTSTRAPS)).unwrap();
             }
             founding_file::write(dir, origin).unwrap();
         }
     }
 
-    /// The layout has changed meanwhile, and the peers have entries.
+    /// The layout has changed meanwhile, and the peers have entries. The partition moves to an added node.
     fn start_replica(&mut self, promised: Epoch) {
         let startup = Startup {
             start_id: self.time * 100,
-            is_added: false,
+            is_added: self.driver.add(PARTITION, &mut Vec::new()),
             names_votes: true,
             joined: self.founding.joined(),
             has_changed: true,
@@ -174,10 +231,41 @@ impl Node {
         PEERS.iter().all(|peer| self.founding.admits(*peer))
     }
 
+    /// Reads every key of every partition.
+    pub fn replicas(&self) -> Replicas {
+        let read = |partition| {
+            let node = self.driver.node(partition);
+            let stored = self.driver.stores().dump(partition).unwrap().data;
+            let mut keys = BTreeMap::from_iter(
+                stored
+                    .into_iter()
+                    .map(|(key, found)| (key, crc32c::crc32c(&found.value))),
+            );
+            for entry in node
+                .log()
+                .entries_after(node.applied().index, usize::MAX, usize::MAX)
+            {
+                if let Payload::Op(Op::Put { key, value }) = entry.payload {
+                    keys.insert(key, crc32c::crc32c(&value));
+                }
+            }
+            Replica {
+                epoch: node.epoch(),
+                vote: node.hard().vote,
+                last: node.log().last(),
+                keys,
+            }
+        };
+        self.driver
+            .partitions()
+            .map(|partition| (partition, read(partition)))
+            .collect()
+    }
+
     /// The epoch of the replica's last entry, if it votes.
     pub fn votes_with(&self) -> Option<Epoch> {
-        let replica = self.driver.node(PARTITION);
-        let votes = self.is_admitted() && replica.membership().is_voter() && !replica.is_recalling();
+        let replica = self.is_admitted().then(|| self.driver.node(PARTITION))?;
+        let votes = replica.membership().is_voter() && !replica.is_recalling();
         votes.then(|| replica.log().last().epoch)
     }
 
@@ -186,15 +274,17 @@ impl Node {
     pub fn promise(&mut self) -> Epoch {
         // After the epoch of a restored backup.
         let epoch = Epoch(2000 + self.time);
-        let put = Payload::Op(Op::Put {
-            key: "k".into(),
-            value: vec![1; VALUE_BYTES].into(),
-        });
+        let put = |number: u8| {
+            Payload::Op(Op::Put {
+                key: format!("{epoch}/{number}").as_str().into(),
+                value: vec![1; VALUE_BYTES].into(),
+            })
+        };
         let promotion = match self.driver.node(PARTITION).membership() {
             Membership::Learner { rebuild_id } => Some(Payload::Promote { rebuild_id }),
             _ => None,
         };
-        for payload in promotion.into_iter().chain([put.clone(), put]) {
+        for payload in promotion.into_iter().chain([put(1), put(2)]) {
             let prev = self.driver.node(PARTITION).log().last();
             let id = EntryId::new(epoch, prev.index.next());
             let message = Message::Append {

@@ -1,10 +1,11 @@
 //! What can happen to a data directory, and the states that each step can end in.
 
-use super::node::{self, Cluster, Node};
+use super::node::{self, ADDED, Cluster, FOUNDER, Node, Replica, Replicas};
 use crate::machines::branching::{BirthTimes, Files, Subtree};
 use crate::machines::{DATA, Machine, Network};
 use crate::saved::Saved;
-use katakv_node::driver::Driver;
+use katakv_core::{NodeId, Partition};
+use katakv_node::driver::{Driver, data_dir};
 use katakv_server::ops::backup;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
@@ -45,23 +46,28 @@ type Earlier = Option<(u64, Arc<Subtree>)>;
 
 #[derive(Clone)]
 pub struct State {
+    id: NodeId,
     files: Files,
     pub cluster: Cluster,
     /// Whether a command has made the directory to its end, and nothing has harmed it since.
     pub is_whole: bool,
-    /// Whether a file of the log is harmed. The log cannot notice that its two newest files are both gone.
-    has_harmed_log: bool,
+    /// Whether the last step was an `init` or a `restore` that has crashed.
+    pub is_half_made: bool,
+    /// What the latest directory had when it was made, or when its node last acknowledged an entry.
+    pub acknowledged: Arc<Replicas>,
     copy: Earlier,
     set_aside: Earlier,
 }
 
 impl State {
-    pub fn new(birth_times: BirthTimes) -> State {
+    fn new(birth_times: BirthTimes) -> State {
         State {
+            id: FOUNDER,
             files: Files::new(birth_times),
             cluster: Cluster::default(),
             is_whole: false,
-            has_harmed_log: false,
+            is_half_made: false,
+            acknowledged: Arc::default(),
             copy: None,
             set_aside: None,
         }
@@ -71,32 +77,27 @@ impl State {
     pub fn digest_of_present(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         (self.files.digest(DATA.as_ref()), &self.cluster, self.is_whole).hash(&mut hasher);
+        (self.is_half_made, &self.acknowledged).hash(&mut hasher);
         hasher.finish()
     }
 
     /// A digest of everything else that later steps depend on.
-    pub fn digest_of_past(&self) -> (u64, bool, [Option<u64>; 2]) {
+    pub fn digest_of_past(&self) -> (u64, [Option<u64>; 2]) {
         let earlier =
             [&self.copy, &self.set_aside].map(|earlier| earlier.as_ref().map(|(digest, _)| *digest));
-        (self.files.time, self.has_harmed_log, earlier)
+        (self.files.time, earlier)
     }
 
     pub fn steps(&self) -> Vec<Step> {
-        let mut steps = vec![
-            Step::Init,
-            Step::Rebuild,
-            Step::Restore,
-            Step::Serve,
-            Step::LoseDisk,
-        ];
+        let mut steps = vec![Step::Init, Step::Rebuild, Step::Serve, Step::LoseDisk];
+        steps.extend((self.id != ADDED).then_some(Step::Restore));
         // Without times of creation, only what is left of the present directory can show a copy, such as its stamp.
         let has_times = self.files.birth_times != BirthTimes::Unknown;
         let may_be_copy = !self.is_whole && self.copy.is_some();
         for (file, is_empty) in self.files.files(DATA.as_ref()) {
-            let is_second_of_log = self.has_harmed_log && file.starts_with("wal");
             let is_stamp = file.to_string_lossy().starts_with("origin.stamp-");
             let shows_copy = is_stamp && may_be_copy && !has_times;
-            if !is_second_of_log && !shows_copy {
+            if !shows_copy {
                 steps.extend((!is_empty).then(|| Step::EmptyFile(file.clone())));
                 steps.push(Step::LoseFile(file));
             }
@@ -120,9 +121,9 @@ impl State {
     fn harmed(&self, step: &Step) -> State {
         let (mut next, dir) = (self.clone(), Path::new(DATA));
         next.is_whole = false;
+        next.is_half_made = false;
         if let Step::LoseDisk | Step::MoveBack | Step::CopyBack = step {
             next.files.lose(dir);
-            next.has_harmed_log = false;
         }
         match step {
             Step::LoseFile(file) => next.files.lose(&dir.join(file)),
@@ -139,8 +140,6 @@ impl State {
             }
             _ => {}
         }
-        next.has_harmed_log |=
-            matches!(step, Step::LoseFile(file) | Step::EmptyFile(file) if file.starts_with("wal"));
         next
     }
 }
@@ -172,12 +171,30 @@ impl Operator {
         self.machine.run(|| files.run(work))
     }
 
+    /// The node `id` has an empty disk. The cluster of an added node was founded before, without it.
+    pub fn first_state(&self, id: NodeId, birth_times: BirthTimes) -> State {
+        let mut state = State::new(birth_times);
+        if id == ADDED {
+            let made = self.make(&state, &Step::Init).pop().unwrap();
+            state.cluster.origin = self.serve(&made).pop().unwrap().cluster.origin;
+        }
+        State { id, ..state }
+    }
+
+    /// Whether `init` and `restore` would accept the directory.
+    pub fn is_vacant(&self, state: &State) -> bool {
+        self.run(&mut state.files.clone(), 0, || {
+            data_dir::is_vacant(DATA.as_ref()).unwrap()
+        })
+        .0
+    }
+
     /// Starts the node in a copy of `state`, and asks it something.
     pub fn try_start<T>(&self, state: &State, ask: impl FnOnce(&Node) -> T) -> Result<T, String> {
         let mut files = state.files.clone();
         files.time += 1;
         let time = files.time;
-        let start = || Node::start(time, &state.cluster, drop).map(|node| ask(&node));
+        let start = || Node::start(state.id, time, &state.cluster, drop).map(|node| ask(&node));
         self.run(&mut files, 0, start)
             .0
             .map_err(|error| error.to_string())
@@ -210,15 +227,19 @@ impl Operator {
 
     /// The state before each operation of a command that makes a directory, and at its end. None if the command refuses.
     fn make(&self, state: &State, step: &Step) -> Vec<State> {
-        let (mut done, dir, config) = (state.clone(), Path::new(DATA), node::config());
+        let mut done = state.clone();
+        let dir = Path::new(DATA);
+        let (config, layout) = node::config(state.id);
         let rebuild_id = state.files.time;
         let (is_made, history) = match step {
-            Step::Init => self.run(&mut done.files, 1, || Driver::init(dir, config).is_ok()),
+            Step::Init => self.run(&mut done.files, 1, || {
+                Driver::init_with(dir, config, false, layout).is_ok()
+            }),
             Step::Restore => self.run(&mut done.files, 2, || {
                 backup::restore(&self.saved.path(), dir, config).is_ok()
             }),
             _ => self.run(&mut done.files, 3, || {
-                Driver::rebuild(dir, config, rebuild_id).is_ok()
+                Driver::rebuild_with(dir, config, rebuild_id, layout).is_ok()
             }),
         };
         if !is_made {
@@ -228,14 +249,25 @@ impl Operator {
             );
             return Vec::new();
         }
+        let restored = self
+            .saved
+            .keys
+            .iter()
+            .map(|key| Replica::with_key(key, Saved::VALUE));
+        done.acknowledged = match step {
+            Step::Restore => Arc::new(Partition::all().zip(restored).collect()),
+            _ => Arc::default(),
+        };
         let interrupted = |files| State {
             files,
+            is_half_made: *step != Step::Rebuild,
+            acknowledged: Arc::clone(&done.acknowledged),
             is_whole: false,
             ..state.clone()
         };
         let mut moments = Vec::from_iter(history.into_iter().map(interrupted));
         done.is_whole = true;
-        done.has_harmed_log = false;
+        done.is_half_made = false;
         done.cluster.counts_on_directory = false;
         if *step == Step::Rebuild && state.is_whole && state.cluster.counts_on_directory {
             done.set_aside = done.earlier(SET_ASIDE);
@@ -252,9 +284,9 @@ impl Operator {
         let (time, mut files) = (started.files.time, started.files.clone());
         // What the cluster relies on, from which operation on.
         let mut told = vec![(0, state.cluster.clone())];
-        let (has_started, history) = self.run(&mut files, 0, || {
+        let (acknowledged, history) = self.run(&mut files, 0, || {
             let tell = |cluster| told.push((Files::operations(), cluster));
-            let mut node = Node::start(time, &state.cluster, tell)
+            let mut node = Node::start(state.id, time, &state.cluster, tell)
                 .ok()
                 .filter(Node::is_admitted)?;
             let cluster = Cluster {
@@ -263,8 +295,11 @@ impl Operator {
                 ..told.last()?.1.clone()
             };
             told.push((Files::operations(), cluster));
-            Some(())
+            Some((Files::operations(), Arc::new(node.replicas())))
         });
+        let Some((acknowledged_at, acknowledged)) = acknowledged else {
+            return Vec::new();
+        };
         let moment = |(operations, files)| {
             let (_, cluster) = told
                 .iter()
@@ -273,10 +308,20 @@ impl Operator {
             State {
                 files,
                 cluster: cluster.clone(),
+                is_half_made: false,
+                acknowledged: Arc::clone(if operations < acknowledged_at {
+                    &state.acknowledged
+                } else {
+                    &acknowledged
+                }),
                 ..started.clone()
             }
         };
-        let moments = history.into_iter().chain([files]).enumerate().map(moment);
-        moments.filter(|_| has_started.is_some()).collect()
+        history
+            .into_iter()
+            .chain([files])
+            .enumerate()
+            .map(moment)
+            .collect()
     }
 }

@@ -196,6 +196,10 @@ impl Disk for Simulated {
         }
         Ok(Box::new(MemoryTree(machine::tables(dir))))
     }
+
+    fn check_tree(&self, dir: &Path, _: disk::Depth) -> io::Result<()> {
+        MemoryTree::check(dir)
+    }
 }
 
 fn sync_directory(dir: &Path) -> io::Result<()> {

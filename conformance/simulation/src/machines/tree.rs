@@ -2,10 +2,12 @@
 //! atomic and durable.
 
 use super::machine;
+use katakv_storage::disk::disk;
 use katakv_storage::disk::tree::{Rows, Slice, Tree, Version, Write};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Bound;
+use std::path::Path;
 use std::sync::Arc;
 use std::{io, iter};
 
@@ -13,6 +15,14 @@ use std::{io, iter};
 pub(super) type Shared = Arc<Mutex<MemoryVersion>>;
 
 pub(super) struct MemoryTree(pub(super) Shared);
+
+impl MemoryTree {
+    /// One file stands for all the files of the tree in `dir`.
+    pub(super) fn check(dir: &Path) -> io::Result<()> {
+        let exists = disk().exists(&dir.join("tables"))?;
+        exists.then_some(()).ok_or(io::ErrorKind::InvalidData.into())
+    }
+}
 
 impl Tree for MemoryTree {
     fn version(&self) -> Arc<dyn Version> {

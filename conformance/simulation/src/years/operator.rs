@@ -7,7 +7,7 @@ use crate::saved::Saved;
 use katakv_client::client::{Client, ClientOptions};
 use katakv_common::placement::Layout;
 use katakv_core::NodeId;
-use katakv_node::driver::{Driver, layout_file};
+use katakv_node::driver::Driver;
 use katakv_server::ops::backup;
 use katakv_server::ops::layout::{self, Command, Failure, Options};
 use rand::Rng;
@@ -141,22 +141,24 @@ impl World<'_> {
         if has_joined {
             config.nodes = self.layout()?.to_nodes();
         }
+        let layout = has_joined.then(|| Layout::of(&config.nodes));
         let rebuild_id = self.rng.random();
         let saved = self.saved.as_ref().map(Saved::path);
         self.host(node).command(move || {
             match making {
-                Making::Init => Driver::init(&config.data, config.driver())?,
-                Making::InitWaitingForAll => Driver::init_waiting_for_all(&config.data, config.driver())?,
-                Making::Rebuild => drop(Driver::rebuild(&config.data, config.driver(), rebuild_id)?),
+                Making::Init => Driver::init_with(&config.data, config.driver(), false, layout)?,
+                Making::InitWaitingForAll => Driver::init_with(&config.data, config.driver(), true, layout)?,
+                Making::Rebuild => drop(Driver::rebuild_with(
+                    &config.data,
+                    config.driver(),
+                    rebuild_id,
+                    layout,
+                )?),
                 Making::Restore { waits_for_all } => {
                     let saved = saved.expect("there is a backup");
                     let restored = backup::restore_with(&saved, &config.data, config.driver(), waits_for_all);
                     restored.expect("the backup is whole, and the disk is sound");
                 }
-            }
-            if has_joined {
-                layout_file::write(&config.data, config.nodes.placement, Layout::of(&config.nodes))
-                    .expect("the disk is sound");
             }
             Ok(())
         });

@@ -80,7 +80,10 @@ pub enum OpenError {
     StoreFailed(#[from] Arc<StoreError>),
     /// Log and store contradict each other: one of them is not this node's, or has lost synced data. Keep the
     /// directory, and rebuild the replica from its peers.
-    #[error("{}: {partition}: {source}. Rebuild this replica from its peers", dir.display())]
+    #[error(
+        "{} has lost data: {partition}: {source}. Rebuild this replica from its peers",
+        dir.join(if let RecoverError::StoreBehind { .. } = source { "store" } else { "wal" }).display()
+    )]
     Recover {
         dir: PathBuf,
         partition: Partition,
@@ -97,12 +100,25 @@ impl OpenError {
         }
     }
 
+    /// For `map_err`: the log and the store in `dir` contradict each other.
+    pub(super) fn recover(dir: &Path, partition: Partition) -> impl Fn(RecoverError) -> OpenError {
+        move |source| OpenError::Recover {
+            dir: dir.to_owned(),
+            partition,
+            source,
+        }
+    }
+
     /// Whether the node has lost durable data, so that it has to be rebuilt.
     pub fn needs_rebuild(&self) -> bool {
         match self {
+            OpenError::Wal(WalError::Io { source, .. }) => source.kind() == io::ErrorKind::InvalidData,
             OpenError::Wal(error) => matches!(
                 error,
-                WalError::Damaged { .. } | WalError::MissingSegment { .. } | WalError::Refused { .. }
+                WalError::Damaged { .. }
+                    | WalError::MissingSegment { .. }
+                    | WalError::Misplaced { .. }
+                    | WalError::Refused { .. }
             ),
             OpenError::Store(error) => error.needs_rebuild(),
             OpenError::StoreFailed(error) => error.needs_rebuild(),

@@ -6,8 +6,12 @@
 //! [`Driver::rebuild`]. It must be whole, and no copy of the directory where the node has run (`origin.rs`). If the
 //! operator takes a lost disk for a new one, the node finds out from its peers.
 
-use super::{Driver, DriverConfig, OpenError, Output, data_dir, founding_file, origin, survey, version_file};
+use super::{
+    Driver, DriverConfig, OpenError, Output, data_dir, founding_file, layout_file, origin, survey,
+    version_file,
+};
 use katakv_codec as codec;
+use katakv_common::placement::Layout;
 use katakv_core::data_dir::{Condition, Flaw, Part};
 use katakv_core::{Origin, rebuild};
 use katakv_storage::disk::{directory, disk};
@@ -30,11 +34,13 @@ impl Driver {
     /// # Errors
     /// [`OpenError::NotInitialized`] or [`OpenError::MissingPart`].
     pub fn accept_moved(dir: &Path) -> Result<(), OpenError> {
-        match survey::of(dir)?.condition() {
+        let survey = survey::of(dir)?;
+        match survey.condition() {
             Condition::NeedsRebuild(Flaw::Copy) => {}
             condition => survey::refusal(dir, condition)?,
         }
-        origin::mark(dir).map_err(OpenError::directory(dir))
+        // The list shows which release has run here last, so only a start may extend it.
+        origin::mark_with(dir, survey.listed).map_err(OpenError::directory(dir))
     }
 
     /// Opens the node in `dir` as a server does: as [`Driver::open`], unless the directory has lost a part. A directory of an
@@ -45,8 +51,12 @@ impl Driver {
         config: DriverConfig,
         outputs: &mut Vec<Output>,
     ) -> Result<(Driver, Wal, Origin), OpenError> {
-        survey::check_parts(dir)?;
-        let (driver, wal) = Driver::open(dir, config, outputs)?;
+        let survey = survey::of(dir)?;
+        survey::check_parts(dir, &survey)?;
+        let (driver, wal) = Driver::open_surveyed(dir, &survey, config, outputs)?;
+        // Recovery may have installed a snapshot of an older release, which has no receipt. That must be durable
+        // before `origin` is renewed, because the next start would then ask for the receipt.
+        driver.stores().flush()?;
         let founding = founding_file::open(dir, &driver)?;
         version_file::create(dir)
             .and_then(|()| data_dir::finish(dir))
@@ -61,7 +71,7 @@ impl Driver {
     /// [`OpenError::AlreadyInitialized`], if it is not empty. Then nothing is changed. What an earlier attempt has left
     /// does not count.
     pub fn init(dir: &Path, config: DriverConfig) -> Result<(), OpenError> {
-        Driver::init_with(dir, config, false)
+        Driver::init_with(dir, config, false, None)
     }
 
     /// As [`Driver::init`]. The node will found a cluster only when all its peers have said that they are new, too.
@@ -69,7 +79,7 @@ impl Driver {
     /// # Errors
     /// As [`Driver::init`].
     pub fn init_waiting_for_all(dir: &Path, config: DriverConfig) -> Result<(), OpenError> {
-        Driver::init_with(dir, config, true)
+        Driver::init_with(dir, config, true, None)
     }
 
     #[doc(hidden)]
@@ -87,7 +97,15 @@ impl Driver {
         marked.map_err(OpenError::directory(dir))
     }
 
-    fn init_with(dir: &Path, config: DriverConfig, waits_for_all: bool) -> Result<(), OpenError> {
+    /// As [`Driver::init`]. `layout` is for a node that its configuration does not name. Such a node cannot
+    /// start without the file `layout`, so that file is written before the directory counts as finished.
+    #[doc(hidden)]
+    pub fn init_with(
+        dir: &Path,
+        config: DriverConfig,
+        waits_for_all: bool,
+        layout: Option<Layout>,
+    ) -> Result<(), OpenError> {
         if !data_dir::is_vacant(dir)? {
             return Err(OpenError::AlreadyInitialized { dir: dir.to_owned() });
         }
@@ -99,7 +117,7 @@ impl Driver {
             if waits_for_all {
                 Driver::wait_for_all(dir)?;
             }
-            Ok(())
+            write_layout(dir, config, layout)
         })
     }
 
@@ -112,6 +130,17 @@ impl Driver {
     /// # Errors
     /// [`OpenError`]; [`WalError::InUse`](katakv_storage::wal::WalError::InUse) if the node still runs.
     pub fn rebuild(dir: &Path, config: DriverConfig, rebuild_id: u64) -> Result<Option<PathBuf>, OpenError> {
+        Driver::rebuild_with(dir, config, rebuild_id, None)
+    }
+
+    /// As [`Driver::rebuild`], with a `layout` as in [`Driver::init_with`].
+    #[doc(hidden)]
+    pub fn rebuild_with(
+        dir: &Path,
+        config: DriverConfig,
+        rebuild_id: u64,
+        layout: Option<Layout>,
+    ) -> Result<Option<PathBuf>, OpenError> {
         config.check()?;
         let old_dir = data_dir::set_aside(dir)?;
         let origin = founding_file::new_origin(config.placement.checksum(), true);
@@ -123,8 +152,13 @@ impl Driver {
             }
             wal.seal()?;
             Stores::open(&dir.join("store"), config.identity())?;
-            Ok::<_, OpenError>(())
+            write_layout(dir, config, layout)
         })?;
         Ok(old_dir)
     }
+}
+
+fn write_layout(dir: &Path, config: DriverConfig, layout: Option<Layout>) -> Result<(), OpenError> {
+    let Some(layout) = layout else { return Ok(()) };
+    layout_file::write(dir, config.placement, layout).map_err(OpenError::directory(dir))
 }

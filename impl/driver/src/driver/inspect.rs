@@ -1,11 +1,12 @@
 //! Checks the disk of a stopped node more thoroughly than a start does.
 //!
-//! A start reads the whole log, but of the store only the position of each partition. This reads every key as
-//! well, and checks that the entry which wrote it is in the partition's epoch history. It changes nothing in
-//! the log. The store's engine opens its files as at any start.
+//! A start reads the whole log, but little of the store. This also verifies the checksum of each table, reads
+//! every key, and checks that the entry which wrote the key is in the partition's epoch history. It changes
+//! nothing in the log. The store's engine opens its files as at any start.
 
 use super::{OpenError, StoppedNode, survey};
 use katakv_core::{EntryId, HardState, Index, Log, Partition, RecoverError, Store};
+use katakv_storage::disk::Depth;
 use katakv_storage::store::{FIRST_EPOCH_MIN, SnapshotCheck, StoreError, Stores};
 use katakv_storage::wal::{Identity, RecoveryReport};
 use std::path::Path;
@@ -71,14 +72,20 @@ impl PartitionInspection {
 /// # Errors
 /// [`OpenError`], as when the node starts.
 pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
-    survey::check_parts(dir)?;
-    super::version_file::read(dir)?;
+    survey::check_parts(dir, &survey::of(dir)?)?;
     let mut node = StoppedNode::read(dir)?;
-    let (stores, partitions) = Stores::open(&dir.join("store"), node.identity)?;
+    let folder = dir.join("store");
+    Stores::check_files(&folder, Depth::Contents)?;
+    let (stores, partitions) = node.open_store(&folder)?;
+    match node.check_replicas(&stores, &partitions) {
+        // The inspection reports this for each partition.
+        Err(OpenError::Recover { .. }) => {}
+        checked => checked?,
+    }
     let mut inspections = Vec::new();
     for (partition, recovery, store) in node.take_replicas(partitions) {
         let applied = store.applied();
-        let log_matches_store = recovery.agrees_with(applied);
+        let log_matches_store = recovery.check_store(&store);
         let generations = stores.generations(partition)?;
         let unused = generations.iter().filter(|name| **name != store.generation());
         let (hard, log) = recovery.state();

@@ -13,10 +13,11 @@
 //! - End the node when [`Driver::handle`] returns [`HandleError::Store`].
 //!
 //! # Where things are
-//! `open.rs` recovers the replicas from log and store, `initialize.rs` makes the directory of a new or
-//! rebuilt node, `survey.rs` finds out what a directory is, `origin.rs` tells it from a copy, `stopped.rs` reads one and `inspect.rs` checks it. `replica_log.rs` is a
-//! replica's log in memory, `checkpoint.rs` keeps it and the WAL short. `output.rs` turns effects into bytes,
-//! `follower_lag.rs` reports how far followers are behind.
+//! `initialize.rs` makes the directory of a new or rebuilt node. `survey.rs` finds out what a directory is, and
+//! `origin.rs` tells it from a copy. `stopped.rs` validates its log and its store; then `open.rs` recovers the
+//! replicas, or `inspect.rs` reads every key. `replica_log.rs` is a replica's log in memory, and `checkpoint.rs`
+//! keeps it and the WAL short. `output.rs` turns effects into bytes, and `follower_lag.rs` reports how far
+//! followers are behind.
 //!
 //! # Example
 //! ```
@@ -66,6 +67,7 @@ pub(crate) mod initialize;
 pub(crate) mod inspect;
 #[doc(hidden)]
 pub mod layout_file;
+mod log_replay;
 pub(crate) mod open;
 #[doc(hidden)]
 pub mod origin;

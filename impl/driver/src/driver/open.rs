@@ -1,18 +1,14 @@
-//! Recovers a node's replicas: replays the log, partition by partition, and checks that log and store agree.
+//! Recovers a node's replicas from its data directory. `stopped.rs` validates the log and the store first,
+//! and only then does this change any file.
 
-use super::checkpoint::decode_tag;
-use super::replica_log::ReplicaLog;
-use super::{Driver, OpenError, Output, RecordError, Replica, version_file};
-use katakv_codec as codec;
+use super::{Driver, OpenError, Output, StoppedNode, survey, version_file};
 use katakv_common::placement::Placement;
 use katakv_common::wire::ClusterId;
 use katakv_common::wire::limits::check_limits;
-use katakv_core::{
-    Config, Effect, HardState, Limits, NodeId, PARTITIONS, Partition, REPLICAS, Record, Recovery, Store,
-};
+use katakv_core::data_dir::Survey;
+use katakv_core::{Config, HardState, Limits, NodeId, Partition, REPLICAS};
 use katakv_storage::disk::directory;
-use katakv_storage::store::Stores;
-use katakv_storage::wal::{Identity, Lsn, Wal, WalConfig, WalError};
+use katakv_storage::wal::{Identity, Wal, WalConfig, WalError};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -67,8 +63,8 @@ impl DriverConfig {
 }
 
 impl Driver {
-    /// Opens the node in `dir`, or creates a new one: the log in `wal`, the store in `store`. Appends to
-    /// `outputs` the timers to arm.
+    /// Opens the node in `dir`: the log in `wal`, the store in `store`. Appends to `outputs` the timers to arm.
+    /// If `dir` is vacant, this creates a new node. A directory that has lost its log or its store is refused.
     ///
     /// The caller appends to the returned log what [`Output::Append`] says.
     ///
@@ -80,66 +76,60 @@ impl Driver {
         config: DriverConfig,
         outputs: &mut Vec<Output>,
     ) -> Result<(Driver, Wal), OpenError> {
+        Driver::open_surveyed(dir, &survey::of(dir)?, config, outputs)
+    }
+
+    /// As [`Driver::open`], for a caller that knows what `dir` has. With an empty `survey`, a missing log or
+    /// store is created.
+    #[doc(hidden)]
+    pub fn open_surveyed(
+        dir: &Path,
+        survey: &Survey,
+        config: DriverConfig,
+        outputs: &mut Vec<Output>,
+    ) -> Result<(Driver, Wal), OpenError> {
         config.check()?;
         version_file::read(dir)?;
         directory::create(dir).map_err(OpenError::directory(dir))?;
 
-        let mut log = LogReplay::new(config.limits.quarantine);
-        let replay = |lsn, tag, payload: &[u8]| Ok(log.replay(lsn, tag, payload)?);
-        let scanned = Wal::scan(&dir.join("wal"), config.identity(), config.wal, replay);
-        let scanned = scanned.map_err(|error| match error {
-            WalError::WrongIdentity { expected, found, .. } if is_same_node(expected, found) => {
-                OpenError::PlacementChanged { dir: dir.to_owned() }
+        let stopped = StoppedNode::read_as(dir, survey, config).map_err(|error| name_owner(dir, error))?;
+        let (stores, partitions) = stopped.open_store(&dir.join("store"))?;
+        stopped.check_replicas(&stores, &partitions)?;
+
+        // A torn tail is cut only now, because the store might have shown that the torn records had been
+        // synced. The repair also syncs the log, which must happen before the store installs a snapshot.
+        let (wal, report) = stopped.scanned.repair()?;
+
+        let mut nodes = BTreeMap::new();
+        let mut unused = BTreeMap::new();
+        let mut effects = Vec::new();
+        for ((partition, recovery), store) in Partition::all().zip(stopped.log.recoveries).zip(partitions) {
+            // A partition that has moved here begins with a record that makes its replica a learner.
+            let has_joined = recovery.state().0 != HardState::default();
+            if !config.placement.holds(config.id, partition) && !has_joined {
+                unused.insert(partition, store);
+                continue;
             }
-            WalError::WrongIdentity { expected, found, .. } => OpenError::OtherNode {
-                dir: dir.to_owned(),
-                expected: owner_of(expected),
-                found: owner_of(found),
-            },
-            error => error.into(),
-        })?;
-        let (stores, partitions) = Stores::open(&dir.join("store"), config.identity())?;
-        let all = Partition::all().zip(log.finish()).zip(partitions);
-        let (replicas, unused): (Vec<_>, Vec<_>) = all.partition(|((partition, recovery), _)| {
-            // The first record of a partition that has come later says that its replica is a learner.
-            config.placement.holds(config.id, *partition) || recovery.state().0 != HardState::default()
-        });
-        let contradiction = |partition| {
-            move |source| OpenError::Recover {
-                dir: dir.to_owned(),
-                partition,
-                source,
-            }
-        };
-        for ((partition, recovery), store) in &replicas {
-            let agrees = recovery.agrees_with(store.applied());
-            agrees.map_err(contradiction(*partition))?;
-        }
-        // Cuts a torn tail only now: the store may have shown that the torn records had been synced. And before the
-        // store installs a snapshot: the record that names it must be on the disk.
-        let (wal, report) = scanned.repair()?;
-        let (mut nodes, mut effects) = (BTreeMap::<_, Replica>::new(), Vec::<Effect>::new());
-        for ((partition, recovery), store) in replicas {
             let node = recovery.finish(config.replica(partition), store, &mut effects);
-            let node = node.map_err(contradiction(partition))?;
+            let node = node.map_err(OpenError::recover(dir, partition))?;
             let effects = effects.drain(..);
             outputs.extend(effects.map(|effect| Output::new(partition, effect, &stores)));
             nodes.insert(partition, node);
         }
-        // By now every snapshot that the log names is installed.
-        stores.clean(|partition, name| {
-            nodes
+
+        // Every snapshot that the log names is installed now. The position of a partition names the one
+        // generation that holds its data, and any other is left from an interrupted transfer or removal.
+        stores.clean(|partition, generation| {
+            let store = nodes
                 .get(&partition)
-                .is_some_and(|node| node.store().generation() == name)
+                .map_or_else(|| &unused[&partition], |node| node.store());
+            store.generation() == generation
         })?;
         tracing::info!(node = %config.id, records = report.last_lsn.0, dir = %dir.display(), "opened");
         let driver = Driver {
             config,
             nodes,
-            unused: unused
-                .into_iter()
-                .map(|((partition, _), store)| (partition, store))
-                .collect(),
+            unused,
             replicas_changed: 0,
             stores: Arc::new(stores),
             received: Default::default(),
@@ -155,59 +145,23 @@ pub fn owner_of(Identity(bytes): Identity) -> String {
     format!("{node} of cluster {cluster}")
 }
 
+/// Says in words whose directory `dir` is, if the log has another identity than the configuration.
+fn name_owner(dir: &Path, error: OpenError) -> OpenError {
+    let OpenError::Wal(WalError::WrongIdentity { expected, found, .. }) = error else {
+        return error;
+    };
+    let dir = dir.to_owned();
+    if is_same_node(expected, found) {
+        return OpenError::PlacementChanged { dir };
+    }
+    OpenError::OtherNode {
+        dir,
+        expected: owner_of(expected),
+        found: owner_of(found),
+    }
+}
+
 /// Whether two identities differ in the placement alone.
 fn is_same_node(Identity(one): Identity, Identity(other): Identity) -> bool {
     one[..8] == other[..8] && one[12..] == other[12..]
-}
-
-/// Replays the records of a log, partition by partition.
-#[derive(Debug)]
-pub(super) struct LogReplay {
-    /// Empty before the first record.
-    recoveries: Vec<Recovery<ReplicaLog>>,
-    quarantine: bool,
-}
-
-impl LogReplay {
-    /// `quarantine` as in [`Limits`].
-    pub(super) fn new(quarantine: bool) -> LogReplay {
-        LogReplay {
-            recoveries: Vec::new(),
-            quarantine,
-        }
-    }
-
-    /// For [`Wal::scan`].
-    pub(super) fn replay(&mut self, lsn: Lsn, tag: u8, payload: &[u8]) -> Result<(), RecordError> {
-        if self.recoveries.is_empty() {
-            self.begin(lsn == Lsn(1));
-        }
-        let (partition, is_checkpoint) = decode_tag(tag);
-        let recovery = self.recoveries.get_mut(usize::from(partition));
-        let recovery = recovery.ok_or(RecordError::NoSuchPartition)?;
-        let record: Record = codec::decode(payload)?;
-        match is_checkpoint {
-            true => recovery.push_checkpoint(record)?,
-            false => recovery.push(record)?,
-        }
-        Ok(())
-    }
-
-    /// The result for each partition, in order.
-    pub(super) fn finish(mut self) -> Vec<Recovery<ReplicaLog>> {
-        if self.recoveries.is_empty() {
-            self.begin(true);
-        }
-        self.recoveries
-    }
-
-    /// `is_whole`: nothing was purged.
-    fn begin(&mut self, is_whole: bool) {
-        let begin = match is_whole {
-            true => Recovery::new,
-            false => Recovery::after_purge,
-        };
-        let recovery = |_| begin(ReplicaLog::default(), self.quarantine);
-        self.recoveries = (0..PARTITIONS).map(recovery).collect();
-    }
 }

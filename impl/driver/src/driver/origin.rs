@@ -137,17 +137,21 @@ fn stamps(dir: &Path) -> io::Result<BTreeSet<String>> {
 }
 
 /// The small files that `dir` has, or has had. `None` while it lacks `founding`, as the directory of an older release may.
-fn files(dir: &Path) -> Option<BTreeSet<String>> {
+fn files(dir: &Path) -> Option<BTreeSet<Part>> {
     let mark = read(dir).ok().flatten();
     let mut parts = mark.and_then(|mark| mark.listed).unwrap_or_default();
     let exists = |part: &Part| directory::exists(&dir.join(survey::name(*part)));
     parts.extend(LISTED.into_iter().filter(exists));
-    let names = parts.iter().map(|part| survey::name(*part).to_owned());
-    parts.contains(&Part::Founding).then(|| names.collect())
+    parts.contains(&Part::Founding).then_some(parts)
 }
 
-/// Makes `dir` the directory where its node runs.
+/// Makes `dir` the directory where its node runs, and lists the small files that it has.
 pub fn mark(dir: &Path) -> io::Result<()> {
+    mark_with(dir, files(dir))
+}
+
+/// As [`mark`], with this list of small files.
+pub(super) fn mark_with(dir: &Path, listed: Option<BTreeSet<Part>>) -> io::Result<()> {
     // A crash must not leave a file without content. Under its final name it is still the same file.
     let unfinished = dir.join("origin.unfinished");
     let mut file = disk().open(&unfinished, Mode::Create)?;
@@ -157,7 +161,12 @@ pub fn mark(dir: &Path) -> io::Result<()> {
     let mut outdated = stamps(dir)?;
     let content = Content {
         own,
-        files: files(dir),
+        files: listed.map(|parts| {
+            parts
+                .into_iter()
+                .map(|part| survey::name(part).to_owned())
+                .collect()
+        }),
         stamps: Some(outdated.iter().chain(&stamp).cloned().collect()),
     };
     let text = toml::to_string(&content).map_err(io::Error::other)?;

@@ -1,27 +1,37 @@
-//! The log of a stopped node. Reading it changes nothing, and the node cannot start meanwhile.
+//! Validates the log and the store of a stopped node. `serve`, `check-data` and `recover` all take these three
+//! steps, so they come to the same verdict:
+//!
+//! 1. [`StoppedNode::read`] locks the log, and reads all of it. No segment may be missing, short or damaged.
+//! 2. [`StoppedNode::open_store`] opens the store, which must have every file that its manifest lists.
+//! 3. [`StoppedNode::check_replicas`] lets the two vouch for each other. The store must have whatever the log
+//!    has compacted or refers to as a snapshot, and the log must reach what the store has applied.
+//!
+//! Missing data never means "new" or "unused". A partition is unused only if the placement, the log and the
+//! store all know nothing of it.
 
-use super::checkpoint::decode_tag;
-use super::open::LogReplay;
+use super::log_replay::LogReplay;
 use super::replica_log::ReplicaLog;
-use super::{OpenError, version_file};
+use super::{DriverConfig, OpenError, layout_file, survey};
+use katakv_common::placement::{NODES_MAX, Placement};
 use katakv_common::wire::ClusterId;
-use katakv_core::{EntryId, Limits, Log, NodeId, Partition, Recovery, Store};
+use katakv_core::data_dir::{Condition, Survey};
+use katakv_core::{EntryId, Limits, Log, NodeId, Partition, REPLICAS, RecoverError, Recovery, Store};
 use katakv_storage::disk::disk;
-use katakv_storage::store::PartitionStore;
-use katakv_storage::wal::{Identity, ScannedLog, Wal, WalConfig, WalError};
-use std::collections::BTreeSet;
-use std::io::ErrorKind;
-use std::path::Path;
+use katakv_storage::store::{Expected, PartitionStore, Stores};
+use katakv_storage::wal::{Identity, ScannedLog, Wal, WalConfig};
+use std::path::{Path, PathBuf};
 
-/// See the module.
+/// The log of a stopped node. Reading it changes nothing, and the node cannot start meanwhile.
 #[derive(Debug)]
 pub struct StoppedNode {
+    dir: PathBuf,
     pub(super) identity: Identity,
     pub(super) scanned: ScannedLog,
-    logs: Vec<Recovery<ReplicaLog>>,
-    /// The partitions of which the log has a record.
-    recorded: BTreeSet<u8>,
-    /// Whether it knows of a change of nodes or placement.
+    pub(super) log: LogReplay,
+    expected_store: Expected,
+    /// The placement under which the directory was made, if that is known.
+    placement: Option<Placement>,
+    /// Whether the node knows of a change of nodes or placement.
     has_changed: bool,
 }
 
@@ -39,32 +49,118 @@ impl StoppedNode {
     /// # Errors
     /// [`OpenError`], as when the node starts.
     pub fn read(dir: &Path) -> Result<StoppedNode, OpenError> {
-        // A damaged file is no reason to leave the data behind. The log and the store name their own formats.
-        match version_file::read(dir) {
-            Err(WalError::Io { source, .. }) if source.kind() == ErrorKind::InvalidData => {}
-            read => read.map(drop)?,
-        }
+        // A damaged small file is no reason to leave the data behind, so only the log and the store count here.
+        let survey = survey::of(dir)?;
+        survey::check_log_and_store(dir, &survey)?;
         let wal = dir.join("wal");
         for part in [&wal, &dir.join("store")] {
             if !disk().metadata(part).is_ok_and(|part| part.is_dir) {
                 return Err(OpenError::NoSuchDirectory { dir: part.clone() });
             }
         }
+        if survey.condition() == Condition::Vacant {
+            return Err(OpenError::NotInitialized { dir: dir.to_owned() });
+        }
+        if survey.may_be_new() {
+            return Err(OpenError::MissingPart { part: wal });
+        }
         let identity = Wal::identity(&wal)?;
-        let mut log = LogReplay::new(Limits::default().quarantine);
-        let mut recorded = BTreeSet::new();
-        let replay = |lsn, tag, payload: &[u8]| {
-            recorded.insert(decode_tag(tag).0);
-            Ok(log.replay(lsn, tag, payload)?)
+        let mut node = StoppedNode::scan(dir, &survey, identity, WalConfig::default(), Limits::default())?;
+
+        // The identity has only a checksum of the placement. Without a configuration, the candidates are the
+        // placement in the file `layout`, and the default one for each number of nodes.
+        let layout = layout_file::read(dir);
+        node.has_changed = !matches!(layout, Ok(None));
+        let saved = layout.ok().flatten().map(|saved| saved.initialized_under);
+        let mut candidates = saved
+            .into_iter()
+            .chain((REPLICAS..=NODES_MAX).flat_map(Placement::spread));
+        node.placement = candidates.find(|placement| placement.checksum() == node.placement_checksum());
+        Ok(node)
+    }
+
+    /// As [`StoppedNode::read`], for the node of `config`. The directory may be a new one.
+    pub(super) fn read_as(
+        dir: &Path,
+        survey: &Survey,
+        config: DriverConfig,
+    ) -> Result<StoppedNode, OpenError> {
+        survey::check_log_and_store(dir, survey)?;
+        let mut node = StoppedNode::scan(dir, survey, config.identity(), config.wal, config.limits)?;
+        node.placement = Some(config.placement);
+        Ok(node)
+    }
+
+    fn scan(
+        dir: &Path,
+        survey: &Survey,
+        identity: Identity,
+        wal: WalConfig,
+        limits: Limits,
+    ) -> Result<StoppedNode, OpenError> {
+        let mut log = LogReplay::new(limits.quarantine);
+        let replay = |lsn, tag, payload: &[u8]| Ok(log.replay(lsn, tag, payload)?);
+        let scanned = Wal::scan(&dir.join("wal"), identity, wal, replay)?;
+        scanned.check_end_of_older_log(survey.is_of_0_5_0())?;
+        if log.lacks_beginning {
+            return Err(scanned.missing_beginning().into());
+        }
+        let expected_store = if survey.may_be_new() {
+            Expected::Nothing
+        } else if survey.is_later_than_0_5_0() {
+            Expected::StoreWithReceipts
+        } else {
+            Expected::Store
         };
-        let scanned = Wal::scan(&wal, identity, WalConfig::default(), replay)?;
         Ok(StoppedNode {
+            dir: dir.to_owned(),
             identity,
             scanned,
-            logs: log.finish(),
-            recorded,
-            has_changed: !matches!(super::layout_file::read(dir), Ok(None)),
+            log,
+            expected_store,
+            placement: None,
+            has_changed: false,
         })
+    }
+
+    /// Opens the node's store, or a copy of it, in `folder`.
+    #[doc(hidden)]
+    pub fn open_store(&self, folder: &Path) -> Result<(Stores, Vec<PartitionStore>), OpenError> {
+        Ok(Stores::open_expecting(
+            folder,
+            self.identity,
+            self.expected_store,
+        )?)
+    }
+
+    /// Checks that the log and the store agree on each partition that the node holds.
+    #[doc(hidden)]
+    pub fn check_replicas(&self, stores: &Stores, partitions: &[PartitionStore]) -> Result<(), OpenError> {
+        for ((partition, recovery), store) in Partition::all().zip(&self.log.recoveries).zip(partitions) {
+            if !self.holds(partition, store) {
+                continue;
+            }
+            let checked = recovery.check_store(store);
+            // To the core, a table that cannot be read looks like missing data.
+            if let Some(failure) = stores.failure() {
+                return Err(failure.into());
+            }
+            if checked == Err(RecoverError::NoCheckpoint) {
+                return Err(self.scanned.missing_beginning().into());
+            }
+            checked.map_err(OpenError::recover(&self.dir, partition))?;
+        }
+        Ok(())
+    }
+
+    /// Whether anything shows that the node has a replica of `partition`. A replica that has moved away
+    /// remains as an empty one, whose store has a new generation.
+    fn holds(&self, partition: Partition, store: &PartitionStore) -> bool {
+        let (_, node) = self.owner();
+        self.placement
+            .is_some_and(|placement| placement.holds(node, partition))
+            || self.log.recorded.contains(&partition)
+            || (store.applied(), store.generation()) != (EntryId::ZERO, 0)
     }
 
     /// The identity of its log and its store.
@@ -82,7 +178,7 @@ impl StoppedNode {
     /// The last entry of each partition that has one.
     #[doc(hidden)]
     pub fn last_entries(&self) -> Vec<EntryId> {
-        let ends = self.logs.iter().map(|log| log.state().1.last());
+        let ends = self.log.recoveries.iter().map(|log| log.state().1.last());
         ends.filter(|last| *last != EntryId::ZERO).collect()
     }
 
@@ -103,12 +199,10 @@ impl StoppedNode {
         &mut self,
         stores: Vec<PartitionStore>,
     ) -> Vec<(Partition, Recovery<ReplicaLog>, PartitionStore)> {
-        let replicas = Partition::all().zip(self.logs.drain(..)).zip(stores);
-        let held = replicas.filter(|((partition, log), store)| {
-            // A purge leaves a checkpoint of each partition that the node holds.
-            let has_nothing = store.applied() == EntryId::ZERO && !self.recorded.contains(&partition.0);
-            !has_nothing || log.agrees_with(store.applied()).is_ok()
-        });
+        let logs = std::mem::take(&mut self.log.recoveries);
+        let replicas = Partition::all().zip(logs).zip(stores);
+        let is_purged = self.scanned.report().first_segment > 1;
+        let held = replicas.filter(|((partition, _), store)| !is_purged || self.holds(*partition, store));
         held.map(|((partition, log), store)| (partition, log, store))
             .collect()
     }

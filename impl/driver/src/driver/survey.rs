@@ -1,20 +1,27 @@
 //! Looks at the files of a data directory. The core's [`Survey::condition`] then says what the directory is.
 
 use super::{OpenError, data_dir, founding_file, layout_file, origin, version_file};
-use katakv_common::wire::greeting::FOUNDINGS;
+use katakv_common::wire::greeting::{BOOTSTRAPS, FOUNDINGS};
 use katakv_core::data_dir::{Condition, Flaw, Part, Survey};
-use katakv_storage::disk::directory;
+use katakv_storage::disk::{Depth, directory, disk};
+use katakv_storage::store::Stores;
 use katakv_storage::wal::{Wal, WalError};
-use std::io::ErrorKind;
 use std::path::Path;
 
 /// The small files that `origin` lists if a directory has them.
-pub(super) const LISTED: [Part; 4] = [Part::Founding, Part::Layout, Part::Version, Part::WaitsForAll];
+pub(super) const LISTED: [Part; 5] = [
+    Part::NewestSegment,
+    Part::Founding,
+    Part::Layout,
+    Part::Version,
+    Part::WaitsForAll,
+];
 
 /// The name of a part in its directory.
 pub(super) fn name(part: Part) -> &'static str {
     match part {
         Part::Log => "wal",
+        Part::NewestSegment => "wal/newest",
         Part::Store => "store",
         Part::Founding => founding_file::FILE,
         Part::Layout => layout_file::FILE,
@@ -44,10 +51,12 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     let version = version_file::read(dir).map(|state| exists(Part::Version).then_some(state));
     let version = note(&mut survey, Part::Version, version.map_err(OpenError::from))?;
     survey.has_promised_foundings = version.is_some_and(|state| state.promised >= FOUNDINGS);
-    let has_store = directory::is_empty(&dir.join(name(Part::Store))).is_ok_and(|is_empty| !is_empty);
+    survey.has_promised_bootstraps = version.is_some_and(|state| state.promised >= BOOTSTRAPS);
+    // `stopped.rs` looks inside the log and the store.
     for (part, is_there) in [
         (Part::Log, Wal::exists(&dir.join(name(Part::Log)))?),
-        (Part::Store, has_store),
+        (Part::NewestSegment, exists(Part::NewestSegment)),
+        (Part::Store, exists(Part::Store)),
         (Part::WaitsForAll, exists(Part::WaitsForAll)),
     ] {
         survey.intact.extend(is_there.then_some(part));
@@ -68,13 +77,9 @@ fn note<T>(
     part: Part,
     read: Result<Option<T>, OpenError>,
 ) -> Result<Option<T>, OpenError> {
-    let is_damage = |error: &OpenError| match error {
-        OpenError::Wal(WalError::Io { source, .. }) => source.kind() == ErrorKind::InvalidData,
-        error => matches!(error, OpenError::MissingPart { .. }),
-    };
     match read {
         Ok(Some(_)) => survey.intact.insert(part),
-        Err(error) if is_damage(&error) => {
+        Err(error) if error.needs_rebuild() => {
             survey.damaged.insert(part);
             return Ok(None);
         }
@@ -87,7 +92,7 @@ fn note<T>(
 pub fn refusal(dir: &Path, condition: Condition) -> Result<(), OpenError> {
     let dir = dir.to_owned();
     match condition {
-        Condition::Whole | Condition::Older => Ok(()),
+        Condition::Whole => Ok(()),
         Condition::Vacant => Err(OpenError::NotInitialized { dir }),
         Condition::NeedsRebuild(Flaw::Copy) => Err(OpenError::Copy { dir }),
         Condition::NeedsRebuild(Flaw::Lacks(part)) => Err(OpenError::MissingPart {
@@ -98,12 +103,40 @@ pub fn refusal(dir: &Path, condition: Condition) -> Result<(), OpenError> {
 
 /// Fails if `dir` has lost a part, or is half made. A program that embeds a node may begin with an empty directory, and so need
 /// not have the file `origin`.
-pub(super) fn check_parts(dir: &Path) -> Result<(), OpenError> {
-    let survey = of(dir)?;
+pub(super) fn check_parts(dir: &Path, survey: &Survey) -> Result<(), OpenError> {
     match survey.condition() {
         Condition::Vacant if !survey.has_content => Ok(()),
         Condition::NeedsRebuild(Flaw::Lacks(Part::Origin)) if survey.damaged.is_empty() => Ok(()),
         Condition::NeedsRebuild(Flaw::Copy) => Ok(()),
         condition => refusal(dir, condition),
     }
+}
+
+/// Fails if `dir` has lost its log or its store.
+pub(super) fn check_log_and_store(dir: &Path, survey: &Survey) -> Result<(), OpenError> {
+    match survey.condition() {
+        lost @ Condition::NeedsRebuild(Flaw::Lacks(Part::Log | Part::NewestSegment | Part::Store)) => {
+            refusal(dir, lost)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Looks whether a running node has lost `origin`, or a file of its log or its store. Other errors are left to
+/// the node's own reads and writes.
+pub fn lost_file(dir: &Path) -> Option<OpenError> {
+    let check = || -> Result<(), OpenError> {
+        for part in [Part::Origin, Part::NewestSegment].map(|part| dir.join(name(part))) {
+            if !disk().exists(&part).map_err(OpenError::directory(dir))? {
+                return Err(OpenError::MissingPart { part });
+            }
+        }
+        Wal::check_files(&dir.join(name(Part::Log)))?;
+        Ok(Stores::check_files(&dir.join(name(Part::Store)), Depth::Names)?)
+    };
+    let look = || check().err().filter(OpenError::needs_rebuild);
+    // A purge or a compaction may remove a file during a look. Nothing refers to that file afterwards, so a
+    // file that the next look misses too is really lost.
+    let first = look()?;
+    look().filter(|second| second.to_string() == first.to_string())
 }

@@ -95,7 +95,6 @@ pub async fn run(
             ran = &mut supervised => ran,
             gone = opened.directory.run() => {
                 inbox.stop();
-                // The missing directory is the cause of whatever else has failed.
                 let _ = supervised.await;
                 Err(gone.into())
             }
@@ -105,7 +104,12 @@ pub async fn run(
     // Syncs all appended records. The store has only entries that are in the log.
     let wal = Arc::into_inner(opened.wal).expect("the workers have ended");
     // If the log did not accept records any more, it had failed before, and this is the reason.
-    wal.shutdown().await?;
+    let synced = wal.shutdown().await;
+    // A lost file is the cause of whatever else has failed.
+    if let Some(lost) = opened.directory.lost_file().await {
+        return Err(lost.into());
+    }
+    synced?;
     opened.directory.renew_if_written().await;
     ran
 }

@@ -49,7 +49,8 @@ pub(crate) struct BackupArgs {
 /// The backup has everything in the node's log and store, also writes that were never acknowledged. The command prints
 /// for each partition what may be missing, and changes nothing in DIR. Go on with `katakv restore`, under a new cluster
 /// id. Name all nodes that are left: each partition is taken from the one that has most of it. If the directories are
-/// of several histories, as after a second founding, the command lists them and ends with code 2.
+/// of several histories, as after a second founding, the command lists them and ends with code 2. If the log or
+/// the store of one is damaged, the command names the file and ends with code 7.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -126,7 +127,10 @@ pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
         }
     });
     let saved = recovered.map_err(|error| match error {
-        RecoverError::Node(error) => super::check_data::failure(error),
+        RecoverError::Node(error) => super::check_data::failure(
+            error,
+            "No backup was made. Run `katakv recover` again without this directory",
+        ),
         RecoverError::Backup(error) => failed(error),
         error => CliError::new(Code::Usage, error),
     })?;

@@ -2,9 +2,7 @@
 
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_node::driver::{
-    Driver, Inspection, OpenError, PartitionInspection, founding_file, inspect, owner_of,
-};
+use katakv_node::driver::{Driver, Inspection, OpenError, PartitionInspection, inspect, owner_of};
 use katakv_storage::store::StoreError;
 use katakv_storage::wal::WalError;
 use std::fmt::Write;
@@ -25,41 +23,46 @@ pub(crate) struct Args {
     data: PathBuf,
 }
 
+const REBUILD: &str = "`katakv rebuild` keeps the old data, and copies it from the other nodes";
+
 pub(crate) fn run(args: Args) -> Result<Code, CliError> {
-    let inspection = inspect(&args.data).map_err(failure)?;
+    let failed = |error| failure(error, REBUILD);
+    let inspection = inspect(&args.data).map_err(failed)?;
     print::result(report(&inspection))?;
+    // `Driver::open` alone writes a log and a store, and none of the small files.
+    let is_of_library = ["founding", "layout", "version"]
+        .iter()
+        .all(|name| !args.data.join(name).exists());
     match Driver::check_directory(&args.data) {
         // A copy can be checked, too.
         Err(OpenError::Copy { .. }) => {
             print::note("this directory is a copy, or was set aside: a node starts from it only with --moved")
         }
-        // `inspect` has found all other parts. The library alone writes neither `origin` nor `founding`.
-        Err(OpenError::MissingPart { .. }) if matches!(founding_file::read(&args.data), Ok(None)) => {
+        Err(OpenError::MissingPart { .. }) if is_of_library => {
             print::note("this directory lacks the file `origin`: a node does not start from it as it is")
         }
-        checked => checked.map_err(failure)?,
+        checked => checked.map_err(failed)?,
     }
-    match inspection.is_valid() {
-        true => Ok(Code::Ok),
-        false => Err(CliError::new(
+    if !inspection.is_valid() {
+        return Err(CliError::new(
             Code::Damaged,
-            "the disk is damaged. `katakv rebuild` keeps the old data, and copies it from the other nodes",
-        )),
+            format_args!("the disk is damaged. {REBUILD}"),
+        ));
     }
+    Ok(Code::Ok)
 }
 
-/// Damage has its own exit code. Other errors only keep the check from running.
-pub(super) fn failure(error: OpenError) -> CliError {
-    let cannot_check = matches!(
+/// Damage has its own exit code, and is followed by `advice`. Other errors only keep the check from running.
+pub(super) fn failure(error: OpenError, advice: &str) -> CliError {
+    let has_foreign_file = matches!(
         error,
-        OpenError::NoSuchDirectory { .. }
-            | OpenError::Directory { .. }
-            | OpenError::NotInitialized { .. }
-            | OpenError::Wal(WalError::Io { .. } | WalError::InUse { .. } | WalError::UnknownVersion { .. })
-            | OpenError::Store(StoreError::Thread(_))
-    ) || matches!(&error, OpenError::Store(error) if error.is_other_format());
-    let code = if cannot_check { Code::Failed } else { Code::Damaged };
-    CliError::new(code, error)
+        OpenError::Wal(WalError::WrongIdentity { .. }) | OpenError::Store(StoreError::WrongIdentity { .. })
+    );
+    if error.needs_rebuild() || has_foreign_file {
+        CliError::new(Code::Damaged, format_args!("{error}\n{advice}"))
+    } else {
+        CliError::failed(error)
+    }
 }
 
 fn report(inspection: &Inspection) -> String {

@@ -5,7 +5,7 @@ use crate::cli::args::security::CredentialsArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_common::placement::Layout;
-use katakv_node::driver::{Driver, layout_file};
+use katakv_node::driver::Driver;
 use katakv_server::server::ServerConfig;
 use katakv_storage::disk::directory;
 
@@ -52,31 +52,22 @@ pub(crate) struct RebuildArgs {
     credentials: CredentialsArgs,
 }
 
-/// The node's configuration, and whether its nodes are what a running node has said.
-fn config_of(node: &NodeArgs, credentials: &CredentialsArgs) -> Result<(ServerConfig, bool), CliError> {
+/// The node's configuration, and the layout if a running node had to be asked for it.
+fn config_of(
+    node: &NodeArgs,
+    credentials: &CredentialsArgs,
+) -> Result<(ServerConfig, Option<Layout>), CliError> {
     let file = node.config.load()?;
     let mut config = node.server_config_of(file.as_ref())?;
     let has_joined = node.find_nodes(&mut config, file.as_ref(), credentials)?;
-    Ok((config, has_joined))
-}
-
-/// So that the node can start while the one that was asked is away.
-fn keep_nodes(config: &ServerConfig, has_joined: bool) -> Result<(), CliError> {
-    match has_joined {
-        true => layout_file::write(&config.data, config.nodes.placement, Layout::of(&config.nodes))
-            .map_err(CliError::failed),
-        false => Ok(()),
-    }
+    let layout = has_joined.then(|| Layout::of(&config.nodes));
+    Ok((config, layout))
 }
 
 pub(crate) fn init(args: InitArgs) -> Result<Code, CliError> {
-    let (config, has_joined) = config_of(&args.node, &args.credentials)?;
-    let init = match args.wait_for_all {
-        true => Driver::init_waiting_for_all,
-        false => Driver::init,
-    };
-    init(&config.data, config.driver()).map_err(CliError::failed)?;
-    keep_nodes(&config, has_joined)?;
+    let (config, layout) = config_of(&args.node, &args.credentials)?;
+    let has_joined = layout.is_some();
+    Driver::init_with(&config.data, config.driver(), args.wait_for_all, layout).map_err(CliError::failed)?;
     print::note(format_args!("created {} in {}", config.id, config.data.display()));
     if !args.wait_for_all && !has_joined {
         print::note(
@@ -88,12 +79,12 @@ pub(crate) fn init(args: InitArgs) -> Result<Code, CliError> {
 }
 
 pub(crate) fn rebuild(args: RebuildArgs) -> Result<Code, CliError> {
-    let (config, has_joined) = config_of(&args.node, &args.credentials)?;
+    let (config, layout) = config_of(&args.node, &args.credentials)?;
     // 0 means that a replica was never rebuilt.
     let rebuild_id = rand::random::<u64>().max(1);
     let data = directory::resolved(&config.data);
-    let old_data = Driver::rebuild(&data, config.driver(), rebuild_id).map_err(CliError::failed)?;
-    keep_nodes(&config, has_joined)?;
+    let old_data =
+        Driver::rebuild_with(&data, config.driver(), rebuild_id, layout).map_err(CliError::failed)?;
     if let Some(old_data) = old_data {
         print::note(format_args!("the old data is in {}", old_data.display()));
     }

@@ -56,6 +56,21 @@ pub trait Disk: Sync {
 
     /// Opens the tables in `dir`, or creates them.
     fn open_tree(&self, dir: &Path) -> io::Result<Box<dyn Tree>>;
+
+    /// Checks that `dir` has a tree with all its files. This creates, changes and locks nothing. An error of the
+    /// kind `InvalidData` names the file that is missing or damaged.
+    fn check_tree(&self, dir: &Path, depth: Depth) -> io::Result<()>;
+}
+
+/// How much of each table [`Disk::check_tree`] reads.
+#[derive(Clone, Copy, Debug)]
+pub enum Depth {
+    /// Nothing: the file must only exist.
+    Names,
+    /// The last bytes, which a truncated file lacks.
+    Trailers,
+    /// All of it, against the checksum in the manifest.
+    Contents,
 }
 
 /// How a file is opened.

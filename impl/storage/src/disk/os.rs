@@ -1,8 +1,8 @@
 //! The files of the operating system.
 
-use super::lsm::LsmTree;
+use super::lsm::{LsmTree, files};
 use super::tree::Tree;
-use super::{Disk, File, Lock, Metadata, Mode};
+use super::{Depth, Disk, File, Lock, Metadata, Mode};
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -85,6 +85,10 @@ impl Disk for Os {
 
     fn open_tree(&self, dir: &Path) -> io::Result<Box<dyn Tree>> {
         Ok(Box::new(LsmTree::open(dir)?))
+    }
+
+    fn check_tree(&self, dir: &Path, depth: Depth) -> io::Result<()> {
+        files::check(dir, depth)
     }
 }
 

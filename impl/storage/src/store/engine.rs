@@ -4,11 +4,12 @@
 //! partitions are those of the same flush. Large values get no files of their own, because deleting them would
 //! then not free the disk.
 
+use super::Expected;
 use super::changes::Changes;
 use super::error::StoreError;
 use super::layout::{
-    FORMAT, GENERATION_PREFIX_BYTES, IDENTITY, KINDS, VALUE, decode_number, generation_key, generations_end,
-    partition_end, position_key, quarantine_key, quarantined_id, row_key,
+    FORMAT, GENERATION_PREFIX_BYTES, IDENTITY, KINDS, RECEIPT, VALUE, decode_number, generation_key,
+    generations_end, partition_end, position_key, quarantine_key, quarantined_id, row_key,
 };
 use crate::disk::disk;
 use crate::disk::tree::{Slice, Tree};
@@ -49,26 +50,23 @@ pub(super) struct Engine {
 }
 
 impl Engine {
-    pub(super) fn open(dir: &Path, identity: Identity) -> Result<Engine, StoreError> {
-        let tree = disk().open_tree(dir).map_err(|error| match error.kind() {
-            io::ErrorKind::Unsupported => StoreError::UnknownFormat { dir: dir.to_owned() },
-            _ => StoreError::engine("open the store", dir)(error),
-        })?;
+    pub(super) fn open(dir: &Path, identity: Identity, expected: Expected) -> Result<Engine, StoreError> {
+        let tree = disk().open_tree(dir).map_err(StoreError::opening(dir))?;
         let engine = Engine {
             dir: dir.to_owned(),
             tree,
             compaction_due: Notify::new(),
             is_reclaiming: AtomicBool::new(false),
         };
-        engine.check_identity(identity)?;
+        engine.check_identity(identity, expected == Expected::Nothing)?;
         Ok(engine)
     }
 
     /// A new store gets the identity. Any other store must have it.
-    fn check_identity(&self, expected: Identity) -> Result<(), StoreError> {
+    fn check_identity(&self, expected: Identity, may_be_new: bool) -> Result<(), StoreError> {
         let (dir, version) = (self.dir.clone(), self.tree.version());
         let Some(found) = version.get(&IDENTITY).map_err(self.failed("read"))? else {
-            if version.runs() > 0 {
+            if !may_be_new || version.runs() > 0 {
                 return Err(StoreError::NoIdentity { dir });
             }
             let row = [&[FORMAT], &expected.0[..]].concat();
@@ -175,6 +173,15 @@ impl Engine {
     /// Merges some tables, if there are too many. Returns whether there may be more to merge.
     pub(super) fn compact(&self) -> Result<bool, StoreError> {
         self.tree.compact().map_err(self.failed("compact the store"))
+    }
+
+    /// Whether a generation has the row that ends a complete snapshot.
+    pub(super) fn has_receipt(&self, partition: Partition, generation: u64) -> Result<bool, StoreError> {
+        let found = self
+            .tree
+            .version()
+            .get(&row_key(partition, generation, RECEIPT, &[]));
+        Ok(found.map_err(self.failed("read"))?.is_some())
     }
 
     /// Whether a generation has a row that is not removed.

@@ -19,6 +19,7 @@ pub enum StoreError {
         dir.display(),
         match source.kind() {
             io::ErrorKind::Unsupported => "Start the version of the program that wrote it",
+            io::ErrorKind::InvalidData => "Check the disk, and rebuild this replica from its peers",
             io::ErrorKind::PermissionDenied => owner::ADVICE,
             _ => "Check the disk and its free space; if it does not open, rebuild this replica from its peers",
         }
@@ -80,7 +81,7 @@ impl StoreError {
     pub fn needs_rebuild(&self) -> bool {
         match self {
             StoreError::Engine { source, .. } => source.kind() == io::ErrorKind::InvalidData,
-            other => matches!(other, StoreError::Damaged { .. }),
+            other => matches!(other, StoreError::Damaged { .. } | StoreError::NoIdentity { .. }),
         }
     }
 
@@ -99,6 +100,14 @@ impl StoreError {
             env!("CARGO_PKG_VERSION")
         );
         StoreError::engine("open the store", dir)(io::Error::new(io::ErrorKind::Unsupported, why))
+    }
+
+    /// For `map_err`: the files in `dir` are not those of a whole store.
+    pub(super) fn opening(dir: &Path) -> impl FnOnce(io::Error) -> StoreError {
+        |error| match error.kind() {
+            io::ErrorKind::Unsupported => StoreError::UnknownFormat { dir: dir.to_owned() },
+            _ => StoreError::engine("open the store", dir)(error),
+        }
     }
 
     /// For `map_err`: the engine in `dir` could not do `action`, a verb.

@@ -6,11 +6,13 @@
 //!   [partition, 1] generation [1] client  a record of the client table, under the client's id, 16 bytes
 //!   [partition, 1] generation [2] key     the deadline of a key with a TTL, 8 bytes, in Unix ms
 //!   [partition, 1] generation [3]         the latest time that an applied entry has named, in the same form
+//!   [partition, 1] generation [255]       receipt: an empty row, written with the last items of a snapshot
 //!   [partition, 2] id                     quarantine: the payload of a rolled-back entry, under its id
 //!   [255]                                 the format of all this, 1 byte, and the identity of the node
 //! ```
 //! Numbers are big-endian, so that keys sort as numbers do. A generation is 8 bytes. The position names the
 //! generation of the partition's data. Other generations are snapshots that are coming in, or garbage.
+//! Releases up to 0.5.0 write no receipt and never read one, but remove it with its generation.
 
 use katakv_codec as codec;
 use katakv_core::{Bytes, ClientRecord, EntryId, Epoch, Index, Partition, Versioned};
@@ -39,6 +41,8 @@ pub(super) const CLIENT: u8 = 1;
 pub(super) const DEADLINE: u8 = 2;
 pub(super) const CLOCK: u8 = 3;
 pub(super) const KINDS: Range<u8> = VALUE..CLOCK + 1;
+/// Not among `KINDS`, so that no snapshot or backup carries this row.
+pub(super) const RECEIPT: u8 = 255;
 
 /// No partition has this number.
 pub(super) const IDENTITY: [u8; 1] = [255];

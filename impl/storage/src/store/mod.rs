@@ -64,6 +64,7 @@ pub use scan::ScanView;
 pub use snapshot::{Page, SnapshotCheck, StoreSnapshot};
 pub use staging::Staging;
 
+use crate::disk::{Depth, disk};
 use crate::stopwatch::Stopwatch;
 use crate::wal::Identity;
 use engine::{Engine, Position};
@@ -93,9 +94,22 @@ pub struct Stores {
     tasks: Vec<BackgroundTask>,
 }
 
+/// What the caller knows to be in the directory of a store. If less is found, data is lost.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expected {
+    /// The directory may be vacant. A new store is then created.
+    Nothing,
+    /// A store, perhaps of a release whose snapshots have no receipts.
+    Store,
+    /// A store in which each complete snapshot that is not installed yet has its receipt.
+    StoreWithReceipts,
+}
+
 /// What the parts of the store share.
 #[derive(Debug)]
 struct Shared {
+    expected: Expected,
     engine: Engine,
     memtable: Memtable,
     /// Locked during a flush.
@@ -119,15 +133,35 @@ impl Stores {
     /// # Errors
     /// Any [`StoreError`].
     pub fn open(dir: &Path, identity: Identity) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
-        Stores::open_bounded(dir, identity, sizes().memtable_bytes_max)
+        Stores::open_expecting(dir, identity, Expected::Nothing)
+    }
+
+    /// As [`Stores::open`], but creates a store only if nothing is `expected`.
+    #[doc(hidden)]
+    pub fn open_expecting(
+        dir: &Path,
+        identity: Identity,
+        expected: Expected,
+    ) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
+        if expected != Expected::Nothing {
+            Stores::check_files(dir, Depth::Names)?;
+        }
+        Stores::open_bounded(dir, identity, expected, sizes().memtable_bytes_max)
+    }
+
+    /// Checks that the store in `dir` has all its files. This changes and locks nothing.
+    #[doc(hidden)]
+    pub fn check_files(dir: &Path, depth: Depth) -> Result<(), StoreError> {
+        disk().check_tree(dir, depth).map_err(StoreError::opening(dir))
     }
 
     fn open_bounded(
         dir: &Path,
         identity: Identity,
+        expected: Expected,
         bytes_max: usize,
     ) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
-        let engine = Engine::open(dir, identity)?;
+        let engine = Engine::open(dir, identity, expected)?;
         let (mut positions, mut last_generation) = (Vec::new(), 0);
         for partition in Partition::all() {
             let position = engine.position(partition)?;
@@ -137,6 +171,7 @@ impl Stores {
         }
         let (garbage, received) = unbounded_channel();
         let shared = Arc::new(Shared {
+            expected,
             engine,
             memtable: Memtable::new(bytes_max, &positions),
             flushing: Mutex::default(),

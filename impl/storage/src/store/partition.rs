@@ -4,7 +4,7 @@ use super::engine::Position;
 use super::error::StoreError;
 use super::layout::{decode_value, decode_version};
 use super::recent_reads::RecentReads;
-use super::{ScanView, Shared, Staging, StoreSnapshot};
+use super::{Expected, ScanView, Shared, Staging, StoreSnapshot};
 use katakv_core::{
     Bytes, Change, ClientTable, ClientUpdate, Deadlines, Entry, EntryId, Partition, Scan, ScanPage,
     SnapshotData, Store, Versioned, bounded,
@@ -191,6 +191,17 @@ impl Store for PartitionStore {
         }
         self.shared.memtable.install(self.partition, self.position);
         staging.discard(self.partition, former);
+    }
+
+    fn has_snapshot(&self, name: u64) -> bool {
+        if self.shared.expected != Expected::StoreWithReceipts {
+            return true;
+        }
+        let found = self.shared.engine.has_receipt(self.partition, name);
+        found.unwrap_or_else(|error| {
+            self.shared.memtable.fail(error);
+            false
+        })
     }
 
     fn quarantine(&mut self, entries: Vec<Entry>) {

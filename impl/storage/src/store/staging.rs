@@ -8,11 +8,14 @@
 //! When that record is durable, the store is told to install generation 2. This changes only the partition's
 //! position, so it is atomic. Generation 1 is garbage from then on. If the store opens and nothing refers to
 //! a generation, a crash has interrupted its transfer, and it is garbage, too.
+//!
+//! The log record has only the generation's number. So a complete generation ends with a *receipt*, a row by
+//! which recovery tells a snapshot without keys from one whose data is missing.
 
 use super::Shared;
 use super::error::StoreError;
 use super::garbage_collector::Garbage;
-use super::layout::check_item;
+use super::layout::{RECEIPT, check_item};
 use katakv_codec::Items;
 use katakv_core::Partition;
 use katakv_platform::sizes;
@@ -62,16 +65,16 @@ impl Staging {
         self.0.engine.stage(partition, generation, table.iter())
     }
 
-    /// The generation has all its items: makes them durable.
+    /// The generation has all its items: makes them durable, together with its receipt.
     ///
     /// # Errors
     /// The engine's failure.
     pub fn finish(&self, partition: Partition, generation: u64) -> Result<(), StoreError> {
         let rest = self.0.gathering.0.lock().remove(&(partition, generation));
-        match rest {
-            Some(table) => self.0.engine.stage(partition, generation, table.iter()),
-            None => Ok(()),
-        }
+        let receipt: (&[u8], &[u8]) = (&[RECEIPT], &[]);
+        let receipt = (!self.0.engine.has_receipt(partition, generation)?).then_some(receipt);
+        let rows = rest.iter().flat_map(Items::iter).chain(receipt);
+        self.0.engine.stage(partition, generation, rows)
     }
 
     /// Reports a failure to the stores, so that the node ends.

@@ -81,7 +81,7 @@ impl BlockWriter {
 
     /// Writes the first so many bytes of a new file, as zeros.
     pub(super) fn fill_with_zeros(&self, bytes: u64) -> io::Result<()> {
-        let mut memory = Vec::new();
+        let mut memory = vec![0; bytes.min(ZEROS_BYTES as u64) as usize + BLOCK_BYTES];
         for offset in (0..bytes).step_by(ZEROS_BYTES) {
             let length = (bytes - offset).min(ZEROS_BYTES as u64) as usize;
             self.file.write_all_at(aligned(&mut memory, length), offset)?;

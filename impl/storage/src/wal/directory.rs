@@ -13,7 +13,7 @@ use crate::disk::{Lock, disk};
 /// An open directory. No other `Wal` can open it until this is dropped.
 #[derive(Debug)]
 pub(super) struct Directory {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     /// The formats that its segments may have.
     pub(super) formats: RangeInclusive<u32>,
     _lock: Lock,
@@ -57,10 +57,6 @@ impl Directory {
 
     pub(super) fn segment_path(&self, segment: u64) -> PathBuf {
         segment_path(&self.path, segment)
-    }
-
-    pub(super) fn segments(&self) -> Result<Vec<u64>, WalError> {
-        segments(&self.path)
     }
 }
 

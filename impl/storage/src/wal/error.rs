@@ -17,7 +17,8 @@ pub type ReplayError = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each message explains its fields")]
 pub enum WalError {
-    /// The operating system refused an operation.
+    /// The operating system refused an operation. The kind `InvalidData` means that the file is truncated or
+    /// damaged: do as for `Damaged`.
     ///
     /// From `open`: remove the cause and open again. From `append`, `flush` or `sync`: the log is poisoned.
     /// End the process, because nobody knows which of the records that are not synced the disk has.
@@ -26,6 +27,7 @@ pub enum WalError {
         file.display(),
         match source.kind() {
             io::ErrorKind::PermissionDenied => owner::ADVICE,
+            io::ErrorKind::InvalidData => "Check the disk, and rebuild this replica from its peers",
             _ => "Check the disk and its free space before starting again",
         }
     )]
@@ -56,11 +58,10 @@ pub enum WalError {
         part: DamagedPart,
     },
 
-    /// A segment is missing: later ones exist, and no record replaces its content. If somebody moved the
+    /// A segment is missing, and no record replaces its content. If somebody moved the
     /// file, put it back. Otherwise do as for `Damaged`.
     #[error(
-        "{} is missing (from offset 0), but later segments exist. Put it back, or rebuild this replica \
-         from its peers",
+        "{} is missing from the log. Put it back, or rebuild this replica from its peers",
         file.display()
     )]
     MissingSegment { file: PathBuf },

@@ -212,8 +212,20 @@ impl<'a> Record<'a> {
         segment: u64,
         lsn: Lsn,
     ) -> Option<(usize, Record<'a>)> {
-        let mut places = (0..=BLOCK_BYTES.ilog2()).map(|block| end.next_multiple_of(1 << block));
-        places.find_map(|at| Some((at, Record::decode(content.get(at..)?, segment, &(lsn.0..=lsn.0))?)))
+        places_after(end)
+            .find_map(|at| Some((at, Record::decode(content.get(at..)?, segment, &(lsn.0..=lsn.0))?)))
+    }
+
+    /// Whether a record `lsn` after the offset `end` would reach beyond `content`: either there is no room for
+    /// its header, or its header is there and announces more bytes than follow.
+    pub(super) fn may_be_cut_off(content: &[u8], end: usize, lsn: Lsn) -> bool {
+        places_after(end).any(|at| {
+            let Some(payload) = content.get(at + RECORD_HEADER_BYTES..) else {
+                return true;
+            };
+            u64_at(content, at + LSN_AT) == Some(lsn.0)
+                && u32_at(content, at).is_some_and(|length| length as usize > payload.len())
+        })
     }
 
     /// Every intact record of segment `segment` that begins anywhere `within` these offsets. After an invalid
@@ -236,6 +248,11 @@ impl<'a> Record<'a> {
             None
         })
     }
+}
+
+/// Where a record can begin whose predecessor ends at `end`: there, or at the next block of any size.
+fn places_after(end: usize) -> impl Iterator<Item = usize> {
+    (0..=BLOCK_BYTES.ilog2()).map(move |block| end.next_multiple_of(1 << block))
 }
 
 /// Where the last byte that is not zero ends. No record begins after that, since no lsn is zero.

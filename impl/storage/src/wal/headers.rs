@@ -9,48 +9,60 @@ use super::error::WalError;
 use super::format::{
     HEADER_BYTES, Header, IDENTITY_AT, Identity, Lsn, Record, SEGMENT_AT, VERSION_AT, used_bytes,
 };
+use super::newest::{Newest, list_segments};
 use crate::disk::{Mode, disk};
 
 /// The format of a segment, and its header.
 type Versioned = (u32, Header);
 
-/// The headers of all segments, in order, and the number of the last segment if it has no header. From the
-/// first segment that is not purged on, no number is missing.
-pub(super) fn read_all(
-    directory: &Directory,
-    identity: Identity,
-) -> Result<(Vec<Versioned>, Option<u64>), WalError> {
-    let numbers = directory.segments()?;
-    let first = numbers.first().copied().unwrap_or(1);
-    let missing = |number| WalError::MissingSegment {
-        file: directory.segment_path(number),
-    };
+/// The segments of a log. From the first one that is not purged to the newest one, none is missing.
+pub(super) struct Segments {
+    /// In order.
+    pub headers: Vec<Versioned>,
+    /// The number of a last segment that was created and has no header.
+    pub headerless: Option<u64>,
+    pub newest: Option<Newest>,
+}
+
+pub(super) fn read_all(directory: &Directory, identity: Identity) -> Result<Segments, WalError> {
+    let (numbers, newest) = list_segments(&directory.path)?;
     let mut headers = Vec::new();
-    for (number, expected) in numbers.iter().copied().zip(first..) {
-        if number != expected {
-            return Err(missing(expected));
-        }
+    let mut headerless = None;
+    for &number in &numbers {
         let file = directory.segment_path(number);
+        // A header is synced before `newest` names its segment, and before the next segment is created.
+        let had_header =
+            newest.is_some_and(|newest| newest.number == number) || numbers.last() != Some(&number);
         match read(&file, &directory.formats)? {
             Some((version, header)) => headers.push((version, check(file, header, number, identity)?)),
-            // The next segment was created after this one's header had been synced.
-            None if numbers.last() != Some(&number) => return Err(WalError::damaged_header(file)),
+            None if had_header => return Err(WalError::damaged_header(file)),
             // A purge keeps the segment to which records are appended.
-            None if headers.is_empty() && number != 1 => return Err(missing(number - 1)),
+            None if headers.is_empty() && number != 1 => {
+                let file = directory.segment_path(number - 1);
+                return Err(WalError::MissingSegment { file });
+            }
             // The process crashed after it had created the segment and before it appended to it. If there is
             // a record nevertheless, `check_headerless` finds it.
-            None => return Ok((headers, Some(number))),
+            None => headerless = Some(number),
         }
     }
-    Ok((headers, None))
+    Ok(Segments {
+        headers,
+        headerless,
+        newest,
+    })
 }
 
 /// The identity in the first segment.
 pub(super) fn identity(directory: &Directory) -> Result<Identity, WalError> {
-    let first = directory.segments()?.first().copied().unwrap_or(1);
-    let file = directory.segment_path(first);
-    let (_, header) = read(&file, &directory.formats)?.ok_or_else(|| WalError::damaged_header(file))?;
-    Ok(header.identity)
+    let (numbers, _) = list_segments(&directory.path)?;
+    let file = directory.segment_path(numbers.first().copied().unwrap_or(1));
+    if let Some((_, header)) = read(&file, &directory.formats)? {
+        return Ok(header.identity);
+    }
+    // The first file may be a preallocated one, whose predecessor is missing. A scan would name that one.
+    read_all(directory, Identity([0; 16]))?;
+    Err(WalError::damaged_header(file))
 }
 
 /// The header of a segment, if it has an intact one. It must be of a `known` format.

@@ -31,7 +31,7 @@ impl Default for WalConfig {
 
 /// Where an appended record is, or will be once it is flushed.
 ///
-/// A test simulates a crash so: it drops the `Wal`, then zeros or truncates records that were not synced,
+/// A test simulates a crash so: it drops the `Wal`, then zeros records that were not synced,
 /// that is, whose `lsn` is greater than [`Wal::synced_through`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Appended {

@@ -30,8 +30,8 @@
 //! file's metadata. A record lies in one segment. To *rotate*, the log syncs the old segment, writes and
 //! syncs the header of the next one, and only then appends records there. Recovery relies on two
 //! consequences: a segment whose successor has a header is valid to its end, and where there is a record
-//! there was a synced header. The file of the next segment is created, empty, before a segment gets its first record. So if the
-//! newest segment is lost or emptied, the log has a gap, and does not merely look shorter.
+//! there was a synced header. Before a segment gets its first record, the file `newest` records its number
+//! and its size. So a log that has lost its newest segments, or the end of one, does not merely look shorter.
 //!
 //! A write that a power failure interrupts may ruin every block that it touches. So **no write covers a block with
 //! synced records**: after each sync the rest of the block stays empty, and the next group begins in a new one. The
@@ -74,13 +74,15 @@
 //! # Limits
 //! - Damage to a group that was synced just before a crash, and not sealed, looks like a torn tail. It is cut, and
 //!   [`TornTail`] reports it unless only zeros are left. Replication has to make up for it.
-//! - The log detects the loss of any one segment with records, but not that of its two newest files, or of the whole directory.
+//! - If the last records and their seal turn into zeros, the log looks as it did before they were written.
+//! - Without `newest`, the log looks like that of an older release. The caller must know whether it had the file.
 //! - A disk whose blocks are larger than 4 KiB must not ruin the parts of them that are not written.
 //!
 //! # Where things are
 //! `format.rs` has the bytes, `segment.rs` the files, and `blocks.rs` writes them. `log.rs` appends, syncs, rotates
-//! and purges; `group_commit.rs` does it for all workers. To open a log, `open.rs` calls `headers.rs`
-//! (which segments there are), `recovery.rs` (which records are valid) and `repair.rs` (cuts the torn tail).
+//! and purges; `group_commit.rs` does it for all workers. To open a log, `open.rs` calls `newest.rs` and
+//! `headers.rs` (which segments there are), `recovery.rs` (which records are valid) and `repair.rs` (cuts the
+//! torn tail). `versions.rs` deals with the logs of older releases.
 //!
 //! # Example
 //! ```
@@ -115,6 +117,7 @@ mod format;
 mod group_commit;
 mod headers;
 mod log;
+mod newest;
 mod open;
 mod recovery;
 mod repair;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use super::directory::Directory;
 use super::error::{ReplayError, WalError};
 use super::format::{HEADER_BYTES, Identity, Layout, Lsn, RECORD_HEADER_BYTES};
-use super::headers;
 use super::log::{Wal, WalConfig};
 use super::recovery::{self, RecoveryReport, Scan, TornTail};
 use super::repair::repair;
+use super::{headers, newest};
 use katakv_platform::Mechanism;
 
 impl Wal {
@@ -38,6 +38,12 @@ impl Wal {
     /// `Io`, or `Damaged` if it cannot be read.
     pub fn identity(dir: &Path) -> Result<Identity, WalError> {
         headers::identity(&Directory::open(dir)?)
+    }
+
+    /// Checks the names of the segments in `dir`, and the size of the newest one. The log may be open.
+    #[doc(hidden)]
+    pub fn check_files(dir: &Path) -> Result<(), WalError> {
+        newest::list_segments(dir).map(drop)
     }
 
     /// Locks the directory of a log until the result is dropped, so that it can be moved away. No `Wal` can
@@ -79,16 +85,23 @@ impl Wal {
 /// A log that was read and is valid. Dropping it leaves the files as they are.
 #[derive(Debug)]
 pub struct ScannedLog {
-    directory: Arc<Directory>,
+    pub(super) directory: Arc<Directory>,
     identity: Identity,
-    config: WalConfig,
-    scan: Scan,
+    pub(super) config: WalConfig,
+    pub(super) scan: Scan,
 }
 
 impl ScannedLog {
     /// What the scan found.
     pub fn report(&self) -> &RecoveryReport {
         &self.scan.report
+    }
+
+    /// The error for a caller that finds no checkpoint in place of the segments before the first one.
+    #[doc(hidden)]
+    pub fn missing_beginning(&self) -> WalError {
+        let file = self.directory.segment_path(self.scan.report.first_segment - 1);
+        WalError::MissingSegment { file }
     }
 
     /// The second half of [`Wal::open`]: cuts the torn tail, and syncs the records that stay.
@@ -107,6 +120,7 @@ impl ScannedLog {
             &directory,
             scan.tail,
             scan.headerless,
+            scan.newest,
             identity,
             Layout::new(config.segment_bytes),
         )?;

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use super::directory::Directory;
 use super::error::{DamagedPart, ReplayError, WalError};
 use super::format::{HEADER_BYTES, Header, Identity, Lsn, RECORD_HEADER_BYTES, Record, seals_of, used_bytes};
-use super::headers;
+use super::headers::{self, Segments};
+use super::newest::Newest;
 use crate::disk::disk;
 
 /// What [`Wal::open`](super::Wal::open) found.
@@ -46,6 +47,8 @@ pub(super) struct Scan {
     pub tail: Option<Tail>,
     /// The number of a last segment that was created and has no header.
     pub headerless: Option<u64>,
+    /// What the file `newest` says, if the log has one.
+    pub newest: Option<Newest>,
 }
 
 /// The last segment: what was read, and what to repair.
@@ -60,6 +63,8 @@ pub(super) struct Tail {
     pub file_bytes: usize,
     /// Whether a seal follows the last record, and nothing else.
     pub is_sealed: bool,
+    /// Whether the file ends where another record could have been. The segment is then full, or truncated.
+    pub is_open_ended: bool,
 }
 
 /// Reads the whole log and calls `replay` with each record in order. It holds one segment at a time in
@@ -69,7 +74,11 @@ pub(super) fn scan(
     identity: Identity,
     mut replay: impl FnMut(Lsn, u8, &[u8]) -> Result<(), ReplayError>,
 ) -> Result<Scan, WalError> {
-    let (headers, headerless) = headers::read_all(directory, identity)?;
+    let Segments {
+        headers,
+        headerless,
+        newest,
+    } = headers::read_all(directory, identity)?;
     let mut report = RecoveryReport {
         segments: headers.len() as u64,
         first_segment: headers.first().map_or(1, |(_, header)| header.segment),
@@ -99,6 +108,8 @@ pub(super) fn scan(
             report.torn_tail = Some(classify_tail(file, (&content, used), header.segment, &prefix)?);
         }
         let file_bytes = content.len();
+        let is_open_ended =
+            !is_sealed && Record::may_be_cut_off(&content, prefix.end, prefix.last_lsn.next());
         content.truncate(prefix.end);
         tail = Some(Tail {
             number: header.segment,
@@ -106,6 +117,7 @@ pub(super) fn scan(
             version: *version,
             file_bytes,
             is_sealed,
+            is_open_ended,
         });
     }
     // A purge leaves the checkpoints that replace the purged records, so a log after a purge is never empty.
@@ -123,6 +135,7 @@ pub(super) fn scan(
         report,
         tail,
         headerless,
+        newest,
     })
 }
 

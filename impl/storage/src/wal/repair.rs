@@ -5,6 +5,7 @@
 use super::directory::Directory;
 use super::error::WalError;
 use super::format::{Header, Identity, Layout, Lsn, VERSION};
+use super::newest::Newest;
 use super::recovery::Tail;
 use super::segment::Segment;
 use crate::disk::{Mode, directory, disk};
@@ -21,21 +22,22 @@ pub(super) fn repair(
     directory: &Directory,
     tail: Option<Tail>,
     headerless: Option<u64>,
+    newest: Option<Newest>,
     identity: Identity,
     layout: Layout,
 ) -> Result<Segment, WalError> {
     // First, because the copy needs its room.
     if let Some(number) = headerless {
-        Segment::reserve(directory, number)?;
+        Segment::empty(directory, number)?;
     }
     if let Some(tail) = tail {
         let segment = repair_tail(directory, tail, layout)?;
         // Also for the process before this one: it may have died after it created a file and before it synced the
         // name.
         directory.sync()?;
-        // Only now is the tail's header sure to be on the disk, and a segment with a successor must have one.
-        if headerless.is_none() {
-            Segment::reserve(directory, segment.number + 1)?;
+        // Only now are the tail's header and size sure to be on the disk, so that `newest` may name them.
+        if newest != Some(Newest::of(&segment)) {
+            Newest::of(&segment).write(directory)?;
         }
         return Ok(segment);
     }
@@ -49,7 +51,7 @@ pub(super) fn repair(
     Ok(segment)
 }
 
-/// Replaces the last segment by a copy of its valid records, unless it is sealed and whole.
+/// Replaces the last segment by a copy of its valid records, unless it is sealed and has the configured size.
 ///
 /// A record may not be on the disk although the file shows it. If the last process died of a failed sync, the page
 /// cache still has the record, but marked clean, and a sync alone would do nothing ("Can Applications Recover from
@@ -60,7 +62,8 @@ fn repair_tail(directory: &Directory, mut tail: Tail, layout: Layout) -> Result<
     let file_bytes = (disk().preallocated(layout.file_bytes) as usize).max(end);
     if !tail.is_sealed || tail.file_bytes < file_bytes {
         Mechanism::LogRepair.reached();
-        tail.kept.resize(file_bytes, 0);
+        // Not `resize`, which the dev build does byte by byte.
+        tail.kept.extend_from_slice(&vec![0; file_bytes - end]);
         replace(&path, &tail.kept).map_err(WalError::io("repair", &path))?;
     }
     let file = disk().open(&path, Mode::Write);

@@ -7,6 +7,7 @@ use super::blocks::BlockWriter;
 use super::directory::Directory;
 use super::error::WalError;
 use super::format::{HEADER_BYTES, Header, Layout, Lsn, RECORD_HEADER_BYTES, Record, VERSION, seals_of};
+use super::newest::Newest;
 use crate::disk::{File, Mode, disk};
 
 /// A segment. The bytes from [`Segment::end`] to `bytes` are zero: room for records.
@@ -23,13 +24,11 @@ pub(super) struct Segment {
 }
 
 impl Segment {
-    /// Makes the file of a segment that is not in use yet empty, or creates it, durably. The file of the next segment always
-    /// exists, so that the loss of the newest one with records leaves a gap.
-    pub(super) fn reserve(directory: &Directory, number: u64) -> Result<(), WalError> {
+    /// Gives back the space of a preallocated segment that has no header.
+    pub(super) fn empty(directory: &Directory, number: u64) -> Result<(), WalError> {
         let path = directory.segment_path(number);
-        let reserved = disk().open(&path, Mode::Create).and_then(|file| file.sync_all());
-        reserved.map_err(WalError::io("create", &path))?;
-        directory.sync()
+        let emptied = disk().open(&path, Mode::Create).and_then(|file| file.sync_all());
+        emptied.map_err(WalError::io("empty", &path))
     }
 
     /// Fills the file with zeros, and syncs it and its name. It has no header yet, so recovery ignores
@@ -83,7 +82,7 @@ impl Segment {
     }
 
     /// Makes a created segment part of the log. The header is synced before any record follows: so an
-    /// unreadable header with records after it can only be damage.
+    /// unreadable header with records after it can only be damage. Then the file `newest` names the segment.
     pub(super) fn begin(
         &mut self,
         directory: &Directory,
@@ -98,7 +97,7 @@ impl Segment {
         self.version = version;
         self.flush(&header.encode_as(version))?;
         self.sync()?;
-        Segment::reserve(directory, self.number + 1)
+        Newest::of(self).write(directory)
     }
 
     /// Where the next flush goes.

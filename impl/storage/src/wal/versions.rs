@@ -4,8 +4,9 @@ use std::path::Path;
 
 use super::directory::{Directory, segment_path, segments};
 use super::error::{ReplayError, WalError};
-use super::format::{Header, Identity, Lsn, VERSION, VERSION_2};
-use super::{Wal, headers, recovery};
+use super::format::{HEADER_BYTES, Header, Identity, Layout, Lsn, VERSION, VERSION_2};
+use super::{ScannedLog, Wal, headers, newest, recovery};
+use crate::disk::{directory, disk};
 
 /// The number of the fence: a file that is named like a segment, and has only a header of a later version. 0.1.0
 /// reads it first, and refuses the log. Later programs continue it in their format.
@@ -22,8 +23,7 @@ impl Wal {
             first_lsn: Lsn(0),
         };
         let file = segment_path(dir, FENCE);
-        crate::disk::directory::replace_file(&file, &header.encode_as(VERSION))
-            .map_err(WalError::io("write", &file))
+        directory::replace_file(&file, &header.encode_as(VERSION)).map_err(WalError::io("write", &file))
     }
 
     /// Whether `dir` has a log, and [`Wal::open`] would not begin a new one. It changes and locks nothing.
@@ -32,13 +32,19 @@ impl Wal {
     /// `UnknownVersion` if the first one is of another format. Damage is left to [`Wal::open`].
     #[doc(hidden)]
     pub fn exists(dir: &Path) -> Result<bool, WalError> {
-        let numbers = segments(dir).unwrap_or_default();
+        // A folder that may not be listed is an error, and not an empty log.
+        let numbers = if directory::exists(dir) {
+            segments(dir)?
+        } else {
+            Vec::new()
+        };
+        let has_begun = directory::exists(&dir.join(newest::FILE));
         let Some(&first) = numbers.first() else {
-            return Ok(false);
+            return Ok(has_begun);
         };
         match headers::read(&segment_path(dir, first), &(VERSION_2..=VERSION)) {
             Err(error @ WalError::UnknownVersion { .. }) => Err(error),
-            Ok(None) => Ok(numbers != [1]),
+            Ok(None) => Ok(has_begun || numbers != [1]),
             _ => Ok(true),
         }
     }
@@ -56,5 +62,41 @@ impl Wal {
         let identity = headers::identity(&directory)?;
         recovery::scan(&directory, identity, replay)?;
         Ok((identity, directory))
+    }
+}
+
+impl ScannedLog {
+    /// Looks for a lost end in a log whose last segment the file `newest` does not name, because a release up
+    /// to 0.5.0 has written that segment. Such a log has two weaker signs:
+    ///
+    /// - A truncated segment ends among its records, and has an unusual size.
+    /// - 0.5.0 created the file of the next segment before it wrote a record. `is_of_0_5_0` says that this
+    ///   release has written the log last.
+    #[doc(hidden)]
+    pub fn check_end_of_older_log(&self, is_of_0_5_0: bool) -> Result<(), WalError> {
+        let named = self.scan.newest.map(|newest| newest.number);
+        let Some(tail) = self.scan.tail.as_ref().filter(|tail| named != Some(tail.number)) else {
+            return Ok(());
+        };
+        let path = |number| self.directory.segment_path(number);
+
+        let bytes = tail.file_bytes as u64;
+        let configured = self.config.segment_bytes;
+        let is_as_configured =
+            (disk().preallocated(configured)..=Layout::new(configured).file_bytes).contains(&bytes);
+        let is_as_previous = self.scan.report.segments > 1
+            && disk()
+                .metadata(&path(tail.number - 1))
+                .is_ok_and(|previous| previous.bytes == bytes);
+        if tail.is_open_ended && !is_as_configured && !is_as_previous {
+            return Err(newest::truncated(&path(tail.number), bytes));
+        }
+
+        let has_records = tail.kept.len() > HEADER_BYTES;
+        if is_of_0_5_0 && named.is_none() && has_records && self.scan.headerless.is_none() {
+            let file = path(tail.number + 1);
+            return Err(WalError::MissingSegment { file });
+        }
+        Ok(())
     }
 }

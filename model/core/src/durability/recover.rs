@@ -273,3 +273,37 @@ pub fn recover<L: Log, S: Store>(
     }
     recovery.finish(config, store, effects)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Epoch, MemLog, MemStore, StoreData};
+
+    #[test]
+    fn a_snapshot_record_makes_up_for_an_empty_store_only_if_it_contains_the_data() {
+        let last = EntryId::new(Epoch(1), Index(1));
+        let mut epoch_history = EpochHistory::default();
+        epoch_history.append(last);
+        let state = SnapshotData::Inline(Box::default());
+        let record = Record {
+            hard: Some(HardState {
+                epoch: last.epoch,
+                ..HardState::default()
+            }),
+            base: Some(Base::Installed(Snapshot { epoch_history, state })),
+            tail: None,
+        };
+        let mut recovery = Recovery::new(MemLog::default(), false);
+        assert_eq!(recovery.push(record), Ok(()));
+        assert_eq!(recovery.check_store(&MemStore::default()), Ok(()));
+
+        *recovery.staged_data_mut().expect("there is a snapshot") = SnapshotData::Stored(1);
+        let behind = RecoverError::StoreBehind {
+            applied: EntryId::ZERO,
+            compacted: last,
+        };
+        assert_eq!(recovery.check_store(&MemStore::default()), Err(behind));
+        let installed = MemStore::new(last, StoreData::default(), Vec::new());
+        assert_eq!(recovery.check_store(&installed), Ok(()));
+    }
+}

@@ -15,6 +15,8 @@ use std::collections::BTreeSet;
 pub enum Part {
     /// The write-ahead log.
     Log,
+    /// The file that names the newest segment of the log.
+    NewestSegment,
     /// The tables of the storage engine.
     Store,
     /// The file with the node's [`Origin`].
@@ -48,6 +50,8 @@ pub struct Survey {
     pub founding: Option<Origin>,
     /// Whether the node has promised a version whose programs all write the file `founding`.
     pub has_promised_foundings: bool,
+    /// Whether the node has promised a version whose programs all replace the file `origin` when they start.
+    pub has_promised_bootstraps: bool,
 }
 
 /// What a data directory is.
@@ -55,10 +59,8 @@ pub struct Survey {
 pub enum Condition {
     /// No node has run there. `init` and `restore` may fill it.
     Vacant,
-    /// The directory has all its parts.
+    /// The directory lacks nothing that can be shown to have existed.
     Whole,
-    /// An older release has written it, and it lacks nothing that can be shown to have existed.
-    Older,
     /// The directory may lack a promise, so its node must not start from it.
     NeedsRebuild(Flaw),
 }
@@ -81,9 +83,28 @@ impl Survey {
         match self.expected().difference(&self.intact).next() {
             Some(part) => Condition::NeedsRebuild(Flaw::Lacks(*part)),
             None if self.is_copy => Condition::NeedsRebuild(Flaw::Copy),
-            None if self.listed.is_none() => Condition::Older,
             None => Condition::Whole,
         }
+    }
+
+    /// Whether a log and a store may be created in the directory. The store is created first, so a crash may have
+    /// left that. Any other part shows that both have existed.
+    pub fn may_be_new(&self) -> bool {
+        self.intact.union(&self.damaged).all(|part| *part == Part::Store)
+    }
+
+    /// Whether the last program that has run here is later than 0.5.0. Only such programs list the file that names
+    /// the newest segment.
+    pub fn is_later_than_0_5_0(&self) -> bool {
+        self.listed
+            .as_ref()
+            .is_some_and(|listed| listed.contains(&Part::NewestSegment))
+    }
+
+    /// Whether the last program that has run here is known to be 0.5.0, the first one to write a list. After a
+    /// downgrade, 0.4.0 drops the list. Older programs would leave it, unless a promise keeps them out.
+    pub fn is_of_0_5_0(&self) -> bool {
+        self.listed.is_some() && !self.is_later_than_0_5_0() && self.has_promised_bootstraps
     }
 
     fn has(&self, part: Part) -> bool {
@@ -105,7 +126,10 @@ impl Survey {
         let mut expected = BTreeSet::from([Part::Origin]);
         expected.extend(&self.damaged);
         expected.extend(self.listed.iter().flatten());
-        if self.has(Part::Origin) || self.has(Part::Founding) {
+        if [Part::Origin, Part::Founding, Part::Layout, Part::Version]
+            .into_iter()
+            .any(|part| self.has(part))
+        {
             expected.extend([Part::Log, Part::Store]);
         }
         if self.has_promised_foundings {
@@ -113,6 +137,10 @@ impl Survey {
         }
         if let Some(Origin::Committed { .. }) = self.founding {
             expected.insert(Part::Version);
+        }
+        // The bootstrap timeout matters only until the node knows its founding.
+        if self.founding.as_ref().is_some_and(Origin::is_decided) {
+            expected.remove(&Part::WaitsForAll);
         }
         expected
     }
@@ -124,8 +152,9 @@ mod tests {
     use crate::life::founding::tests::{committed, half_accepted};
     use crate::{Pending, life::data_dir::Condition::*};
 
-    const ALL: [Part; 7] = [
+    const ALL: [Part; 8] = [
         Part::Log,
+        Part::NewestSegment,
         Part::Store,
         Part::Founding,
         Part::Layout,
@@ -163,6 +192,41 @@ mod tests {
     }
 
     #[test]
+    fn the_file_that_switches_the_bootstrap_timeout_off_is_needed_only_during_the_bootstrap() {
+        let mut survey = with(&ALL);
+        survey.listed = Some(ALL.into());
+        survey.intact.remove(&Part::WaitsForAll);
+        survey.founding = Some(Origin::Pending(Pending::new(1, 7, false)));
+        assert_eq!(survey.condition(), lacks(Part::WaitsForAll));
+        survey.founding = Some(committed());
+        assert_eq!(survey.condition(), Whole);
+    }
+
+    #[test]
+    fn any_part_but_the_store_shows_that_a_directory_is_not_new() {
+        for part in ALL {
+            assert_eq!(with(&[Part::Store, part]).may_be_new(), part == Part::Store);
+        }
+    }
+
+    #[test]
+    fn the_list_shows_which_release_has_run_last() {
+        for (listed, has_promised_bootstraps, expected) in [
+            (None, true, (false, false)),
+            (Some(Part::Founding), false, (false, false)),
+            (Some(Part::Founding), true, (true, false)),
+            (Some(Part::NewestSegment), true, (false, true)),
+        ] {
+            let survey = Survey {
+                listed: listed.map(|part| [part].into()),
+                has_promised_bootstraps,
+                ..with(&ALL)
+            };
+            assert_eq!((survey.is_of_0_5_0(), survey.is_later_than_0_5_0()), expected);
+        }
+    }
+
+    #[test]
     fn an_older_directory_needs_what_its_other_parts_show_to_have_existed() {
         let first = || with(&[Part::Log, Part::Store, Part::Origin]);
         let promised = Survey {
@@ -178,7 +242,7 @@ mod tests {
             ..first()
         };
         for (survey, expected) in [
-            (first(), Older),
+            (first(), Whole),
             (promised, lacks(Part::Founding)),
             (founded, lacks(Part::Version)),
             (damaged, lacks(Part::Layout)),

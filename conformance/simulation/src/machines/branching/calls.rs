@@ -110,6 +110,10 @@ impl Disk for Branching {
         let tree = MemoryTree(Arc::new(Mutex::new(rows)));
         Ok(Box::new(Tables { number, tree }))
     }
+
+    fn check_tree(&self, dir: &Path, _: disk::Depth) -> io::Result<()> {
+        MemoryTree::check(dir)
+    }
 }
 
 #[derive(Debug)]

@@ -1,5 +1,8 @@
 use super::*;
-use katakv_core::{Entry, EpochHistory, Payload, RecoverError, Snapshot, SnapshotData};
+use crate::driver::checkpoint::decode_tag;
+use katakv_codec as codec;
+use katakv_core::{Entry, EpochHistory, Payload, Record, RecoverError, Snapshot, SnapshotData, Store};
+use katakv_storage::wal::WalError;
 use std::fs;
 
 /// Writes `count` keys, each on two disks.
@@ -110,10 +113,7 @@ fn a_log_without_its_beginning_and_without_a_checkpoint_is_refused() {
     let files = || fs::read_dir(data_dir.path().join("wal")).unwrap().count();
     let before = files();
     match SingleNode::open_error(data_dir.path()) {
-        OpenError::Recover {
-            source: RecoverError::NoCheckpoint,
-            ..
-        } => {}
+        OpenError::Wal(WalError::MissingSegment { file }) => assert_eq!(file, segment(data_dir.path())),
         other => panic!("{other}"),
     }
     assert_eq!(files(), before);
@@ -127,7 +127,7 @@ fn a_store_that_is_lost_after_a_compaction_is_detected() {
     write_keys(&mut single, 10);
     checkpoint(&mut single, 0);
     drop(single);
-    fs::remove_dir_all(data_dir.path().join("store")).unwrap();
+    reset_store(data_dir.path());
     match SingleNode::open_error(data_dir.path()) {
         OpenError::Recover {
             source: RecoverError::StoreBehind { .. },
@@ -240,4 +240,86 @@ fn the_log_keeps_entries_for_a_follower_that_catches_up_but_not_for_a_silent_one
         other_has_all(&mut single);
     }
     assert_eq!(compactable(&single), last, "nobody knows when it will return");
+}
+
+/// A snapshot without keys, so that only its receipt shows whether the store has it.
+#[test]
+fn a_snapshot_that_is_not_in_the_store_is_refused_unless_an_older_release_has_received_it() {
+    for (has_receipt, is_older, opens) in [(true, false, true), (false, false, false), (false, true, true)] {
+        let data_dir = tempfile::tempdir().unwrap();
+        let dir = data_dir.path();
+        Driver::init(dir, config()).unwrap();
+        let mut single = SingleNode::open(dir);
+        let name = single.driver.stores().staging().begin();
+        if has_receipt {
+            single.driver.stores().staging().finish(P, name).unwrap();
+        }
+        let last = EntryId::new(Epoch(1), Index(1));
+        let mut epoch_history = EpochHistory::default();
+        epoch_history.append(last);
+        let snapshot = Snapshot {
+            epoch_history,
+            state: SnapshotData::Stored(name),
+        };
+        single
+            .receive(Message::Snapshot {
+                epoch: last.epoch,
+                snapshot,
+            })
+            .unwrap();
+        single.wal.sync().unwrap();
+        drop(single);
+        if is_older {
+            crate::driver::origin::mark_with(dir, None).unwrap();
+        }
+        // The first start makes an older directory one of today.
+        for _ in 0..2 {
+            let applied =
+                Driver::start(dir, config(), &mut Vec::new()).map(|(driver, ..)| driver.node(P).applied());
+            assert_eq!(applied.ok(), opens.then_some(last), "{has_receipt} {is_older}");
+        }
+    }
+}
+
+/// Another worker's checkpoint is still there, so the log as a whole looks like a purged one.
+#[test]
+fn a_partition_whose_checkpoint_is_lost_is_not_taken_for_an_unused_one() {
+    for evidence in ["nothing", "placement", "log", "store"] {
+        let data_dir = tempfile::tempdir().unwrap();
+        let dir = data_dir.path();
+        let config = DriverConfig {
+            placement: Placement::spread(5).unwrap(),
+            ..config()
+        };
+        let is_placed = |partition: &Partition| config.placement.holds(config.id, *partition);
+        let lost = Partition::all()
+            .find(|partition| is_placed(partition) == (evidence == "placement"))
+            .unwrap();
+        let (driver, mut wal) = Driver::open(dir, config, &mut Vec::new()).unwrap();
+        let empty = codec::encode(&Record::default());
+        let other = config.partitions().last().unwrap();
+        while wal.append(other.0, &empty).unwrap().segment == 1 {}
+        for (tag, record) in driver.checkpoint(driver.begin_compaction()).unwrap() {
+            if decode_tag(tag).0 != lost.0 {
+                wal.append(tag, &record).unwrap();
+            }
+        }
+        if evidence == "log" {
+            wal.append(lost.0, &empty).unwrap();
+        }
+        wal.sync().unwrap();
+        wal.purge_before(2).unwrap();
+        drop((driver, wal));
+        if evidence == "store" {
+            let (_stores, mut partitions) = Stores::open(&dir.join("store"), config.identity()).unwrap();
+            partitions[usize::from(lost.0)].apply(EntryId::new(Epoch(1), Index(1)), &[], None, 0);
+        }
+        let is_whole = evidence == "nothing";
+        assert_eq!(crate::driver::inspect(dir).is_ok(), is_whole, "{evidence}");
+        assert_eq!(
+            Driver::open(dir, config, &mut Vec::new()).is_ok(),
+            is_whole,
+            "{evidence}"
+        );
+    }
 }

@@ -93,11 +93,7 @@ fn each_kind_of_damage_is_reported() {
     );
     let gone = damaged("gone", &|dir| fs::remove_dir_all(dir.join("store")).unwrap());
     assert!(matches!(gone, Err(OpenError::NoSuchDirectory { .. })), "{gone:?}");
-    let empty = damaged("empty", &|dir| {
-        fs::remove_dir_all(dir.join("store")).unwrap();
-        fs::create_dir(dir.join("store")).unwrap();
-    });
-    let empty = empty.unwrap();
+    let empty = damaged("empty", &reset_store).unwrap();
     assert!(!empty.is_valid());
     assert!(
         fault(&empty).contains("the log begins after"),

@@ -13,6 +13,7 @@ use katakv_core::{
     AckLevel, Entries, EntryId, Epoch, Index, Input, Limits, Log, Message, NodeId, Op, Partition, Reply,
     Request, RequestBody, RequestId, Timer,
 };
+use katakv_storage::store::Stores;
 use katakv_storage::wal::{Wal, WalConfig};
 use std::path::{Path, PathBuf};
 
@@ -32,6 +33,14 @@ fn config() -> DriverConfig {
 /// The first segment of the log.
 fn segment(dir: &Path) -> PathBuf {
     dir.join("wal/wal-00000001.seg")
+}
+
+/// Takes the store back to before its first flush. Without any store, the node must not open.
+fn reset_store(dir: &Path) {
+    let store = dir.join("store");
+    std::fs::remove_dir_all(&store).unwrap();
+    assert!(SingleNode::open_error(dir).needs_rebuild() && !store.exists());
+    Stores::open(&store, config().identity()).unwrap();
 }
 
 /// A node that appends its own records to the log, and keeps all other outputs.

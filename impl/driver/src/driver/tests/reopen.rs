@@ -16,7 +16,7 @@ fn flip_last(file: &Path) {
 }
 
 #[test]
-fn acknowledged_writes_survive_a_crash_and_a_lost_store_is_filled_again_from_the_log() {
+fn acknowledged_writes_survive_a_crash_and_an_unflushed_store_is_filled_again_from_the_log() {
     let data_dir = tempfile::tempdir().unwrap();
     let mut single = SingleNode::open(data_dir.path());
     single.lead();
@@ -55,7 +55,7 @@ fn acknowledged_writes_survive_a_crash_and_a_lost_store_is_filled_again_from_the
 
     // The log has all entries. They are applied when a leader says that they are committed.
     drop(single);
-    fs::remove_dir_all(data_dir.path().join("store")).unwrap();
+    reset_store(data_dir.path());
     let mut single = SingleNode::open(data_dir.path());
     let applied = EntryId::ZERO;
     assert_eq!(single.node().applied(), applied);

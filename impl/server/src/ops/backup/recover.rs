@@ -13,7 +13,7 @@ use katakv_core::{
 use katakv_node::driver::data_dir::may_be_set_aside;
 use katakv_node::driver::replica_log::ReplicaLog;
 use katakv_node::driver::{OpenError, StoppedNode, layout_file, owner_of};
-use katakv_storage::disk::directory;
+use katakv_storage::disk::{Depth, directory};
 use katakv_storage::store::{PartitionStore, StoreError, Stores};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -204,8 +204,10 @@ fn write(
         layouts.extend(layout_file::read(data).ok().flatten().map(|saved| saved.layout));
         let (store, node) = (data.join("store"), stopped.owner().1);
         let copy = copies.join(place.to_string());
+        Stores::check_files(&store, Depth::Contents).map_err(OpenError::from)?;
         copy_all(&store, &copy).map_err(BackupError::io("copy", &store))?;
-        let (stores, partitions) = Stores::open(&copy, stopped.identity()).map_err(OpenError::from)?;
+        let (stores, partitions) = stopped.open_store(&copy)?;
+        stopped.check_replicas(&stores, &partitions)?;
         let stores = Arc::new(stores);
         replicas.extend(
             stopped
@@ -238,14 +240,6 @@ fn write_partition(
     layouts: &[Layout],
     dir: &Path,
 ) -> Result<Recovered, RecoverError> {
-    for Replica { log, store, data, .. } in &replicas {
-        let contradiction = |source| OpenError::Recover {
-            dir: data.clone(),
-            partition,
-            source,
-        };
-        log.agrees_with(store.applied()).map_err(contradiction)?;
-    }
     let Some(kept) = salvage(&Vec::from_iter(
         replicas.iter().map(|replica| replica.survivor(layouts)),
     )) else {

@@ -6,6 +6,7 @@ use katakv_common::placement::Placement;
 use katakv_core::{
     AckLevel, Condition, Entry, EntryId, Epoch, HardState, Index, Payload, Record, Tail, Transaction,
 };
+use katakv_node::driver::Driver;
 use katakv_node::inbox::Inbox;
 use katakv_storage::wal::{Lsn, Wal};
 use std::fs;
@@ -48,6 +49,7 @@ pub(super) async fn assert_has_all(cluster: &Cluster, index: usize, seen: &[(Ent
 fn segments(data: &Path) -> Vec<String> {
     let entries = fs::read_dir(data.join("wal")).unwrap();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let names = names.filter(|name| name.ends_with(".seg"));
     // That one is only a header, which keeps older programs out.
     let mut names: Vec<_> = names.filter(|name| name != "wal-00000000.seg").collect();
     names.sort();
@@ -99,8 +101,7 @@ async fn run_until_checkpoint(
     // There is nobody to ask for a vote.
     (config.timing.election_min, config.timing.election_max) = (NEVER, NEVER);
     let (node, wal_dir) = (config.driver(), config.data.join("wal"));
-    let open = || Wal::open(&wal_dir, node.identity(), node.wal, |_, _, _| Ok(())).unwrap();
-    let (mut wal, _) = open();
+    let (_, mut wal) = Driver::open(&config.data, node, &mut Vec::new()).unwrap();
     for (partition, record) in records {
         wal.append(partition, &codec::encode(&record)).unwrap();
     }
@@ -112,7 +113,7 @@ async fn run_until_checkpoint(
     let stop = stop_after_checkpoint(inbox, &first_segment);
     let (ended, ()) = guarded(async { tokio::join!(running, stop) }).await;
     ended.unwrap();
-    let (_, report) = open();
+    let (_, report) = Wal::open(&wal_dir, node.identity(), node.wal, |_, _, _| Ok(())).unwrap();
     (bytes, report.last_lsn)
 }
 

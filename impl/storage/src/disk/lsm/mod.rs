@@ -3,17 +3,17 @@
 //! It has no journal, because the node's log has every entry that the tables lack. It has no memtable and no
 //! threads either, because the store has its own. Each write adds tables, and is atomic and durable.
 //!
-//! `version.rs` reads the tables of one moment. `manifest.rs` checks their list at a start, and `strays.rs`
-//! their folder.
+//! `version.rs` reads the tables of one moment. `files.rs` checks that no file is missing or damaged, and
+//! `strays.rs` moves foreign files out of the way.
 
-mod manifest;
+pub(super) mod files;
 mod strays;
 #[cfg(test)]
 mod tests;
 mod version;
 
 use super::tree::{Slice, Tree, Version, Write};
-use super::{Lock, directory, disk};
+use super::{Depth, Lock, directory, disk};
 use lsm_tree::compaction::Leveled;
 use lsm_tree::config::CompressionPolicy;
 use lsm_tree::{
@@ -67,8 +67,10 @@ impl LsmTree {
         let _lock = disk().lock(dir)?.ok_or(ResourceBusy)?;
         // A killed process may have left a manifest whose name is not durable. From now on the node relies on it.
         disk().sync(dir)?;
+        if !files::is_vacant(dir)? {
+            files::check(dir, Depth::Trailers)?;
+        }
         strays::set_aside(dir)?;
-        manifest::check(dir)?;
         let writes = SequenceNumberCounter::default();
         // The first two levels are soon written again.
         let compression = [CompressionType::None, CompressionType::None, CompressionType::Lz4];
@@ -76,7 +78,7 @@ impl LsmTree {
             .use_cache(Arc::new(Cache::with_capacity_bytes(CACHE_BYTES)))
             .use_descriptor_table(Some(Arc::new(DescriptorTable::new(OPEN_FILES_MAX))))
             .data_block_compression_policy(CompressionPolicy::new(compression));
-        let tree = config.open().map_err(io_error)?;
+        let tree = config.open().map_err(|error| with_damaged_file(dir, error))?;
         writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
         Ok(LsmTree {
             version: Mutex::new(LsmVersion::newest(&tree)),
@@ -175,4 +177,13 @@ fn io_error(error: lsm_tree::Error) -> io::Error {
         lsm_tree::Error::Io(error) if !matches!(error.kind(), UnexpectedEof | InvalidInput) => error,
         damage => io::Error::new(InvalidData, damage),
     }
+}
+
+/// The crate does not say which table it could not open. The checksums of the files show it.
+fn with_damaged_file(dir: &Path, error: lsm_tree::Error) -> io::Error {
+    let error = io_error(error);
+    if error.kind() != InvalidData {
+        return error;
+    }
+    files::check(dir, Depth::Contents).err().unwrap_or(error)
 }

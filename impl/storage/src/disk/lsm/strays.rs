@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-/// Moves everything that is not named like a table into the folder `strays`. If it was a table, that one is then missed.
+/// Moves everything that is not named like a table into the folder `strays`.
 pub(super) fn set_aside(dir: &Path) -> io::Result<()> {
     let Ok(entries) = fs::read_dir(dir.join("tables")) else {
         return Ok(());

@@ -122,19 +122,26 @@ fn a_missing_file_or_a_flipped_bit_is_found_or_does_no_harm() {
     write(&tree, [(1, Some(1)), (2, Some(1))]);
     write(&tree, [(1, None), (2, Some(2))]);
     drop(tree);
-    let check = |what: String| match LsmTree::open(dir.path()).and_then(|tree| read(&tree.version())) {
-        Ok(rows) => assert_eq!(rows, [(2, 2)].into(), "{what}"),
-        Err(error) => assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{what}: {error}"),
-    };
+    let check =
+        |file: &Path, what: String| match LsmTree::open(dir.path()).and_then(|tree| read(&tree.version())) {
+            Ok(rows) => assert_eq!(rows, [(2, 2)].into(), "{what}"),
+            Err(error) => {
+                assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{what}: {error}");
+                assert!(
+                    error.to_string().contains(file.to_str().unwrap()),
+                    "{what}: {error}"
+                );
+            }
+        };
     for file in [files(dir.path()), files(&dir.path().join("tables"))].concat() {
         let whole = fs::read(&file).unwrap();
         fs::remove_file(&file).unwrap();
-        check(format!("without {file:?}"));
+        check(&file, format!("without {file:?}"));
         for place in 0..whole.len() {
             let mut damaged = whole.clone();
             damaged[place] ^= 1 << (place % 8);
             fs::write(&file, damaged).unwrap();
-            check(format!("byte {place} of {file:?}"));
+            check(&file, format!("byte {place} of {file:?}"));
         }
         fs::write(&file, whole).unwrap();
     }
@@ -213,5 +220,19 @@ fn a_range_has_the_newest_rows_wherever_it_begins_and_ends_in_the_tables_of_a_ru
             .filter(|(key, _)| **key < end);
         let present: Vec<_> = in_range.filter_map(|(key, row)| Some((*key, (*row)?))).collect();
         assert_eq!(found, present, "{from:?} to {end}");
+    }
+}
+
+/// A loop of links stands for any failure of the disk that may pass.
+#[test]
+fn a_file_that_cannot_be_read_is_not_taken_for_a_damaged_one() {
+    for name in ["current", "v1", "tables/0"] {
+        let dir = tempfile::tempdir().unwrap();
+        write(&LsmTree::open(dir.path()).unwrap(), [(1, Some(1))]);
+        let file = dir.path().join(name);
+        fs::remove_file(&file).unwrap();
+        std::os::unix::fs::symlink(&file, &file).unwrap();
+        let error = files::check(dir.path(), Depth::Names).unwrap_err();
+        assert_ne!(error.kind(), io::ErrorKind::InvalidData, "{name}");
     }
 }

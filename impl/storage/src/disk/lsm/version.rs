@@ -1,6 +1,6 @@
 //! A version of the tree: its tables at one moment. Their files stay on the disk for as long as it exists.
 
-use super::io_error;
+use super::{files, io_error};
 use crate::disk::tree::{self, Version};
 use crate::merge::merge;
 use lsm_tree::table::filter::standard_bloom;
@@ -40,7 +40,7 @@ impl Version for LsmVersion {
     fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
         let hash = standard_bloom::Builder::get_hash(key);
         for table in self.first_tables(key) {
-            if let Some(row) = table.get(key, SeqNo::MAX, hash).map_err(io_error)? {
+            if let Some(row) = table.get(key, SeqNo::MAX, hash).map_err(in_table(table))? {
                 return Ok((!row.is_tombstone()).then_some(row.value));
             }
         }
@@ -62,7 +62,7 @@ impl Version for LsmVersion {
         let mut first_keys = Vec::new();
         for table in self.first_tables(from) {
             let row = table.range(Slice::from(from)..).next().transpose();
-            first_keys.extend(row.map_err(io_error)?.map(|row| row.key.user_key));
+            first_keys.extend(row.map_err(in_table(table))?.map(|row| row.key.user_key));
         }
         Ok(first_keys.into_iter().min())
     }
@@ -110,6 +110,11 @@ impl LsmVersion {
     }
 }
 
+/// For `map_err`: a read of `table` has failed.
+fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
+    |error| files::in_file(&table.path)(io_error(error))
+}
+
 /// The tables of a run that do not end before `key`.
 fn tables_from<'a>(run: &'a [Table], key: &[u8]) -> &'a [Table] {
     &run[run.partition_point(|table| **table.metadata.key_range.max() < *key)..]
@@ -126,11 +131,13 @@ fn rows_of(run: &[Table], from: &Bound<Slice>, end: &Slice) -> Option<Rows> {
         return None;
     }
     let range = (from.clone(), Bound::Excluded(end.clone()));
-    let rows = tables
-        .into_iter()
-        .flat_map(move |table| table.range(range.clone()));
+    let rows = tables.into_iter().flat_map(move |table| {
+        table
+            .range(range.clone())
+            .map(move |row| row.map_err(in_table(&table)))
+    });
     Some(Box::new(rows.map(|row| {
-        let row = row.map_err(io_error)?;
+        let row = row?;
         let is_removed = row.is_tombstone();
         Ok((row.key.user_key, (!is_removed).then_some(row.value)))
     })))

@@ -78,7 +78,8 @@ fn a_full_memtable_is_flushed_by_apply_and_loses_nothing() {
     let data_dir = tempfile::tempdir().unwrap();
     let dir = data_dir.path().join("store");
     // Room for about two entries.
-    let (stores, mut partitions) = Stores::open_bounded(&dir, IDENTITY, 300).unwrap();
+    let (stores, mut partitions) =
+        Stores::open_bounded(&dir, IDENTITY, super::Expected::Nothing, 300).unwrap();
     thread::scope(|scope| {
         for store in &mut partitions {
             scope.spawn(|| {
@@ -96,7 +97,8 @@ fn a_full_memtable_is_flushed_by_apply_and_loses_nothing() {
 fn applying_waits_while_the_memtable_is_full() {
     let data_dir = tempfile::tempdir().unwrap();
     let dir = data_dir.path().join("store");
-    let (stores, mut partitions) = Stores::open_bounded(&dir, IDENTITY, 300).unwrap();
+    let (stores, mut partitions) =
+        Stores::open_bounded(&dir, IDENTITY, super::Expected::Nothing, 300).unwrap();
     let applied = AtomicU64::new(0);
     thread::scope(|scope| {
         let engine_is_busy = stores.shared.flushing.lock();
@@ -179,7 +181,8 @@ fn tables_are_merged_in_the_background_or_else_before_a_flush() {
 fn the_first_failure_is_kept_and_blocks_no_caller() {
     let data_dir = tempfile::tempdir().unwrap();
     let dir = data_dir.path().join("store");
-    let (stores, mut partitions) = Stores::open_bounded(&dir, IDENTITY, 300).unwrap();
+    let (stores, mut partitions) =
+        Stores::open_bounded(&dir, IDENTITY, super::Expected::Nothing, 300).unwrap();
     for action in ["first", "second"] {
         stores.staging().fail(StoreError::engine(action, &dir)(
             io::ErrorKind::StorageFull.into(),

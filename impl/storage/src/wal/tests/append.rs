@@ -118,7 +118,8 @@ fn nothing_stays_of_a_segment_for_which_there_is_no_room() {
 fn segments_have_their_full_size_from_the_beginning() {
     let test_dir = TestDirectory::new(300);
     test_dir.write_synced(0..30);
-    let files = test_dir.files();
+    let mut files = test_dir.files();
+    files.remove(&test_dir.newest()).unwrap();
     assert!(files.len() > 3);
     assert!(files.values().all(|bytes| bytes.len() == 300));
 }
@@ -208,7 +209,7 @@ fn other_files_are_ignored() {
         fs::write(test_dir.dir().join(name), b"not the log's").unwrap();
     }
     assert_eq!(test_dir.records(), records(0..3));
-    assert_eq!(test_dir.files().len(), 6);
+    assert_eq!(test_dir.files().len(), 7);
 }
 
 /// A log whose flushes and syncs go to a device. `/dev/full` refuses every flush; `/dev/null` accepts it, and
@@ -258,7 +259,6 @@ fn a_new_segment_has_all_its_blocks() {
 fn a_segment_that_cannot_be_created_poisons_the_log() {
     let test_dir = TestDirectory::new(200);
     let (mut wal, _, _) = test_dir.open();
-    fs::remove_file(test_dir.segment(2)).unwrap();
     fs::create_dir(test_dir.segment(2)).unwrap();
     let error = (0..100).find_map(|_| wal.append(0, b"fill the segment").err());
     assert!(

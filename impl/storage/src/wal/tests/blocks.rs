@@ -66,7 +66,9 @@ fn a_repair_writes_a_copy_of_all_that_may_not_be_synced() {
     assert_eq!(test_dir.records(), records(0..3));
     assert!(fs::read(&old).unwrap() == content);
     content[last.end as usize..].fill(0);
-    assert!(test_dir.files().into_values().eq([content, Vec::new()]));
+    let mut files = test_dir.files();
+    files.remove(&test_dir.newest());
+    assert!(files.into_values().eq([content]));
 }
 
 #[tokio::test]
@@ -127,7 +129,7 @@ async fn a_log_of_format_2_keeps_it_until_it_is_fenced() {
         }
         handle.append(vec![record(number)]).unwrap();
         handle.shutdown().await.unwrap();
-        assert_eq!(fs::read(test_dir.segment(2)).unwrap().is_empty(), !is_fenced);
+        assert_eq!(test_dir.segment(2).exists(), is_fenced);
         let (_, found, report) = test_dir.open();
         assert_eq!((found, report.torn_tail), (records(0..=number), None));
     }

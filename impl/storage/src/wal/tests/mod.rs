@@ -1,10 +1,11 @@
 //! One file per guarantee: `append` (order, states, failures), `torn` (what is cut), `damage` (what is
-//! refused), `blocks` (what no write covers), `purge`, `group_commit`.
+//! refused), `blocks` (what no write covers), `purge`, `group_commit`, `older` (logs of older releases).
 
 mod append;
 mod blocks;
 mod damage;
 mod group_commit;
+mod older;
 mod order;
 mod purge;
 mod torn;
@@ -44,6 +45,10 @@ impl TestDirectory {
 
     fn segment(&self, number: u64) -> PathBuf {
         self.dir().join(format!("wal-{number:08}.seg"))
+    }
+
+    fn newest(&self) -> PathBuf {
+        self.dir().join(super::newest::FILE)
     }
 
     fn try_open(&self) -> Result<(Wal, Records, RecoveryReport), WalError> {

@@ -37,6 +37,7 @@ impl Disk for Noting {
         free_bytes(path: &Path) -> Result<u64>;
         preallocated(bytes: u64) -> u64;
         open_tree(dir: &Path) -> Result<Box<dyn Tree>>;
+        check_tree(dir: &Path, depth: disk::Depth) -> Result<()>;
     }
 }
 

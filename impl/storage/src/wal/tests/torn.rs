@@ -21,22 +21,17 @@ fn cut_before(content: &[u8], location: &Appended, first: &Appended) -> u64 {
     location.start - if location == first { padding as u64 } else { 0 }
 }
 
+/// A crash never changes the size of a preallocated file, and nothing shows what the lost part had.
 #[test]
-fn every_truncation_of_an_unsynced_tail_keeps_exactly_the_whole_records() {
+fn a_truncated_segment_is_no_torn_tail() {
     let test_dir = TestDirectory::new(1024);
     let locations = with_unsynced_group(&test_dir);
     let files = test_dir.files();
-    for byte in locations[0].start..=locations[5].end {
+    for byte in locations[0].start..1024 {
         test_dir.restore(&files);
         truncate(&test_dir.segment(1), byte);
-        let whole = locations.iter().filter(|location| location.end <= byte).count();
-        assert_eq!(
-            test_dir.records(),
-            records(0..4 + whole as u8),
-            "truncated at {byte}"
-        );
-        let length = fs::metadata(test_dir.segment(1)).unwrap().len();
-        assert_eq!(length, 1024, "the segment has its full size again");
+        let error = test_dir.refuses().to_string();
+        assert!(error.contains(&format!("truncated to {byte} bytes")), "{error}");
     }
 }
 
