@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod addresses;
+mod damage;
 mod files;
 mod kubernetes;
 mod layout;

@@ -1,0 +1,142 @@
+//! What can happen to the files of a directory. The cases come from a listing, so a new file gets its own.
+
+use super::directories::replace_folder;
+use katakv_test_support::samples::files;
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tempfile::TempDir;
+
+#[derive(Clone, Debug)]
+pub enum Harm {
+    Deleted,
+    /// The file is cut to this length, which may be 0.
+    Truncated(usize),
+    /// One bit changes in the byte at this offset.
+    Flipped(usize),
+    /// The file keeps its length, and has only zeros.
+    Zeroed,
+    /// The folder loses all its files. Its folders stay, and it gets a `lost+found`.
+    Emptied,
+    /// An earlier copy replaces the folder.
+    RolledBack(Arc<TempDir>),
+}
+
+#[derive(Clone, Debug)]
+pub struct Damage {
+    /// Relative to the data directory.
+    pub path: PathBuf,
+    pub harm: Harm,
+}
+
+impl Damage {
+    fn new(path: &Path, harm: Harm) -> Damage {
+        Damage {
+            path: path.to_owned(),
+            harm,
+        }
+    }
+
+    pub fn rollback(store: Arc<TempDir>) -> Damage {
+        Damage::new("store".as_ref(), Harm::RolledBack(store))
+    }
+
+    pub fn apply(&self, dir: &Path) {
+        let path = dir.join(&self.path);
+        // In place, so that `origin` stays the same file.
+        let edit = |change: &dyn Fn(&mut Vec<u8>)| {
+            let mut content = fs::read(&path).unwrap();
+            change(&mut content);
+            fs::write(&path, content).unwrap();
+        };
+        // A running node may remove a file first.
+        let remove = |file: &Path| assert!(fs::remove_file(file).is_ok() || !file.exists());
+        match &self.harm {
+            Harm::Deleted => remove(&path),
+            Harm::Truncated(length) => edit(&|content| content.truncate(*length)),
+            Harm::Flipped(offset) => edit(&|content| content[*offset] ^= 1 << (offset % 8)),
+            Harm::Zeroed => edit(&|content| content.fill(0)),
+            Harm::Emptied => {
+                names(&path).iter().for_each(|file| remove(&path.join(file)));
+                fs::create_dir(path.join("lost+found")).unwrap();
+            }
+            Harm::RolledBack(earlier) => replace_folder(&path, earlier.path()),
+        }
+    }
+}
+
+/// The files below `dir`, relative to it, in order.
+fn names(dir: &Path) -> BTreeSet<PathBuf> {
+    let mut found = BTreeSet::new();
+    for entry in fs::read_dir(dir).unwrap().map(Result::unwrap) {
+        let name = PathBuf::from(entry.file_name());
+        if entry.path().is_dir() {
+            found.extend(names(&entry.path()).iter().map(|below| name.join(below)));
+        } else {
+            found.insert(name);
+        }
+    }
+    found
+}
+
+/// Each file deleted, and each folder emptied.
+fn deletions(dir: &Path) -> Vec<Damage> {
+    let files = names(dir);
+    let folders = BTreeSet::from_iter(files.iter().filter_map(|file| file.parent()));
+    let emptied = folders
+        .into_iter()
+        .map(|folder| Damage::new(folder, Harm::Emptied));
+    let deleted = files.iter().map(|file| Damage::new(file, Harm::Deleted));
+    emptied.chain(deleted).collect()
+}
+
+/// The cases in which files disappear: each deletion, and any number of the oldest or of the newest segments.
+pub fn losses(dir: &Path) -> Vec<Vec<Damage>> {
+    let mut segments = deletions(dir);
+    let mut cases = Vec::from_iter(segments.iter().map(|one| vec![one.clone()]));
+    segments.retain(|damage| {
+        damage
+            .path
+            .extension()
+            .is_some_and(|extension| extension == "seg")
+    });
+    for count in 2..=segments.len() {
+        cases.push(segments[..count].to_vec());
+        cases.push(segments[segments.len() - count..].to_vec());
+    }
+    cases
+}
+
+/// Every damage to one file or folder.
+pub fn singles(dir: &Path) -> Vec<Damage> {
+    let mut all = deletions(dir);
+    for (file, content) in files(dir).iter().filter(|(_, content)| !content.is_empty()) {
+        let file = file.strip_prefix(dir).unwrap();
+        // Most of a segment may be free space, so the offsets are chosen among the bytes that are in use.
+        let used = Vec::from_iter((0..content.len()).filter(|offset| content[*offset] != 0));
+        let mut offsets = BTreeSet::from([0, content.len() - 1]);
+        offsets.extend(
+            [1, 5, 9]
+                .iter()
+                .filter_map(|tenths| used.get(used.len() * tenths / 10)),
+        );
+        for offset in offsets {
+            all.extend([Harm::Truncated(offset), Harm::Flipped(offset)].map(|harm| Damage::new(file, harm)));
+        }
+        all.push(Damage::new(file, Harm::Zeroed));
+    }
+    all
+}
+
+/// Two damages to different files.
+pub fn pair(singles: &[Damage], rng: &mut impl Rng) -> Vec<Damage> {
+    loop {
+        let [one, other] = singles.choose_multiple_array(rng).unwrap();
+        if !one.path.starts_with(&other.path) && !other.path.starts_with(&one.path) {
+            return vec![one, other];
+        }
+    }
+}
