@@ -4,7 +4,7 @@
 //! [`Command`]s to `katakv lockstep`.
 //!
 //! That process reads one command a line from stdin, as JSON, and writes one line to stdout: `{"ok":ANSWER}`, or
-//! `{"error":"why"}`, after which it exits. Its first line comes unasked: `{"ok":{"protocol":1,"version":"0.5.0"}}`. A line has at
+//! `{"error":"why"}`, after which it exits. Its first line comes unasked: `{"ok":{"protocol":1,"version":"0.6.0"}}`. A line has at
 //! most 16 MiB, and an answer takes at most 30 s. Bytes are strings with `\x..` escapes.
 //!
 //! | command | what the node does | answer |
@@ -166,7 +166,9 @@ pub struct Lockstep {
 impl Lockstep {
     pub fn open(setup: &Setup) -> Result<(Lockstep, Vec<Done>), LockstepError> {
         let mut outputs = Vec::new();
-        let (driver, wal) = Driver::open(&setup.dir, setup.config(), &mut outputs)?;
+        // The harness removes the store to stand for a crash before its first flush, so a missing one is created.
+        let (driver, wal) =
+            Driver::open_surveyed(&setup.dir, &Default::default(), setup.config(), &mut outputs)?;
         let dumped = BTreeMap::new();
         let mut node = Lockstep { driver, wal, dumped };
         let done = node.execute(outputs)?;
