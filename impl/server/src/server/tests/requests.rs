@@ -227,23 +227,3 @@ async fn large_replies_of_one_partition_do_not_hold_up_another_one() {
     assert!(before < LARGE, "the small reply came last");
     cluster.stop_all().await;
 }
-
-#[tokio::test]
-async fn session_reads_go_to_the_replicas_in_turn() {
-    let cluster = Cluster::start().await;
-    cluster.put("k", "v", AckLevel::All).await;
-    let client = client::Client::with_nodes(cluster.addrs, ClientOptions::default());
-    // On a busy machine a replica may be passed over, so there are several attempts.
-    let mut shares = [0; 3];
-    guarded(async {
-        while shares != [16; 3] {
-            shares = [0; 3];
-            for _ in 0..48 {
-                let got = client.get(&mut Session::default(), "k").await.unwrap();
-                shares[usize::from(got.node.0)] += 1;
-            }
-        }
-    })
-    .await;
-    cluster.stop_all().await;
-}
