@@ -9,6 +9,7 @@
 mod beginning;
 mod chapters;
 mod convergence;
+mod detours;
 mod files;
 mod links;
 mod operator;
@@ -181,6 +182,11 @@ mod tests {
     #[test]
     fn another_replica_forwards_requests_to_a_leader_that_clients_cannot_reach() {
         live_through(takeovers::clients_cannot_reach_a_leader, 0..2);
+    }
+
+    #[test]
+    fn a_forwarded_write_whose_reply_is_lost_is_not_sent_again() {
+        live_through(detours::a_leader_dies_behind_a_detour, 0..3);
     }
 
     #[test]

@@ -62,7 +62,7 @@ impl BadLink {
 
 impl World<'_> {
     /// A partition that the applications do not use, and its replicas in any order.
-    fn any_group(&mut self) -> Lived<(Partition, [NodeId; REPLICAS])> {
+    pub(super) fn any_group(&mut self) -> Lived<(Partition, [NodeId; REPLICAS])> {
         let partition = self.one_of(&Vec::from_iter(unused_partitions()));
         let mut replicas = self.layout()?.replicas(partition);
         replicas.shuffle(&mut self.rng);
