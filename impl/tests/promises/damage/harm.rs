@@ -57,7 +57,11 @@ impl Damage {
         match &self.harm {
             Harm::Deleted => remove(&path),
             Harm::Truncated(length) => edit(&|content| content.truncate(*length)),
-            Harm::Flipped(offset) => edit(&|content| content[*offset] ^= 1 << (offset % 8)),
+            Harm::Flipped(offset) => edit(&|content| {
+                // Each copy of a directory has its own `origin`, which may be a little shorter.
+                let offset = offset % content.len();
+                content[offset] ^= 1 << (offset % 8);
+            }),
             Harm::Zeroed => edit(&|content| content.fill(0)),
             Harm::Emptied => {
                 names(&path).iter().for_each(|file| remove(&path.join(file)));
