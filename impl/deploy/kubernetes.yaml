@@ -70,6 +70,8 @@ spec:
         runAsNonRoot: true
         runAsUser: 10001
         fsGroup: 10001
+        # Otherwise each start touches all tables, and the node then verifies them.
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       # Two nodes on one machine would be lost together.
       affinity:

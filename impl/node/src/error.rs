@@ -73,6 +73,7 @@ impl ServeError {
         match self {
             ServeError::Open(error) => error.needs_rebuild(),
             ServeError::Store(error) => error.needs_rebuild(),
+            ServeError::Wal(error) => matches!(error, WalError::MissingSegment { .. }),
             _ => false,
         }
     }

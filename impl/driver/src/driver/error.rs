@@ -120,6 +120,8 @@ impl OpenError {
                     | WalError::Misplaced { .. }
                     | WalError::Refused { .. }
             ),
+            // The log is checked first. So the directory is the right one, and has lost its own store.
+            OpenError::Store(StoreError::WrongIdentity { .. }) => true,
             OpenError::Store(error) => error.needs_rebuild(),
             OpenError::StoreFailed(error) => error.needs_rebuild(),
             OpenError::MissingPart { .. } | OpenError::Copy { .. } | OpenError::Recover { .. } => true,

@@ -39,12 +39,13 @@ impl Driver {
             Condition::NeedsRebuild(Flaw::Copy) => {}
             condition => survey::refusal(dir, condition)?,
         }
-        // The list shows which release has run here last, so only a start may extend it.
+        // The list of files in `origin` stays as it is. Each release lists other files, so the list tells the next
+        // start which release has written the log and the store.
         origin::mark_with(dir, survey.listed).map_err(OpenError::directory(dir))
     }
 
     /// Opens the node in `dir` as a server does: as [`Driver::open`], unless the directory has lost a part. A directory of an
-    /// older release gets the small files of today. Also returns the node's origin.
+    /// older release gets the files `founding` and `version`. Also returns what `founding` says.
     #[doc(hidden)]
     pub fn start(
         dir: &Path,
@@ -54,8 +55,9 @@ impl Driver {
         let survey = survey::of(dir)?;
         survey::check_parts(dir, &survey)?;
         let (driver, wal) = Driver::open_surveyed(dir, &survey, config, outputs)?;
-        // Recovery may have installed a snapshot of an older release, which has no receipt. That must be durable
-        // before `origin` is renewed, because the next start would then ask for the receipt.
+        // Recovery may have installed a snapshot that an older release has received. Such a snapshot lacks the row
+        // that marks it as complete. Once `origin` is renewed, a start demands that row of any snapshot that it
+        // has to install. So the installation must be durable first.
         driver.stores().flush()?;
         let founding = founding_file::open(dir, &driver)?;
         version_file::create(dir)

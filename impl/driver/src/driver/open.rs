@@ -37,8 +37,9 @@ impl DriverConfig {
         Ok(check_limits(&self.limits)?)
     }
 
-    /// The configuration of its replica of `partition`. If the node is no initial member of it, it takes the place of the last one: its log
-    /// will say who the members are before it counts.
+    /// The configuration of the node's replica of `partition`. The core needs three members that include this
+    /// node, so for a partition that has moved here, the node replaces the last of the initial members. That
+    /// is only a placeholder: the replica learns the real members from its log before it may vote.
     pub(super) fn replica(&self, partition: Partition) -> Config {
         let mut members = self.placement.replicas(partition);
         if !members.contains(&self.id) {
@@ -79,8 +80,8 @@ impl Driver {
         Driver::open_surveyed(dir, &survey::of(dir)?, config, outputs)
     }
 
-    /// As [`Driver::open`], for a caller that knows what `dir` has. With an empty `survey`, a missing log or
-    /// store is created.
+    /// As [`Driver::open`], for a caller that has already surveyed `dir`. `Survey::default()` stands for a
+    /// vacant directory, so with that, a missing log or store is created.
     #[doc(hidden)]
     pub fn open_surveyed(
         dir: &Path,
@@ -95,6 +96,7 @@ impl Driver {
         let stopped = StoppedNode::read_as(dir, survey, config).map_err(|error| name_owner(dir, error))?;
         let (stores, partitions) = stopped.open_store(&dir.join("store"))?;
         stopped.check_replicas(&stores, &partitions)?;
+        stores.accept()?;
 
         // A torn tail is cut only now, because the store might have shown that the torn records had been
         // synced. The repair also syncs the log, which must happen before the store installs a snapshot.
@@ -117,8 +119,8 @@ impl Driver {
             nodes.insert(partition, node);
         }
 
-        // Every snapshot that the log names is installed now. The position of a partition names the one
-        // generation that holds its data, and any other is left from an interrupted transfer or removal.
+        // Every snapshot that the log names is installed now. The store records which generation of rows holds
+        // the data of each partition. Any other one is left from an interrupted transfer or removal.
         stores.clean(|partition, generation| {
             let store = nodes
                 .get(&partition)

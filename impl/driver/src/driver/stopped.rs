@@ -49,7 +49,8 @@ impl StoppedNode {
     /// # Errors
     /// [`OpenError`], as when the node starts.
     pub fn read(dir: &Path) -> Result<StoppedNode, OpenError> {
-        // A damaged small file is no reason to leave the data behind, so only the log and the store count here.
+        // Only the log and the store count here. `recover` must be able to save their data even if another file,
+        // such as `origin` or `layout`, is lost.
         let survey = survey::of(dir)?;
         survey::check_log_and_store(dir, &survey)?;
         let wal = dir.join("wal");
@@ -153,8 +154,8 @@ impl StoppedNode {
         Ok(())
     }
 
-    /// Whether anything shows that the node has a replica of `partition`. A replica that has moved away
-    /// remains as an empty one, whose store has a new generation.
+    /// Whether anything shows that the node has a replica of `partition`. A partition that has moved away
+    /// still counts, because its emptied replica must remember its epoch. Emptying a store raises its generation.
     fn holds(&self, partition: Partition, store: &PartitionStore) -> bool {
         let (_, node) = self.owner();
         self.placement
@@ -168,8 +169,8 @@ impl StoppedNode {
         self.identity
     }
 
-    /// Whether the two cannot be of one cluster. A node that is added later is initialized under the placement of that time, so
-    /// this says something only if neither knows of a change.
+    /// Whether the two nodes were initialized under placements that cannot be of one cluster. Nodes that are added
+    /// later have other placements, so this is `false` as soon as either node knows of a change.
     #[doc(hidden)]
     pub fn has_other_placement_than(&self, other: &StoppedNode) -> bool {
         !self.has_changed && !other.has_changed && self.placement_checksum() != other.placement_checksum()
@@ -193,8 +194,8 @@ impl StoppedNode {
         owner(self.identity.0)
     }
 
-    /// Takes out the log of each partition that it holds, and gives it its store. If nothing was purged, those that it
-    /// does not hold look like new ones, and are among them.
+    /// Pairs the recovered log of each partition that the node holds with its store. If the log was never purged,
+    /// all partitions are returned, because a replica that has no record yet looks like an unused one.
     pub fn take_replicas(
         &mut self,
         stores: Vec<PartitionStore>,

@@ -47,7 +47,7 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     survey.is_unfinished = directory::exists(&dir.join(data_dir::UNFINISHED));
     let exists = |part| directory::exists(&dir.join(name(part)));
 
-    // The versions first: the directory of another release may have other parts.
+    // The file `version` is read first. It refuses the directory of a later release, which may have other parts.
     let version = version_file::read(dir).map(|state| exists(Part::Version).then_some(state));
     let version = note(&mut survey, Part::Version, version.map_err(OpenError::from))?;
     survey.has_promised_foundings = version.is_some_and(|state| state.promised >= FOUNDINGS);
@@ -102,7 +102,7 @@ pub fn refusal(dir: &Path, condition: Condition) -> Result<(), OpenError> {
 }
 
 /// Fails if `dir` has lost a part, or is half made. A program that embeds a node may begin with an empty directory, and so need
-/// not have the file `origin`.
+/// not have the file `origin`. A copy passes, since `check-data` reads copies; `Driver::check_directory` refuses it.
 pub(super) fn check_parts(dir: &Path, survey: &Survey) -> Result<(), OpenError> {
     match survey.condition() {
         Condition::Vacant if !survey.has_content => Ok(()),
@@ -122,8 +122,8 @@ pub(super) fn check_log_and_store(dir: &Path, survey: &Survey) -> Result<(), Ope
     }
 }
 
-/// Looks whether a running node has lost `origin`, or a file of its log or its store. Other errors are left to
-/// the node's own reads and writes.
+/// Looks whether a running node has lost `origin`, a table or the manifest of its store, or a segment after its
+/// oldest one. The open log checks that one itself. Other errors are left to the node's reads and writes.
 pub fn lost_file(dir: &Path) -> Option<OpenError> {
     let check = || -> Result<(), OpenError> {
         for part in [Part::Origin, Part::NewestSegment].map(|part| dir.join(name(part))) {

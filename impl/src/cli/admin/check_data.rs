@@ -3,7 +3,6 @@
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_node::driver::{Driver, Inspection, OpenError, PartitionInspection, inspect, owner_of};
-use katakv_storage::store::StoreError;
 use katakv_storage::wal::WalError;
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -54,10 +53,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
 
 /// Damage has its own exit code, and is followed by `advice`. Other errors only keep the check from running.
 pub(super) fn failure(error: OpenError, advice: &str) -> CliError {
-    let has_foreign_file = matches!(
-        error,
-        OpenError::Wal(WalError::WrongIdentity { .. }) | OpenError::Store(StoreError::WrongIdentity { .. })
-    );
+    let has_foreign_file = matches!(error, OpenError::Wal(WalError::WrongIdentity { .. }));
     if error.needs_rebuild() || has_foreign_file {
         CliError::new(Code::Damaged, format_args!("{error}\n{advice}"))
     } else {

@@ -11,7 +11,7 @@ use crate::cli::process::shutdown;
 use katakv_common::Address;
 use katakv_core::PARTITIONS;
 use katakv_net::listener::Listener;
-use katakv_node::driver::Driver;
+use katakv_node::driver::{Driver, OpenError};
 use katakv_node::event_log::EventLogConfig;
 use katakv_node::peers::after_removal;
 use katakv_server::server::{self, ServeError, ServerConfig};
@@ -89,19 +89,30 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     if !args.node.is_empty() {
         config.nodes = with_addresses(config.nodes.placement, &args.node)?;
     }
-    // A damaged file is reported below, with the rest of the directory.
-    if let Ok(layout) = config.read_layout() {
-        if layout.is_removed(config.id) {
-            let (id, data) = (config.id, config.data.display());
-            return Err(CliError::failed(format_args!(
-                "{id} was removed from its cluster, and never runs again. {}: {data}",
-                after_removal(id, &layout)
-            )));
-        }
-        if config.nodes.addresses.is_empty() {
-            args.node_args
-                .find_nodes(&mut config, file.as_ref(), &args.security.credentials)?;
-        }
+    let rebuild = format!(
+        "katakv rebuild --id {} --data {} --cluster {}{}{}",
+        config.id.0,
+        config.data.display(),
+        config.cluster,
+        args.node_args.config.repeated(),
+        args.node_args.join.repeated(),
+    );
+    if let Ok(layout) = config.read_layout()
+        && layout.is_removed(config.id)
+    {
+        let (id, data) = (config.id, config.data.display());
+        return Err(CliError::failed(format_args!(
+            "{id} was removed from its cluster, and never runs again. {}: {data}",
+            after_removal(id, &layout)
+        )));
+    }
+    // This comes before any use of the addresses, which an added node has only in its file `layout`.
+    if let Err(lost @ OpenError::MissingPart { .. }) = Driver::check_directory(&config.data) {
+        return result(Err(lost.into()), &rebuild);
+    }
+    if config.nodes.addresses.is_empty() {
+        args.node_args
+            .find_nodes(&mut config, file.as_ref(), &args.security.credentials)?;
     }
     if !args.listen.is_empty() {
         config.listen = args.listen;
@@ -126,14 +137,6 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     }
     raise_small_reserve(&mut config);
     config.security = args.security.settings(config.security);
-    let rebuild = format!(
-        "katakv rebuild --id {} --data {} --cluster {}{}{}",
-        config.id.0,
-        config.data.display(),
-        config.cluster,
-        args.node_args.config.repeated(),
-        args.node_args.join.repeated(),
-    );
     let join = args.node_args.join.addresses(file.as_ref());
     block_on(config.workers.get().min(PARTITIONS.into()), async {
         let stop = shutdown::requested(args.exit_with_parent)?;
@@ -162,7 +165,7 @@ fn result(served: Result<(), ServeError>, rebuild: &str) -> Result<Code, CliErro
         Err(error) if error.needs_rebuild() => Err(CliError::new(
             Code::Damaged,
             format_args!(
-                "{error}\nThis node has lost data and cannot serve. If the other two nodes have all their data, \
+                "{error}\nThis node cannot serve. If the other nodes have all their data, \
                  rebuild this one, then start it again:\n  {rebuild}"
             ),
         )),
@@ -174,8 +177,8 @@ fn result(served: Result<(), ServeError>, rebuild: &str) -> Result<Code, CliErro
 mod tests {
     use super::*;
     use katakv_core::Partition;
-    use katakv_node::driver::OpenError;
     use katakv_storage::store::StoreError;
+    use katakv_storage::wal::WalError;
     use std::sync::Arc;
 
     /// Whatever keeps a process from starting may last for a while, as after a power failure.
@@ -232,6 +235,8 @@ mod tests {
                 true,
             ),
             // The node has noticed it while it served.
+            (WalError::MissingSegment { file: dir() }.into(), true),
+            (WalError::Poisoned.into(), false),
             (ServeError::Store(Arc::new(damaged())), true),
             (ServeError::Store(Arc::new(StoreError::Panicked)), false),
         ] {

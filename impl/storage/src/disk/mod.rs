@@ -67,7 +67,7 @@ pub trait Disk: Sync {
 pub enum Depth {
     /// Nothing: the file must only exist.
     Names,
-    /// The last bytes, which a truncated file lacks.
+    /// The last bytes, which a truncated file lacks. All of it if another program has touched the file.
     Trailers,
     /// All of it, against the checksum in the manifest.
     Contents,

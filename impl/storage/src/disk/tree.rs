@@ -28,6 +28,11 @@ pub trait Tree: Send + Sync {
     /// Merges all tables. Then they have nothing that was removed or overwritten.
     fn compact_all(&self) -> io::Result<()>;
 
+    /// Removes the files that a crash has left. Opening a tree deletes nothing, and its first write does this.
+    fn remove_leftovers(&self) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Removes the files of merged tables that nobody reads any more. Returns whether to call it again later.
     fn remove_unused_files(&self) -> bool;
 }

@@ -32,7 +32,7 @@ pub enum StoreError {
 
     /// The store belongs to another node or cluster. Configure this node's own directory.
     #[error(
-        "{}: the store belongs to {found}, this node is {expected}. Configure this node's own directory",
+        "{}: the store belongs to {found}, this node is {expected}. Use this node's own store, or rebuild it",
         dir.display()
     )]
     WrongIdentity {

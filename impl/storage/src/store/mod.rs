@@ -133,10 +133,13 @@ impl Stores {
     /// # Errors
     /// Any [`StoreError`].
     pub fn open(dir: &Path, identity: Identity) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
-        Stores::open_expecting(dir, identity, Expected::Nothing)
+        let (stores, partitions) = Stores::open_expecting(dir, identity, Expected::Nothing)?;
+        stores.accept()?;
+        Ok((stores, partitions))
     }
 
-    /// As [`Stores::open`], but creates a store only if nothing is `expected`.
+    /// As [`Stores::open`], but creates a store only if nothing is `expected`. No file is deleted or
+    /// rewritten before the caller [accepts](Stores::accept) the store, or writes to it.
     #[doc(hidden)]
     pub fn open_expecting(
         dir: &Path,
@@ -147,6 +150,19 @@ impl Stores {
             Stores::check_files(dir, Depth::Names)?;
         }
         Stores::open_bounded(dir, identity, expected, sizes().memtable_bytes_max)
+    }
+
+    /// The caller has validated the store. Removes what a crash has left, and lets deleted keys be reclaimed.
+    #[doc(hidden)]
+    pub fn accept(&self) -> Result<(), StoreError> {
+        let engine = &self.shared.engine;
+        if engine.tree.version().has_removed_rows() {
+            self.shared.note_removed_keys();
+        }
+        engine
+            .tree
+            .remove_leftovers()
+            .map_err(engine.failed("remove a file"))
     }
 
     /// Checks that the store in `dir` has all its files. This changes and locks nothing.
@@ -183,9 +199,6 @@ impl Stores {
             gathering: Gathering::default(),
             last_generation: AtomicU64::new(last_generation),
         });
-        if shared.engine.tree.version().has_removed_rows() {
-            shared.note_removed_keys();
-        }
         let mut stores = Stores {
             staging: Staging(Arc::clone(&shared)),
             shared: Arc::clone(&shared),

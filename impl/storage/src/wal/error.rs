@@ -61,7 +61,8 @@ pub enum WalError {
     /// A segment is missing, and no record replaces its content. If somebody moved the
     /// file, put it back. Otherwise do as for `Damaged`.
     #[error(
-        "{} is missing from the log. Put it back, or rebuild this replica from its peers",
+        "{} is missing from the log. If it was moved while the node was stopped, put it back. Otherwise \
+         rebuild this replica from its peers",
         file.display()
     )]
     MissingSegment { file: PathBuf },

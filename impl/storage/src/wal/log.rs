@@ -151,6 +151,28 @@ impl Wal {
         self.poison_if_failed(sealed)
     }
 
+    /// Fails if another program has removed a segment, or has replaced the open one by a copy. Records would
+    /// then go to a file without a name.
+    pub(super) fn check_names(&self) -> Result<(), WalError> {
+        for file in (self.first_segment..=self.segment.number).map(|number| self.segment_path(number)) {
+            if !disk().exists(&file).map_err(WalError::io("find", &file))? {
+                return Err(WalError::MissingSegment { file });
+            }
+        }
+        let file = self.segment.path.clone();
+        let open = self
+            .segment
+            .writer
+            .file
+            .metadata()
+            .map_err(WalError::io("find", &file))?;
+        let named = disk().metadata(&file).map_err(WalError::io("find", &file))?;
+        if open.inode != named.inode {
+            return Err(WalError::MissingSegment { file });
+        }
+        Ok(())
+    }
+
     /// Continues in the format of today, if the log has an older one and [may leave it](Wal::fence).
     pub(super) fn upgrade(&mut self) -> Result<(), WalError> {
         if self.segment.version == VERSION || !self.directory.has_fence() {

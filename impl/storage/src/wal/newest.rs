@@ -1,10 +1,10 @@
-//! The file `newest`: the number and the size of the newest segment.
+//! The file `newest`: the number and the size of the newest segment in use. A preallocated file may follow that.
 //!
 //! A log that has lost its last segments, or the end of one, looks like a valid shorter log. So each segment is
 //! named in this file after its header is synced, and before it gets a record.
 //!
 //! Releases up to 0.5.0 neither read nor write the file. After a downgrade it may name an older segment, even a
-//! purged one. So it says only how far the log reaches at least.
+//! purged one. So the number is a lower bound.
 
 use super::directory::{self, Directory, segment_path};
 use super::error::WalError;

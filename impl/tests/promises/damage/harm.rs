@@ -19,6 +19,8 @@ pub enum Harm {
     Flipped(usize),
     /// The file keeps its length, and has only zeros.
     Zeroed,
+    /// The file gets the content of this one.
+    Replaced(PathBuf),
     /// The folder loses all its files. Its folders stay, and it gets a `lost+found`.
     Emptied,
     /// An earlier copy replaces the folder.
@@ -63,6 +65,7 @@ impl Damage {
                 content[offset] ^= 1 << (offset % 8);
             }),
             Harm::Zeroed => edit(&|content| content.fill(0)),
+            Harm::Replaced(other) => drop(fs::copy(other, &path).unwrap()),
             Harm::Emptied => {
                 names(&path).iter().for_each(|file| remove(&path.join(file)));
                 fs::create_dir(path.join("lost+found")).unwrap();
@@ -131,6 +134,14 @@ pub fn singles(dir: &Path) -> Vec<Damage> {
             all.extend([Harm::Truncated(offset), Harm::Flipped(offset)].map(|harm| Damage::new(file, harm)));
         }
         all.push(Damage::new(file, Harm::Zeroed));
+    }
+    let tables = Vec::from_iter(
+        names(dir)
+            .into_iter()
+            .filter(|file| file.starts_with("store/tables")),
+    );
+    for [older, table] in tables.array_windows() {
+        all.push(Damage::new(table, Harm::Replaced(dir.join(older))));
     }
     all
 }

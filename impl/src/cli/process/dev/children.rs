@@ -2,7 +2,7 @@
 
 use super::POLL_INTERVAL;
 use super::layout::Layout;
-use crate::cli::exit::CliError;
+use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_server::child::Child;
 use std::ffi::{OsStr, OsString};
@@ -160,8 +160,11 @@ impl Children {
             };
             let args = child.process.command().get_args();
             let args: Vec<&OsStr> = args.filter(|arg| *arg != WITH_PARENT).collect();
+            let first = if status.code() == Some(Code::Damaged as i32) {
+                "its data is damaged: run the `katakv rebuild` at the end of that log, then\n  "
+            } else { "" };
             report(format!(
-                "{} (pid {}) ended: {status}. Its log is {}\n  start it again in another shell: katakv {}",
+                "{} (pid {}) ended: {status}. Its log is {}\n  {first}start it again in another shell: katakv {}",
                 child.name,
                 child.process.pid(),
                 child.log.display(),

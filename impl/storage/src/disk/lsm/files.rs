@@ -15,6 +15,7 @@ use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::ErrorKind::{InvalidData, InvalidInput, IsADirectory, NotADirectory, NotFound, UnexpectedEof};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
@@ -37,15 +38,26 @@ pub(in crate::disk) fn check(dir: &Path, depth: Depth) -> io::Result<()> {
     if has_journal(dir) {
         return Err(io::ErrorKind::Unsupported.into());
     }
-    for (table, checksum) in listed_tables(dir)? {
+    let manifest = Manifest::read(dir)?;
+    for (table, checksum) in manifest.tables {
         let checked = match depth {
             Depth::Names => fs::metadata(&table).map(drop),
-            Depth::Trailers => check_trailer(&table),
-            Depth::Contents => File::open(&table).and_then(|file| verify(file, checksum)),
+            Depth::Trailers if is_untouched(&table, &manifest.file) => check_trailer(&table),
+            Depth::Trailers | Depth::Contents => File::open(&table).and_then(|file| verify(file, checksum)),
         };
         checked.map_err(in_file(&table))?;
     }
     Ok(())
+}
+
+/// Whether the file system shows no change of `table` since `manifest` was written. The store never changes a
+/// table. Another program may have replaced it by a valid table of another store, which only the checksum of
+/// the whole file reveals.
+fn is_untouched(table: &Path, manifest: &Path) -> bool {
+    let (Ok(table), Ok(manifest)) = (fs::metadata(table), fs::metadata(manifest)) else {
+        return false;
+    };
+    (table.ctime(), table.ctime_nsec()) < (manifest.mtime(), manifest.mtime_nsec())
 }
 
 /// Whether a failed read shows that the file is lost or damaged. After other errors the disk may work again.
@@ -71,10 +83,37 @@ fn damaged(what: impl Display) -> io::Error {
     io::Error::new(InvalidData, format!("{what} is missing or damaged"))
 }
 
-/// The path and the checksum of each table in the current manifest.
-fn listed_tables(dir: &Path) -> io::Result<Vec<(PathBuf, u128)>> {
-    let manifest = read_manifest(dir)?;
-    let sections = sfa::Reader::from_reader(&mut io::Cursor::new(&manifest)).map_err(|_| InvalidData)?;
+/// The current manifest of a tree.
+pub(super) struct Manifest {
+    pub file: PathBuf,
+    /// The path and the checksum of each table.
+    pub tables: Vec<(PathBuf, u128)>,
+}
+
+impl Manifest {
+    /// Reads the manifest that the file `current` names, and verifies it against the checksum there.
+    pub(super) fn read(dir: &Path) -> io::Result<Manifest> {
+        let current = dir.join("current");
+        let fields = File::open(&current).and_then(|mut file| Ok((next(&mut file)?, next(&mut file)?)));
+        let (number, checksum) = fields.map_err(in_file(&current))?;
+        let file = dir.join(format!("v{}", u64::from_le_bytes(number)));
+        match fs::read(&file) {
+            Ok(content) if xxh3_128(&content) == u128::from_le_bytes(checksum) => {
+                let tables = listed_tables(dir, &content)?;
+                Ok(Manifest { file, tables })
+            }
+            Err(error) if !is_damage(&error) => Err(error),
+            _ => Err(damaged(format_args!(
+                "{} or {}",
+                file.display(),
+                current.display()
+            ))),
+        }
+    }
+}
+
+fn listed_tables(dir: &Path, manifest: &[u8]) -> io::Result<Vec<(PathBuf, u128)>> {
+    let sections = sfa::Reader::from_reader(&mut io::Cursor::new(manifest)).map_err(|_| InvalidData)?;
     let section = sections.toc().section(b"tables").ok_or(InvalidData)?;
     let list = &mut manifest.get(section.pos() as usize..).ok_or(InvalidData)?;
     let mut tables = Vec::new();
@@ -90,23 +129,6 @@ fn listed_tables(dir: &Path) -> io::Result<Vec<(PathBuf, u128)>> {
         }
     }
     Ok(tables)
-}
-
-/// The manifest that the file `current` names, verified against the checksum there.
-fn read_manifest(dir: &Path) -> io::Result<Vec<u8>> {
-    let current = dir.join("current");
-    let fields = File::open(&current).and_then(|mut file| Ok((next(&mut file)?, next(&mut file)?)));
-    let (number, checksum) = fields.map_err(in_file(&current))?;
-    let file = dir.join(format!("v{}", u64::from_le_bytes(number)));
-    match fs::read(&file) {
-        Ok(manifest) if xxh3_128(&manifest) == u128::from_le_bytes(checksum) => Ok(manifest),
-        Err(error) if !is_damage(&error) => Err(error),
-        _ => Err(damaged(format_args!(
-            "{} or {}",
-            file.display(),
-            current.display()
-        ))),
-    }
 }
 
 /// Verifies the table of contents. The crate allocates memory by a count in it before it verifies the

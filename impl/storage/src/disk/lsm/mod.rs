@@ -3,13 +3,14 @@
 //! It has no journal, because the node's log has every entry that the tables lack. It has no memtable and no
 //! threads either, because the store has its own. Each write adds tables, and is atomic and durable.
 //!
-//! `version.rs` reads the tables of one moment. `files.rs` checks that no file is missing or damaged, and
-//! `strays.rs` moves foreign files out of the way.
+//! `version.rs` reads the tables of one moment. `files.rs` checks that no file is missing or damaged.
+//! `strays.rs` and `unlisted.rs` protect the files that do not belong to the tree.
 
 pub(super) mod files;
 mod strays;
 #[cfg(test)]
 mod tests;
+mod unlisted;
 mod version;
 
 use super::tree::{Slice, Tree, Version, Write};
@@ -22,7 +23,7 @@ use lsm_tree::{
 };
 use parking_lot::Mutex;
 use std::io::ErrorKind::{InvalidData, InvalidInput, ResourceBusy, UnexpectedEof};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{io, mem};
@@ -57,6 +58,8 @@ pub(super) struct LsmTree {
     former: Mutex<Vec<LsmVersion>>,
     compacting: Mutex<()>,
     has_failed: AtomicBool,
+    /// The files that the manifest did not list when the tree was opened. New files may get their names.
+    leftovers: Mutex<Vec<PathBuf>>,
     _lock: Lock,
 }
 
@@ -69,8 +72,9 @@ impl LsmTree {
         disk().sync(dir)?;
         if !files::is_vacant(dir)? {
             files::check(dir, Depth::Trailers)?;
+            strays::set_aside(dir)?;
+            unlisted::hide(dir)?;
         }
-        strays::set_aside(dir)?;
         let writes = SequenceNumberCounter::default();
         // The first two levels are soon written again.
         let compression = [CompressionType::None, CompressionType::None, CompressionType::Lz4];
@@ -78,7 +82,9 @@ impl LsmTree {
             .use_cache(Arc::new(Cache::with_capacity_bytes(CACHE_BYTES)))
             .use_descriptor_table(Some(Arc::new(DescriptorTable::new(OPEN_FILES_MAX))))
             .data_block_compression_policy(CompressionPolicy::new(compression));
-        let tree = config.open().map_err(|error| with_damaged_file(dir, error))?;
+        let opened = config.open();
+        let leftovers = Mutex::new(unlisted::put_back(dir)?);
+        let tree = opened.map_err(|error| with_damaged_file(dir, error))?;
         writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
         Ok(LsmTree {
             version: Mutex::new(LsmVersion::newest(&tree)),
@@ -87,6 +93,7 @@ impl LsmTree {
             former: Mutex::default(),
             compacting: Mutex::default(),
             has_failed: AtomicBool::new(false),
+            leftovers,
             _lock,
         })
     }
@@ -105,6 +112,7 @@ impl LsmTree {
         if self.has_failed.load(Ordering::Acquire) {
             return Err(io::Error::other("an earlier write has failed"));
         }
+        self.remove_leftovers()?;
         change()
             .map_err(io_error)
             .inspect_err(|_| self.has_failed.store(true, Ordering::Release))?;
@@ -123,6 +131,7 @@ impl Tree for LsmTree {
     }
 
     fn write(&self, rows: &mut dyn Iterator<Item = Write>) -> io::Result<()> {
+        self.remove_leftovers()?;
         let (number, mut last) = (self.writes.next(), Slice::empty());
         let rows = rows.map(|row| {
             let (key, row) = row?;
@@ -157,6 +166,10 @@ impl Tree for LsmTree {
     fn compact_all(&self) -> io::Result<()> {
         let _one_at_a_time = self.compacting.lock();
         self.change(|| self.tree.major_compact(TABLE_BYTES, NO_READERS))
+    }
+
+    fn remove_leftovers(&self) -> io::Result<()> {
+        self.leftovers.lock().drain(..).try_for_each(std::fs::remove_file)
     }
 
     fn remove_unused_files(&self) -> bool {

@@ -141,6 +141,7 @@ fn a_missing_file_or_a_flipped_bit_is_found_or_does_no_harm() {
             let mut damaged = whole.clone();
             damaged[place] ^= 1 << (place % 8);
             fs::write(&file, damaged).unwrap();
+            date_manifest(&dir.path().join("v2"), 4_000_000_000);
             check(&file, format!("byte {place} of {file:?}"));
         }
         fs::write(&file, whole).unwrap();
@@ -235,4 +236,49 @@ fn a_file_that_cannot_be_read_is_not_taken_for_a_damaged_one() {
         let error = files::check(dir.path(), Depth::Names).unwrap_err();
         assert_ne!(error.kind(), io::ErrorKind::InvalidData, "{name}");
     }
+}
+
+/// After a late date, damage to a table looks like that of the disk, which changes no time.
+fn date_manifest(manifest: &Path, seconds: u64) {
+    let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
+    fs::File::open(manifest).unwrap().set_modified(time).unwrap();
+}
+
+#[test]
+fn a_table_is_read_whole_at_a_start_only_if_it_has_changed_since_the_manifest() {
+    let [own, other] = [1, 2].map(|value| {
+        let dir = tempfile::tempdir().unwrap();
+        write(&LsmTree::open(dir.path()).unwrap(), [(1, Some(value))]);
+        dir
+    });
+    let table = own.path().join("tables/0");
+    fs::copy(other.path().join("tables/0"), &table).unwrap();
+    for (seconds, opens) in [(0, false), (4_000_000_000, true)] {
+        date_manifest(&own.path().join("v1"), seconds);
+        assert_eq!(LsmTree::open(own.path()).is_ok(), opens);
+    }
+    assert!(files::check(own.path(), Depth::Contents).is_err());
+    fs::write(table, "").unwrap();
+    assert!(files::check(own.path(), Depth::Trailers).is_err());
+}
+
+#[test]
+fn opening_a_tree_with_an_older_manifest_deletes_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name);
+    let open = || LsmTree::open(dir.path()).unwrap();
+    write(&open(), [(1, Some(1))]);
+    let older = ["current", "v1"].map(|name| (path(name), fs::read(path(name)).unwrap()));
+    write(&open(), [(1, Some(2))]);
+    older
+        .iter()
+        .for_each(|(file, content)| fs::write(file, content).unwrap());
+    fs::write(path("hidden-0"), "left by a crash").unwrap();
+    let exist = || ["v2", "tables/1", "hidden-0"].map(|name| path(name).exists());
+
+    let tree = open();
+    assert_eq!(exist(), [true; 3]);
+    tree.remove_leftovers().unwrap();
+    assert_eq!(exist(), [false; 3]);
+    assert_eq!(read(&tree.version()).unwrap(), [(1, 1)].into());
 }

@@ -277,3 +277,20 @@ fn the_loss_of_any_segment_with_records_is_noticed_although_it_is_the_newest() {
         assert!(matches!(log.refuses(), WalError::MissingSegment { .. }));
     }
 }
+
+#[test]
+fn an_open_log_notices_that_a_segment_was_removed_or_replaced_by_a_copy() {
+    for is_replaced in [false, true] {
+        let log = TestDirectory::new(200);
+        let newest = log.write_synced(0..12).last().unwrap().segment;
+        let (wal, _, _) = log.open();
+        wal.check_names().unwrap();
+        let segment = log.segment(if is_replaced { newest } else { 1 });
+        let content = fs::read(&segment).unwrap();
+        fs::remove_file(&segment).unwrap();
+        if is_replaced {
+            fs::write(&segment, content).unwrap();
+        }
+        assert!(matches!(wal.check_names(), Err(WalError::MissingSegment { file }) if file == segment));
+    }
+}

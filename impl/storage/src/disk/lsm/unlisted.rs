@@ -1,0 +1,61 @@
+//! Tables and manifests that the current manifest does not list.
+//!
+//! A crash leaves such files, and the crate deletes them when it opens a tree. But if somebody has put an older
+//! manifest back, they are the newest data, and only the node's log can show that. So they are hidden from the
+//! crate while it opens the tree, and deleted only before the first write.
+
+use super::files;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// A hidden file lies in the tree's own folder, with this before its name.
+const HIDDEN: &str = "hidden-";
+
+/// Hides the unlisted files of the tree in `dir`.
+pub(super) fn hide(dir: &Path) -> io::Result<()> {
+    let manifest = files::Manifest::read(dir)?;
+    let mut listed = BTreeSet::from_iter(manifest.tables.into_iter().map(|(table, _)| table));
+    listed.insert(manifest.file);
+    let manifests = names(dir)?.into_iter().filter(|name| name.starts_with('v'));
+    for name in manifests.chain(names(&dir.join("tables"))?) {
+        let file = usual_path(dir, &name);
+        if !listed.contains(&file) && file.is_file() {
+            fs::rename(file, dir.join(format!("{HIDDEN}{name}")))?;
+        }
+    }
+    Ok(())
+}
+
+/// Puts the hidden files back, also those of a process that has crashed. Returns their paths.
+pub(super) fn put_back(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut unlisted = Vec::new();
+    for hidden in names(dir)? {
+        let Some(name) = hidden.strip_prefix(HIDDEN) else {
+            continue;
+        };
+        let file = usual_path(dir, name);
+        // After a crash and a downgrade, an older release may have used the name again.
+        if fs::exists(&file)? {
+            unlisted.push(dir.join(hidden));
+        } else {
+            fs::rename(dir.join(hidden), &file)?;
+            unlisted.push(file);
+        }
+    }
+    Ok(unlisted)
+}
+
+fn usual_path(dir: &Path, name: &str) -> PathBuf {
+    if name.starts_with('v') {
+        dir.join(name)
+    } else {
+        dir.join("tables").join(name)
+    }
+}
+
+fn names(dir: &Path) -> io::Result<Vec<String>> {
+    fs::read_dir(dir)?
+        .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
+        .collect()
+}
