@@ -7,16 +7,17 @@ pub use crate::scope_report::{ScopeReport, Verdict};
 pub use katakv_model_lib::model::SystemModel;
 
 use crate::coverage::Coverage;
+use crate::exhaustive::Exhaustive;
 use crate::own::{self, Own, Spent};
-use crate::progress::POLL;
+use crate::progress::{POLL, is_out_of_memory};
 use crate::random_walks::{self};
 use crate::recoverability::{self, Drains, Recoverability};
-use crate::shortest;
+use crate::{shortest, shrink};
 use katakv_core::Sound;
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::process::{interrupt, memory};
 use katakv_model_lib::properties::{self, subjects, witnesses};
-use katakv_model_lib::{DynRules, Scope, ScopeSet, System};
+use katakv_model_lib::{Scope, ScopeSet, System};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::Trace;
 use stateright::Checker;
@@ -27,10 +28,11 @@ use std::time::{Duration, Instant};
 
 /// Checks a scope under the sound rules. After Ctrl-C, the report has what was found until then.
 pub fn run(scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
-    run_watched(scope, None, &own::NONE, None, options, progress)
+    run_watched(scope, None, &own::NONE, None, options, progress).expect("there is no trace to follow")
 }
 
-/// The same, perhaps under a mutant's rules, and with a user's own properties.
+/// The same, perhaps under a mutant's rules, and with a user's own properties. The error is that of
+/// [`Own::watch`].
 pub(crate) fn run_watched(
     mut scope: Scope,
     mutant: Option<&Mutant>,
@@ -38,14 +40,15 @@ pub(crate) fn run_watched(
     spent: Option<&Spent>,
     options: SearchOptions,
     progress: impl FnMut(Stage) + Send,
-) -> ScopeReport {
+) -> Result<ScopeReport, String> {
     scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
     let search = |system, rules| {
-        let mut system = own.watch(system, Some(Duration::from_secs(scope.stop.seconds_max)));
+        let mut system = own.watch(system, Some(Duration::from_secs(scope.stop.seconds_max)))?;
         system
             .watchers
             .extend(spent.map(|spent| Box::new(spent.clone()) as _));
-        search_and_explain(system, rules, &own.constraints(), options, progress)
+        let afterwards = own.constraints().watch(System::new(system.scope, rules), None)?;
+        Ok(search_and_explain(system, afterwards, options, progress))
     };
     if let Some(mutant) = mutant {
         return search(System::new(scope, mutant.rules), mutant.rules);
@@ -60,31 +63,33 @@ pub(crate) fn run_watched(
         .with_refinement();
     system.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut report = search(system, &Sound);
+    let mut report = search(system, &Sound)?;
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
-    report
+    Ok(report)
 }
 
 /// The same under any rules.
 pub fn run_system(system: System, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
-    let rules = system.rules;
-    search_and_explain(system, rules, &own::NONE, options, progress)
+    let afterwards = System::new(system.scope, system.rules);
+    search_and_explain(system, afterwards, options, progress)
 }
 
-/// Searches `system`. Shortest counterexamples and stuck states are then looked for under `rules` and `constraints`.
+/// Searches `system`. Shortest counterexamples and stuck states are then looked for in `afterwards`.
 fn search_and_explain(
     mut system: System,
-    rules: &'static DynRules,
-    constraints: &Own,
+    mut afterwards: System,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
 ) -> ScopeReport {
     let scope = system.scope;
-    if scope.set == ScopeSet::Deep && !options.actors {
-        return walk(&system, options, |so_far| progress(Stage::Search(so_far)));
-    }
-    let mut afterwards = constraints.watch(System::new(scope, rules), None);
     afterwards.checks_refinement = system.checks_refinement;
+    if scope.set == ScopeSet::Deep && !options.actors {
+        let mut report = walk(&system, options, |so_far| progress(Stage::Search(so_far)));
+        if let Some(trace) = &mut report.counterexample {
+            shrink_violation(&afterwards, trace);
+        }
+        return report;
+    }
     let drains = (scope.recoverability && !options.actors).then(Drains::default);
     if let Some(drains) = &drains {
         system.watchers.push(Box::new(drains.clone()));
@@ -96,7 +101,9 @@ fn search_and_explain(
     };
     let recovery = drains.filter(|_| report.exhausted).and_then(|drains| {
         let recovery = drains.all_recover(&afterwards);
-        recovery.or_else(|| find_stuck_states(&afterwards, report.unique, progress))
+        let recovery = recovery.or_else(|| find_stuck_states(&afterwards, report.unique, progress));
+        report.exhausted = recovery.is_some();
+        recovery
     });
     if !report.violated.is_empty() {
         let shortest = shortest::counterexample(&afterwards, None, |_| {});
@@ -108,17 +115,30 @@ fn search_and_explain(
     report
 }
 
-/// Searches all `of` states again, with every step between them. `None` after Ctrl-C.
+/// Leaves out the steps that a walk does not need for the built-in property that it violates, if there is one.
+fn shrink_violation(system: &System, walk: &mut Trace) {
+    let states = walk.replay(system).expect("the walk has taken these steps");
+    let end = &states[walk.steps.len()];
+    if let Some(property) = properties::ALL.iter().find(|it| !it.holds(system, end)) {
+        walk.steps = shrink::towards(system, &walk.steps, |state| !property.holds(system, state));
+    }
+}
+
+/// Searches all `of` states again, with every step between them. `None` after Ctrl-C, or without memory.
 fn find_stuck_states(system: &System, of: usize, mut progress: impl FnMut(Stage)) -> Option<Recoverability> {
     let (began, mut reported) = (Instant::now(), Instant::now());
     recoverability::analyze(system, None, |unique| {
         if reported.elapsed() >= POLL {
             reported = Instant::now();
+            let memory_mib = memory::resident_mib();
+            if is_out_of_memory(memory_mib, &system.scope.stop) {
+                return ControlFlow::Break(());
+            }
             progress(Stage::Recoverability {
                 unique,
                 of,
                 seconds: began.elapsed().as_secs_f64(),
-                memory_mib: memory::resident_mib(),
+                memory_mib,
             });
         }
         match interrupt::requested() {
@@ -178,15 +198,16 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
     let checker = checker.join();
     let system = checker.model().system();
     let report = report(system, started);
-    let left = checker.unique_state_count() - system.observed.expanded.load(Ordering::Relaxed);
+    let unique = checker.unique_state_count();
+    let expanded = system.observed.expanded.load(Ordering::Relaxed);
     let violation = checker.discoveries().into_values().next();
     ScopeReport {
         states: checker.state_count(),
-        unique: checker.unique_state_count(),
-        left,
+        unique,
+        left: unique - expanded,
         depth: checker.max_depth(),
         memory_mib: memory_mib.max(report.memory_mib),
-        exhausted: violation.is_none() && left == 0 && !system.observed.has_gaps.load(Ordering::Relaxed),
+        exhausted: violation.is_none() && Exhaustive::of(system, unique, expanded).is_some(),
         counterexample: violation.map(|path| {
             let steps = [system.prefix.clone(), path.into_actions()].concat();
             Trace::new(system.scope.name, None, steps)

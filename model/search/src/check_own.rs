@@ -1,12 +1,14 @@
 //! Checks a scope against the built-in properties and a user's own.
 
 use crate::check::{self, ScopeReport, SearchOptions, Stage, Verdict};
-use crate::own::{self, Condition, Outcome, Own, Spent};
+use crate::find::{self, Answer, Goal};
+use crate::own::{self, Condition, Outcome, Own, SHORTEST_AMONG, Spent};
 use katakv_core::Sound;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::{Scope, System, scopes};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::{Claimed, Question, Trace};
+use std::time::Duration;
 
 /// What a [`ScopeReport`] has no room for.
 #[derive(Default)]
@@ -15,12 +17,13 @@ pub struct OwnReport {
     pub always: Vec<Outcome>,
     /// The bounds that no path has reached, if the user has chosen bounds or constraints.
     pub unused: Vec<String>,
-    /// Why an expression cannot be evaluated, with the path. Then nothing else counts.
-    pub error: Option<String>,
 }
 
 /// Searches `scope`. A violation of one of `own` ends the search. If the user has other properties, an
 /// exhaustive search then begins again with those, after `found_early` has got the violation.
+///
+/// # Errors
+/// Why an expression cannot be evaluated, with the path; or which step of the trace is not possible.
 pub fn run(
     scope: Scope,
     mutant: Option<&'static Mutant>,
@@ -28,10 +31,15 @@ pub fn run(
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
     mut found_early: impl FnMut(&Outcome),
-) -> (ScopeReport, OwnReport) {
+) -> Result<(ScopeReport, OwnReport), String> {
     let is_changed = !own.restriction().is_empty() || !scopes::names().contains(&scope.name);
     let (mut scope, spent, mut found) = (own.fit(scope), Spent::default(), OwnReport::default());
     let system = move || System::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
+    // Takes the property out of `own` that is violated at the end of `trace`.
+    let take_violated = |own: &mut Own, trace: &Trace| {
+        let violated = own.violated(&own.constraints().watch(system(), None)?, trace)?;
+        Ok::<_, String>(violated.map(|place| own.always.remove(place)))
+    };
     let report = loop {
         let mut report = check::run_watched(
             scope,
@@ -40,7 +48,7 @@ pub fn run(
             is_changed.then_some(&spent),
             options,
             &mut progress,
-        );
+        )?;
         report
             .counterexample
             .iter_mut()
@@ -49,15 +57,11 @@ pub fn run(
         let Some(mut trace) = report.counterexample.take_if(|_| !is_built_in) else {
             break report;
         };
-        trace.steps = own.shorten(system(), trace.steps);
-        let property = match own.violated(&own.constraints().watch(system(), None), &trace) {
-            Ok(Some(violated)) => own.always.remove(violated),
-            other => {
-                found.error = other.err();
-                break report;
-            }
+        trace.steps = own.shorten(system(), &trace.steps)?;
+        let Some(property) = take_violated(&mut own, &trace)? else {
+            break report;
         };
-        let violation = outcome(&*property, &own, &report, Some(trace));
+        let violation = outcome(&*property, &own, &report, End::Violated(trace));
         if report.walks.is_some() || own.always.is_empty() {
             // The names of a report are static, and this happens once in a search.
             report.violated.push(format!("`{}`", property.text()).leak());
@@ -68,37 +72,67 @@ pub fn run(
         found.always.push(violation);
         scope.stop.seconds_max = scope.stop.seconds_max.saturating_sub(report.seconds as u64);
     };
-    found.always.extend(
-        own.always
-            .iter()
-            .map(|property| outcome(&**property, &own, &report, None)),
-    );
+    let mut end = if report.exhausted {
+        End::Exhausted(report.unique)
+    } else {
+        End::Stopped(report.unique)
+    };
+    // The violation of a built-in property has ended the search. The verdicts on the user's properties must
+    // not depend on which violation came first, so they get a search of their own among the nearest states.
+    while !report.violated.is_empty() && report.walks.is_none() && !own.always.is_empty() {
+        let seconds = scope.stop.seconds_max.saturating_sub(report.seconds as u64);
+        let mut nearby = own.watch(system(), Some(Duration::from_secs(seconds)))?;
+        nearby.scope.stop.seconds_max = seconds;
+        nearby.scope.stop.states_max = scope.stop.states_max.min(SHORTEST_AMONG);
+        match find::until_stopped(&nearby, &Goal::Flagged, &mut |_| true) {
+            Answer::Found(steps) => {
+                let trace = Trace::new(scope.name, mutant.map(|mutant| mutant.name), steps);
+                if let Some(property) = take_violated(&mut own, &trace)? {
+                    found
+                        .always
+                        .push(outcome(&*property, &own, &report, End::Violated(trace)));
+                    continue;
+                }
+            }
+            Answer::Unreachable(states) => end = End::Exhausted(states),
+            Answer::NotExhausted(so_far) => end = End::Stopped(so_far.unique),
+        }
+        break;
+    }
+    let others = own.always.iter();
+    found
+        .always
+        .extend(others.map(|property| outcome(&**property, &own, &report, end.clone())));
     if is_changed && report.exhausted {
         found.unused = spent.unused(&system());
     }
-    (report, found)
+    Ok((report, found))
 }
 
-fn outcome(property: &dyn Condition, own: &Own, report: &ScopeReport, trace: Option<Trace>) -> Outcome {
-    let (states, idle) = (
-        format!("{} states{}", grouped(report.unique), own.restriction()),
-        property.never_applied(),
-    );
-    let (verdict, text) = match (&trace, report.exhausted, idle) {
-        (Some(_), ..) => (Verdict::Fails, "VIOLATED".to_owned()),
-        (None, true, None) => (Verdict::Holds, format!("true in all {states}")),
-        (None, true, Some(part)) => (
-            Verdict::Holds,
-            format!("not exercised: `{part}` never applied in any of {states}"),
-        ),
-        (None, false, None) => (
-            Verdict::NotExhausted,
-            format!("not exhausted: no violation in {states}"),
-        ),
-        (None, false, Some(part)) => (
-            Verdict::NotExhausted,
-            format!("not exhausted, and `{part}` never applied in {states}"),
-        ),
+/// How the search for a property's violation has ended. A number is that of the unique states.
+#[derive(Clone)]
+enum End {
+    Violated(Trace),
+    Exhausted(usize),
+    Stopped(usize),
+}
+
+fn outcome(property: &dyn Condition, own: &Own, report: &ScopeReport, end: End) -> Outcome {
+    let (verdict, unique, trace) = match end {
+        End::Violated(trace) => (Verdict::Fails, report.unique, Some(trace)),
+        End::Exhausted(unique) => (Verdict::Holds, unique, None),
+        End::Stopped(unique) => (Verdict::NotExhausted, unique, None),
+    };
+    let states = format!("{} states{}", grouped(unique), own.restriction());
+    let idle = property.never_applied();
+    let text = match (verdict, idle) {
+        (Verdict::Fails, _) => "VIOLATED".to_owned(),
+        (Verdict::Holds, None) => format!("true in all {states}"),
+        (Verdict::Holds, Some(part)) => format!("not exercised: `{part}` never applied in any of {states}"),
+        (Verdict::NotExhausted, None) => format!("not exhausted: no violation in {states}"),
+        (Verdict::NotExhausted, Some(part)) => {
+            format!("not exhausted, and `{part}` never applied in {states}")
+        }
     };
     let path = trace.map(|trace| Claimed::new(trace, Question::Always(property.text().to_owned())));
     Outcome {
@@ -108,7 +142,7 @@ fn outcome(property: &dyn Condition, own: &Own, report: &ScopeReport, trace: Opt
         text,
         path_text: own::path_text(path.as_ref()),
         path,
-        unique: report.unique,
+        unique,
         seconds: report.seconds,
     }
 }

@@ -3,15 +3,13 @@
 //! A breadth-first search meets the goal again and again, mostly on the first path with one more step that
 //! has nothing to do with it. So *direct* paths are preferred: those from which no step can be left out.
 
-use crate::find::{self, Answer};
+use crate::find::{self, Answer, Goal};
 use crate::progress::Progress;
 use crate::shortest::Visit;
-use katakv_model_lib::properties::witnesses::{Seen, Witness};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::world::nodes::NODES;
-use katakv_model_lib::{Action, State, System};
-use std::collections::{BTreeMap, HashSet};
+use katakv_model_lib::{Action, Renaming, State, System};
+use std::collections::HashSet;
 use std::convert::Infallible;
 
 /// Once there are enough paths with needless steps, direct ones are looked for among so many more states.
@@ -27,32 +25,29 @@ pub struct Paths {
     pub end: Answer,
 }
 
-/// Looks for `count` paths to `witness`, or to a state that a user's [own](crate::own) conditions flag.
-pub fn paths(
-    system: &System,
-    witness: Option<&Witness>,
-    count: usize,
-    progress: impl FnMut(&Progress),
-) -> Paths {
-    let goal = Goal {
+/// Looks for `count` paths to `goal`.
+pub fn paths(system: &System, goal: Goal, count: usize, progress: impl FnMut(&Progress)) -> Paths {
+    let replay = Replay {
         system,
-        witness,
+        goal,
         outset: system.outset(),
     };
+    let symmetries = Vec::from_iter(replay.outset.symmetries());
+    let shape_of = |path: &[Action]| shape(&path[system.prefix.len()..], &symmetries);
     let (mut direct, mut padded) = (Vec::new(), Vec::<Vec<Action>>::new());
     let (mut direct_shapes, mut padded_shapes) = (HashSet::new(), HashSet::new());
     let mut states_left = STATES_BEYOND;
     let is_enough = |met: &Visit<'_>| {
-        let is_goal = met.state.is_flagged() || witness.is_some_and(|witness| met.shows(system, witness));
+        let is_goal = goal.is_met(system, met);
         if is_goal {
             let path = met.path();
-            let shape = shape(&path);
+            let shape = shape_of(&path);
             if direct_shapes.contains(&shape) {
                 return Ok(false);
-            } else if direct.is_empty() || !goal.has_needless_step(&path[system.prefix.len()..]) {
+            } else if direct.is_empty() || !replay.has_needless_step(&path[system.prefix.len()..]) {
                 direct_shapes.insert(shape);
                 if padded_shapes.remove(&shape) {
-                    padded.retain(|other| self::shape(other) != shape);
+                    padded.retain(|other| shape_of(other) != shape);
                 }
                 direct.push(path);
             } else if padded.len() < count && padded_shapes.insert(shape) {
@@ -74,28 +69,23 @@ pub fn paths(
     }
 }
 
-/// The same for paths in which the nodes take the same steps, whatever their names and the order of the
-/// steps.
-fn shape(path: &[Action]) -> u64 {
-    let mut by_node = BTreeMap::<_, Vec<String>>::new();
-    for action in path {
-        let without_name = |sentence: String, node: &_| sentence.replace(&ToString::to_string(node), "n");
-        let sentence = NODES.iter().fold(action.to_string(), without_name);
-        by_node.entry(action.node()).or_default().push(sentence);
-    }
-    let mut steps = Vec::from_iter(by_node.into_values());
-    steps.iter_mut().for_each(|sentences| sentences.sort());
-    steps.sort();
-    digest(&steps)
+/// A digest that two paths share if one of `symmetries` gives them the same steps, in any order.
+fn shape(steps: &[Action], symmetries: &[Renaming]) -> u64 {
+    let renamed = symmetries.iter().map(|names| {
+        let mut sentences = Vec::from_iter(steps.iter().map(|step| step.renamed(*names).to_string()));
+        sentences.sort();
+        digest(&sentences)
+    });
+    renamed.min().expect("the identity is a symmetry")
 }
 
-struct Goal<'a> {
+struct Replay<'a> {
     system: &'a System,
-    witness: Option<&'a Witness>,
+    goal: Goal,
     outset: State,
 }
 
-impl Goal<'_> {
+impl Replay<'_> {
     /// Whether the goal is still reached if one of `steps` is left out, with those that are not possible
     /// without it.
     fn has_needless_step(&self, steps: &[Action]) -> bool {
@@ -116,15 +106,12 @@ impl Goal<'_> {
             let Some(transition) = possible.flatten() else {
                 return false;
             };
-            let shows = |witness: &Witness| match witness.seen {
-                Seen::InState(seen) => seen(self.system, &transition.state),
-                Seen::InStep(seen) => seen(&Step {
-                    before: &state,
-                    action,
-                    transition: &transition,
-                }),
+            let step = Step {
+                before: &state,
+                action,
+                transition: &transition,
             };
-            let is_reached = transition.state.is_flagged() || self.witness.is_some_and(shows);
+            let is_reached = self.goal.is_reached(self.system, &transition.state, Some(&step));
             state = transition.state;
             is_reached
         })

@@ -1,9 +1,13 @@
 //! The shortest path to a state or step that the caller recognises, within the limits of a scope.
 
+use crate::liveness::BuiltIn;
 use crate::progress::{POLL, Progress};
+use crate::recoverability;
 use crate::shortest::{self, Visit};
 use katakv_model_lib::process::memory;
-use katakv_model_lib::properties::witnesses::Witness;
+use katakv_model_lib::properties::witnesses::{self, Seen, Witness};
+use katakv_model_lib::properties::{Property, steps_refine};
+use katakv_model_lib::system::step::Step;
 use katakv_model_lib::{Action, State, System, properties};
 use std::collections::HashSet;
 use std::convert::Infallible;
@@ -43,26 +47,86 @@ pub fn by_facts<E>(
     first(system, is_it, progress)
 }
 
-/// What [`until_stopped`] looks for. Every search ends at a state that a user's own conditions flag.
+/// What a search looks for. Every search ends at a state that a user's own conditions flag.
+#[derive(Clone, Copy)]
 pub enum Goal {
     /// Only such a state.
     Flagged,
     /// A state or a step that shows the witness.
     Witness(&'static Witness),
-    /// A state that violates a property.
+    /// A state that violates any property.
     Violation,
+    /// A state that violates this property.
+    ViolationOf(&'static Property),
+}
+
+impl Goal {
+    /// The names of all witnesses and safety properties.
+    pub fn names() -> Vec<&'static str> {
+        let properties = properties::ALL.iter().map(|property| property.name);
+        witnesses::all()
+            .map(|witness| witness.name)
+            .chain(properties)
+            .collect()
+    }
+
+    /// The goal that one of [`Goal::names`] stands for.
+    pub fn named(text: &str) -> Option<Goal> {
+        let is_meant = |name: &str| name.eq_ignore_ascii_case(text.trim());
+        let witness = witnesses::all().find(|witness| is_meant(witness.name));
+        let property = properties::ALL.iter().find(|property| is_meant(property.name));
+        witness.map(Goal::Witness).or(property.map(Goal::ViolationOf))
+    }
+
+    /// The goal of a user's question: a name, or else an expression, which will flag states.
+    ///
+    /// # Errors
+    /// What to run instead, for a property that no single state violates.
+    pub fn asked(text: &str) -> Result<Goal, String> {
+        let command = if let Some(property) = BuiltIn::find(text.trim()) {
+            format!("--eventually '{}'", property.name)
+        } else if recoverability::NAME.eq_ignore_ascii_case(text.trim()) {
+            "--with recoverability=true".to_owned()
+        } else {
+            return Ok(Goal::named(text).unwrap_or(Goal::Flagged));
+        };
+        Err(format!(
+            "“{text}” is no safety property: run `katakv-model check SCOPE {command}`"
+        ))
+    }
+
+    /// Whether the goal shows only in a system that checks each step against the proof.
+    pub fn needs_refinement(self) -> bool {
+        matches!(self, Goal::ViolationOf(property) if property.name == steps_refine::PROPERTY.name)
+    }
+
+    /// Whether the goal is reached in `state`, or by the `step` that has led there.
+    pub(crate) fn is_reached(self, system: &System, state: &State, step: Option<&Step<'_>>) -> bool {
+        match self {
+            _ if state.is_flagged() => true,
+            Goal::Flagged => false,
+            Goal::Witness(witness) => match witness.seen {
+                Seen::InState(seen) => seen(system, state),
+                Seen::InStep(seen) => step.is_some_and(seen),
+            },
+            Goal::Violation => properties::violated(system, state) != 0,
+            Goal::ViolationOf(property) => !property.holds(system, state),
+        }
+    }
+
+    /// As [`Goal::is_reached`], but a search evaluates each state only once.
+    pub(crate) fn is_met(self, system: &System, met: &Visit<'_>) -> bool {
+        match self {
+            _ if met.state.is_flagged() => true,
+            Goal::Witness(witness) => met.shows(system, witness),
+            _ => met.is_new && self.is_reached(system, met.state, None),
+        }
+    }
 }
 
 /// Looks for `goal`, for as long as `goes_on` says yes.
 pub fn until_stopped(system: &System, goal: &Goal, goes_on: &mut dyn FnMut(&Progress) -> bool) -> Answer {
-    let is_it = |met: &Visit<'_>| {
-        Ok::<_, Infallible>(match goal {
-            _ if met.state.is_flagged() => true,
-            Goal::Flagged => false,
-            Goal::Witness(witness) => met.shows(system, witness),
-            Goal::Violation => met.is_new && properties::violated(system, met.state) != 0,
-        })
-    };
+    let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(goal.is_met(system, met));
     let Ok(answer) = first(system, is_it, |so_far| {
         system
             .observed
@@ -91,7 +155,7 @@ pub(crate) fn first<E>(
         memory_mib: memory::resident_mib(),
     };
     let has_gaps = || system.observed.has_gaps.load(Ordering::Relaxed);
-    shortest::breadth_first(system, |met| {
+    let reached = shortest::breadth_first(system, |met| {
         if has_gaps() {
             return ControlFlow::Break(());
         }
@@ -121,8 +185,8 @@ pub(crate) fn first<E>(
             None => ControlFlow::Continue(()),
         }
     });
-    answer.unwrap_or(Ok(match has_gaps() {
-        true => Answer::NotExhausted(so_far(unique, states, None, depth)),
-        false => Answer::Unreachable(unique),
+    answer.unwrap_or(Ok(match reached.exhaustive {
+        Some(all) => Answer::Unreachable(all.states()),
+        None => Answer::NotExhausted(so_far(unique, states, None, depth)),
     }))
 }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `check` | searches scopes, exhaustively or by random walks, and reports the result |
 //! | `options`, `progress`, `scope_report` | how to search; how far a search is; what it has found |
+//! | `exhaustive` | the evidence that a search has left nothing out |
 //! | `shortest` | breadth-first search for the shortest path to a state |
 //! | `find` | the same, with progress and within the limits of a scope |
 //! | `distinct` | several such paths that really differ |
@@ -11,7 +12,8 @@
 //! | `shard` | one of several shares of the work |
 //! | `verdicts` | the verdict on a property over several scopes |
 //! | `random_walks` | random walks that a seed reproduces |
-//! | `mix`, `shrink` | features together, in scopes that it draws; shortens a path |
+//! | `mix` | features together, in scopes that it draws |
+//! | `shrink`, `outline` | shortens a path; which steps are similar |
 //! | `recoverability` | from which states the replicas can recover |
 //! | `liveness` | what happens in every fair run |
 //! | `own`, `check_own` | a user's own properties and constraints; a check with them |
@@ -26,6 +28,7 @@ pub mod coverage;
 pub mod distinct;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod edge_class;
+mod exhaustive;
 pub mod explain;
 pub mod find;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
@@ -35,6 +38,7 @@ pub mod matrix;
 pub mod mix;
 pub mod mutant_search;
 mod options;
+mod outline;
 pub mod own;
 mod progress;
 pub mod random_walks;

@@ -134,7 +134,7 @@ fn by_properties(result: &mut MutantResult, names: &[&str]) {
     // The others that the mutant should violate may be farther away than that.
     for name in &names[1..] {
         if !properties::names(all.get()).contains(name) {
-            shortest::search(&system, shortest::UNIQUE_MAX, |state| {
+            shortest::search_beyond(&system, shortest::UNIQUE_MAX, 0, |state| {
                 properties::names(violated(state)).contains(name)
             });
         }

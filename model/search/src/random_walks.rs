@@ -174,7 +174,7 @@ impl<P: FnMut(Progress)> Search<'_, P> {
         let mut random_path = RandomPath::new(self.seed, number);
         let mut state = self.outset.clone();
         let (mut path, mut unique) = (self.system.prefix.clone(), 0);
-        if state.is_flagged() {
+        if properties::observe(self.system, &state) != 0 {
             return (path, unique, true);
         }
         while path.len() < self.system.prefix.len() + STEPS_MAX

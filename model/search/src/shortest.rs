@@ -4,8 +4,9 @@
 //! Stateright's breadth-first search may overwrite a discovery while it finishes a block, so its
 //! counterexample need not be the shortest. A counterexample that people read should be.
 
+use crate::exhaustive::Exhaustive;
 use crate::progress::is_out_of_memory;
-use katakv_model_lib::process::memory;
+use katakv_model_lib::process::{memory, panic_guard::guard_panic};
 use katakv_model_lib::properties::witnesses::{Seen, Witness};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::world::digest::Digest;
@@ -34,7 +35,7 @@ pub struct Search {
 
 /// Looks for the nearest state for which `is_it` holds, and gives up after `unique_max` states, or at the limit of memory.
 pub fn search(system: &System, unique_max: usize, is_it: impl Fn(&State) -> bool) -> Search {
-    search_beyond(system, unique_max, 0, is_it)
+    nearest(system, unique_max, 0, |_| false, is_it)
 }
 
 /// The shortest path to a state that violates a property, if there is one among the first [`UNIQUE_MAX`]
@@ -51,16 +52,32 @@ pub fn counterexample(system: &System, mutant: Option<&str>, progress: impl Fn(u
     Some(Trace::new(system.scope.name, mutant, steps))
 }
 
-/// As [`search`], and then shows up to `beyond` more states to `is_it`.
+/// As [`search`], and then shows up to `beyond` more states to `is_it`. This search asks what else a mutant
+/// violates, so it does not go on after a replica has failed an assertion, and is then not exhausted.
 pub fn search_beyond(
     system: &System,
     unique_max: usize,
     beyond: usize,
     is_it: impl Fn(&State) -> bool,
 ) -> Search {
+    nearest(system, unique_max, beyond, has_failed, is_it)
+}
+
+/// Whether a replica has failed a check of its own. The model keeps such a replica as it was, and goes on.
+fn has_failed(state: &State) -> bool {
+    state.all().any(|replica| replica.refused())
+}
+
+fn nearest(
+    system: &System,
+    unique_max: usize,
+    beyond: usize,
+    prunes: fn(&State) -> bool,
+    is_it: impl Fn(&State) -> bool,
+) -> Search {
     let mut search = Search::default();
     let mut limit = unique_max;
-    let reached = breadth_first(system, |met| {
+    let reached = pruning(system, prunes, |met| {
         if met.is_new {
             search.unique += 1;
             if is_it(met.state) && search.found.is_none() {
@@ -75,7 +92,7 @@ pub fn search_beyond(
             false => ControlFlow::Continue(()),
         }
     });
-    search.exhausted = reached.exhausted;
+    search.exhausted = reached.exhaustive.is_some();
     search
 }
 
@@ -132,8 +149,8 @@ pub(crate) struct Reached<'a> {
     /// How each state was first reached: the place of the state before it, and which of the actions enabled
     /// there was taken.
     steps: Vec<(usize, usize)>,
-    /// Whether these are all states of the scope.
-    pub(crate) exhausted: bool,
+    /// Set if these are all states of the scope.
+    pub(crate) exhaustive: Option<Exhaustive>,
 }
 
 impl Reached<'_> {
@@ -191,8 +208,14 @@ impl Visit<'_> {
 }
 
 /// Shows every step to `visit`, the nearest states first, until it breaks.
-pub(crate) fn breadth_first(
+pub(crate) fn breadth_first(system: &System, visit: impl FnMut(Visit<'_>) -> ControlFlow<()>) -> Reached<'_> {
+    pruning(system, |_| false, visit)
+}
+
+/// As [`breadth_first`], without the steps from the states that `prunes` selects.
+fn pruning(
     system: &System,
+    prunes: fn(&State) -> bool,
     mut visit: impl FnMut(Visit<'_>) -> ControlFlow<()>,
 ) -> Reached<'_> {
     let initial = system.outset();
@@ -200,7 +223,7 @@ pub(crate) fn breadth_first(
         system,
         outset: initial.clone(),
         steps: vec![(0, 0)],
-        exhausted: false,
+        exhaustive: None,
     };
     let mut places: HashMap<u64, usize, BuildHasherDefault<Digest>> = HashMap::default();
     places.insert(initial.digest(), 0);
@@ -216,11 +239,24 @@ pub(crate) fn breadth_first(
     }
     let mut frontier = VecDeque::from([(initial, 0)]);
     let mut actions = Vec::new();
+    let mut expanded = 0;
     while let Some((before, from)) = frontier.pop_front() {
+        expanded += 1;
+        let has_failed = has_failed(&before);
         actions.clear();
         system.enabled(&before, &mut actions);
         for (choice, action) in actions.iter().enumerate() {
-            let Some(transition) = system.follow(&before, action) else {
+            let follow = || system.follow(&before, action);
+            // A failed step may leave a replica and its disk at odds, so that the model has no next state.
+            let followed = if has_failed {
+                guard_panic(follow)
+            } else {
+                Some(follow())
+            };
+            if followed.is_none() {
+                system.observed.has_gaps.store(true, Ordering::Relaxed);
+            }
+            let Some(transition) = followed.flatten() else {
                 continue;
             };
             let next = places.len();
@@ -244,14 +280,12 @@ pub(crate) fn breadth_first(
             if goes_on.is_break() {
                 return reached;
             }
-            // After a refusal the protocol has failed: the model only keeps the replica as it was.
-            let has_failed = || transition.state.all().any(|replica| replica.refused());
             // All flagged states share one digest, so none of them is expanded.
-            if is_new && !has_failed() && !transition.state.is_flagged() {
+            if is_new && !prunes(&transition.state) && !transition.state.is_flagged() {
                 frontier.push_back((transition.state, place));
             }
         }
     }
-    reached.exhausted = !system.observed.has_gaps.load(Ordering::Relaxed);
+    reached.exhaustive = Exhaustive::of(system, places.len(), expanded);
     reached
 }

@@ -1,5 +1,10 @@
 //! Shortens a path that shows a fault (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, 2002).
 
+use crate::outline::outline;
+use katakv_model_lib::process::interrupt;
+use katakv_model_lib::system::step::Arrival;
+use katakv_model_lib::{Action, State, System};
+
 /// Leaves out pieces of `steps` for as long as the rest shows the fault: large pieces first, and at last single steps, until none
 /// can go. `shows` gets the rest, and returns those of its steps that lead to the fault.
 pub fn fewer_steps<S: Clone>(mut steps: Vec<S>, mut shows: impl FnMut(Vec<S>) -> Option<Vec<S>>) -> Vec<S> {
@@ -16,4 +21,42 @@ pub fn fewer_steps<S: Clone>(mut steps: Vec<S>, mut shows: impl FnMut(Vec<S>) ->
         piece = if piece == 1 && has_shrunk { 1 } else { piece / 2 };
     }
     steps
+}
+
+/// `path` without the steps that it does not need to reach a goal. The prefix of `system` stays.
+pub(crate) fn towards(system: &System, path: &[Action], is_goal: impl Fn(&State) -> bool) -> Vec<Action> {
+    let (prefix, onward) = path.split_at(system.prefix.len());
+    let onward = fewer_steps(onward.to_vec(), |steps| {
+        let (taken, end) = follow(system, &steps, |state, _| !is_goal(state));
+        is_goal(&end).then_some(taken)
+    });
+    [prefix, &onward].concat()
+}
+
+/// Follows `steps` from the outset of `system` for as long as `goes_on` says, and returns those that were
+/// taken. Without an earlier step, later messages have other numbers in them. So a step that is not possible
+/// stands for one of its kind, or else for none.
+pub(crate) fn follow(
+    system: &System,
+    steps: &[Action],
+    mut goes_on: impl FnMut(&State, Arrival<'_>) -> bool,
+) -> (Vec<Action>, State) {
+    let (mut state, mut taken, mut steps) = (system.outset(), Vec::new(), steps.iter());
+    let mut before = None;
+    while goes_on(&state, before.as_ref().zip(taken.last()))
+        && !interrupt::requested()
+        && let Some(wanted) = steps.next()
+    {
+        let mut enabled = Vec::new();
+        system.enabled(&state, &mut enabled);
+        let same = enabled.iter().find(|action| *action == wanted);
+        if let Some(action) =
+            same.or_else(|| enabled.iter().find(|action| outline(action) == outline(wanted)))
+            && let Some(transition) = system.follow(&state, action)
+        {
+            before = Some(std::mem::replace(&mut state, transition.state));
+            taken.push(action.clone());
+        }
+    }
+    (taken, state)
 }

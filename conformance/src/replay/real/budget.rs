@@ -2,8 +2,8 @@
 //! own count is not used.
 
 use super::node::place;
-use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Regroup, Timer};
-use katakv_model_lib::{Action, MemNode, Scope, Start};
+use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Regroup, Sound, Timer};
+use katakv_model_lib::{Action, DynRules, MemNode, Scope, Start};
 
 pub struct Budget {
     scope: Scope,
@@ -12,6 +12,8 @@ pub struct Budget {
     /// Whether anything has counted towards `pre_votes`. If not, a learner that asks gets one timeout even with a bound of 0.
     has_asked: bool,
     clocks_ms: [u64; 2 * REPLICAS],
+    /// Those of the model, which keeps the stale messages that a mutant acts on.
+    pub rules: &'static DynRules,
 }
 
 /// Whether it is a learner whose timeouts send pre-votes, and begin no epoch: it has campaigned, or asks if it is dismissed.
@@ -28,6 +30,7 @@ impl Budget {
             left: scope,
             has_asked: false,
             clocks_ms: [0; 2 * REPLICAS],
+            rules: &Sound,
         }
     }
 
@@ -116,6 +119,7 @@ impl Budget {
             Message::Append { .. } => to.is_vacant() && to.start_id().is_some(),
             _ => false,
         };
-        self.scope.drop_dead_messages && self.left.losses.0 == 0 && message.is_stale(epoch) && !is_answered
+        let is_ignored = message.is_stale(epoch) && self.rules.rules().ignores_stale_epoch(message, epoch);
+        self.scope.drop_dead_messages && self.left.losses.0 == 0 && is_ignored && !is_answered
     }
 }

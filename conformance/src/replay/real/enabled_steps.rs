@@ -69,6 +69,7 @@ impl EnabledSteps {
 
     /// Which faults may overlap, and how far a disk may go back, is an assumption, and nothing that a node can show. So it is taken from the model.
     pub fn assume(&mut self, system: &System, state: &State) {
+        self.budget.rules = system.rules;
         self.beyond.clear();
         for node in state.all().map(|replica| replica.node().id()) {
             let losses = system

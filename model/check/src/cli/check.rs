@@ -295,11 +295,9 @@ fn check_safety(
         let mut own = args.own.own(scopes).expect("they were read before");
         own.from = prefix.steps();
         let tell = |violation: &Outcome| tell_early(args, violation);
-        let (report, found) = check_own::run(scope, prefix.mutant, own, options, progress, tell);
-        if found.error.is_some() {
+        check_own::run(scope, prefix.mutant, own, options, progress, tell).inspect_err(|_| {
             katakv_model::process::interrupt::request();
-        }
-        (report, found)
+        })
     };
     let restricted = match (args.own.only.is_empty(), prefix.scope_name()) {
         (true, None) => "",
@@ -312,13 +310,15 @@ fn check_safety(
         scopes,
         options,
         |_, _| {},
-        |(report, _)| print_line(table::scope(report) + restricted),
+        |result| {
+            if let Ok((report, _)) = result {
+                print_line(table::scope(report) + restricted);
+            }
+        },
     );
     let (mut reports, mut all) = (Vec::new(), OwnReport::default());
-    for (report, found) in results {
-        if let Some(problem) = found.error {
-            return Err(error(USAGE, problem));
-        }
+    for result in results {
+        let (report, found) = result.map_err(|problem| error(USAGE, problem))?;
         all.always.extend(found.always);
         all.unused.extend(
             found

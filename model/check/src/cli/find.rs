@@ -10,6 +10,7 @@ use katakv_model::search::question::{Answer, Question};
 use katakv_model::show::table::{self, grouped};
 use katakv_model::{System, Trace};
 use katakv_model_search::distinct::Paths;
+use katakv_model_search::find::Goal;
 use katakv_model_trace::{Claimed, Question::Find};
 use serde_json::json;
 use std::process::ExitCode;
@@ -20,7 +21,8 @@ Examples:
   katakv-model find failover 'n1.role == \"leader\" && n0.commit > n1.commit'
   katakv-model find takeover 'a session gets LOST' -o lost.trace        a witness; `katakv-conformance replay` reads it
   katakv-model find tiny --with crashes=1 'acks.exists(a, a.copies < 2)'
-  katakv-model find takeover 'nodes.all(n, n.role == \"candidate\")' --explore
+  katakv-model find tiny 'nodes.all(n, n.role == \"candidate\")' --explore
+  katakv-model find votes 'election safety' --mutant two-votes-an-epoch   a violation of that property
   katakv-model find takeover 'n1.serves' --show 'n1.followers.map(f, f.matched)'
   katakv-model find tiny 'acks.size() > 0' --count 3 -o acks.trace      three paths that really differ
   katakv-model find --from lost.trace 'n0.serves'                       what can follow that trace
@@ -55,7 +57,7 @@ Exit codes:
 pub(crate) struct Args {
     /// The scope: a name, or a TOML file. With --from you may leave it out, for the scope of the trace.
     scope: String,
-    /// An expression, or the name of a witness.
+    /// An expression, the name of a witness, or the name of a property whose violation is looked for.
     #[arg(required_unless_present = "from")]
     question: Option<String>,
     #[command(flatten)]
@@ -114,8 +116,12 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let (code, answer, text) = match &found.end {
         Answer::Unreachable(unique) if paths.is_empty() => {
             let idle = own.always.iter().filter_map(|question| question.never_applied());
+            let wanted = match Goal::named(asked) {
+                Some(Goal::ViolationOf(property)) => format!("“{}” is violated", property.name),
+                _ => "it is true".to_owned(),
+            };
             let text = format!(
-                "Unreachable in this scope: it is true in none of its {} states{restriction}.{}",
+                "Unreachable in this scope: {wanted} in none of its {} states{restriction}.{}",
                 grouped(*unique),
                 String::from_iter(idle.map(|part| format!("\n`{part}` never applied.")))
             );
@@ -153,13 +159,15 @@ fn told(found: &Paths, paths: &[Path], wanted: usize, restriction: &str) -> Stri
     let count = paths.len();
     let mut text = match &found.end {
         _ if count == wanted => String::new(),
-        Answer::NotExhausted(so_far) => {
+        Answer::NotExhausted(so_far) if so_far.queue.is_some() => {
             format!(
                 "Found {count} of {wanted} paths before the search was stopped: {}.\n",
                 so_far.extent()
             )
         }
-        _ => format!("Found {count} of {wanted} paths. The search has ended, and has met no other.\n"),
+        _ => format!(
+            "Found {count} of {wanted} paths. The search keeps one path to each state, so there may be more.\n"
+        ),
     };
     for (number, path) in (1..).zip(paths) {
         let steps = path.explained.claimed.trace.steps.len();

@@ -139,7 +139,10 @@ fn name_own(plan: &Plan, mixed: &mut Mixed) -> Result<(), ExitCode> {
     {
         let found = finding.trace.clone();
         let system = || found.system().expect("it was just searched");
-        finding.trace.steps = plan.own.shorten(system(), found.steps.clone());
+        finding.trace.steps = plan
+            .own
+            .shorten(system(), &found.steps)
+            .map_err(|problem| error(USAGE, problem))?;
         let violated = plan
             .own
             .violated(&system(), &finding.trace)

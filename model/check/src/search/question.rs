@@ -1,10 +1,10 @@
-//! A user's own question: where is this true? It is the name of a witness, or an expression in
-//! [CEL](https://cel.dev) over a state and the step that has led there.
+//! A user's own question: where is this true? The question is the name of a witness, the name of a property
+//! that is to be violated, or an expression in [CEL](https://cel.dev) over a state and its last step.
 
 use super::expression::Expression;
-use katakv_model_lib::properties::witnesses::{self, Witness};
 use katakv_model_lib::{DynRules, Scope, System};
 use katakv_model_search::distinct::{self, Paths};
+use katakv_model_search::find::Goal;
 use katakv_model_search::own::Own;
 use katakv_model_search::{check::Progress, find};
 use katakv_model_trace::Trace;
@@ -25,18 +25,18 @@ pub struct Question {
 }
 
 enum Asks {
-    Witness(&'static Witness),
+    Named(Goal),
     Expression { text: String, wanted: bool },
 }
 
 impl Question {
-    /// Asks where `text` is true.
+    /// Asks where `text` is true, or where the property of that name is violated.
     pub fn new(text: &str) -> Result<Question, QuestionError> {
-        match witnesses::all().find(|witness| witness.name.eq_ignore_ascii_case(text.trim())) {
-            Some(witness) => Ok(Question {
-                asks: Asks::Witness(witness),
+        match Goal::asked(text).map_err(QuestionError)? {
+            Goal::Flagged => Question::of_expression(text, true),
+            named => Ok(Question {
+                asks: Asks::Named(named),
             }),
-            None => Question::of_expression(text, true),
         }
     }
 
@@ -46,8 +46,7 @@ impl Question {
     }
 
     fn of_expression(text: &str, wanted: bool) -> Result<Question, QuestionError> {
-        let known = Vec::from_iter(witnesses::all().map(|witness| witness.name));
-        Expression::new(text, &[], &known).map_err(QuestionError)?;
+        Expression::new(text, &[], &Goal::names()).map_err(QuestionError)?;
         Ok(Question {
             asks: Asks::Expression {
                 text: text.to_owned(),
@@ -74,7 +73,7 @@ impl Question {
     #[doc(hidden)]
     pub fn ask_within(
         &self,
-        system: System,
+        mut system: System,
         mutant: Option<&str>,
         own: &mut Own,
         count: usize,
@@ -86,12 +85,15 @@ impl Question {
             own.always.push(Arc::new(property));
         }
         let time = Duration::from_secs(system.scope.stop.seconds_max);
-        let system = own.watch(system, Some(time));
-        let witness = match self.asks {
-            Asks::Witness(witness) => Some(witness),
-            Asks::Expression { .. } => None,
+        let goal = match self.asks {
+            Asks::Named(goal) => goal,
+            Asks::Expression { .. } => Goal::Flagged,
         };
-        let found = distinct::paths(&system, witness, count, progress);
+        if goal.needs_refinement() {
+            system = system.with_refinement();
+        }
+        let system = own.watch(system, Some(time)).map_err(QuestionError)?;
+        let found = distinct::paths(&system, goal, count, progress);
         for steps in &found.paths {
             own.violated(&system, &Trace::new(system.scope.name, mutant, steps.clone()))
                 .map_err(QuestionError)?;

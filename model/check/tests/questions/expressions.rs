@@ -96,7 +96,10 @@ fn an_expression_sees_nodes_members_messages_and_the_last_step() {
 fn a_reduction_is_off_only_where_it_would_hide_something() {
     for [text, reductions] in rows(
         r#"
-        nodes.all(n, n.role in ["leader"]) || last.kind == "crash" ¦ true true
+        nodes.all(n, n.role in ["leader"]) || last.kind == "crash" ¦ true false
+        nodes.all(n, n.role in ["leader"]) || last.kind != "crash" ¦ true true
+        last.kind != "crash" || last.node == "n0"                  ¦ false true
+        last.node == "n0"                                          ¦ false false
         n1.serves                                                  ¦ false true
         nodes.all(n, n.vote != "n1")                               ¦ false true
         nodes.map(n, n.epoch) != [0, 1, 0]                         ¦ false true
@@ -105,7 +108,9 @@ fn a_reduction_is_off_only_where_it_would_hide_something() {
     "#,
     ) {
         let mut tiny = scope("tiny");
-        Expression::new(text, &[], &[]).unwrap().fit(&mut tiny);
+        Expression::new(text, &[], &[])
+            .unwrap()
+            .fit_as_invariant(&mut tiny);
         assert_eq!(
             format!("{} {}", tiny.symmetry, tiny.drop_dead_messages),
             reductions,
@@ -214,7 +219,8 @@ fn every_search_has_ones_own_properties_and_gives_the_path_to_an_error() {
         ],
         1,
     );
-    assert!(printed.contains("not exhausted: no violation") && read(printed).unwrap()[0].mutant.is_some());
+    // A built-in violation does not leave the verdict on the user's property open.
+    assert!(printed.contains("`true` in tiny: true in all") && read(printed).unwrap()[0].mutant.is_some());
 }
 
 #[test]

@@ -49,6 +49,8 @@ pub struct System {
     /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know of no founders.
     /// A rollback also ends as early as in the model of that release.
     pub(crate) has_former_nodes: bool,
+    /// Whether the prelude may deliver messages that change nothing: see [`System::with_drained_start`].
+    pub(crate) has_drained_start: bool,
     pub(crate) step_cache: StepCache,
     pub(crate) property_cache: PropertyCache,
     #[doc(hidden)]
@@ -92,6 +94,16 @@ impl System {
         System {
             starts: Starts::former(&self.scope, false),
             has_former_nodes: true,
+            ..self
+        }
+    }
+
+    /// The same system, whose prelude also takes deliveries without effect, unless the scope skips them. The
+    /// released test vectors begin like that.
+    #[doc(hidden)]
+    pub fn with_drained_start(self) -> System {
+        System {
+            has_drained_start: true,
             ..self
         }
     }

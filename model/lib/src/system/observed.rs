@@ -49,7 +49,7 @@ pub struct Observed {
     pub expanded: AtomicUsize,
     /// Set when the search gives up. It expands no state any more.
     pub stop: AtomicBool,
-    /// Set when a step was left out because an expression ran out of time.
+    /// Set when a step was left out because an expression ran out of time, or the model could not compute it.
     pub has_gaps: AtomicBool,
     /// After how many states it does so by itself, however seldom it is watched.
     pub expanded_max: OnceLock<usize>,

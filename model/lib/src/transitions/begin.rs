@@ -41,6 +41,7 @@ impl System {
             checks_refinement: false,
             starts: Starts::of(&scope),
             has_former_nodes: false,
+            has_drained_start: false,
             step_cache: StepCache::default(),
             property_cache: PropertyCache::default(),
             watchers: Vec::new(),
@@ -58,6 +59,7 @@ impl System {
         System {
             starts: self.starts,
             has_former_nodes: self.has_former_nodes,
+            has_drained_start: self.has_drained_start,
             ..System::new(scope, rules)
         }
     }
@@ -80,21 +82,25 @@ impl System {
         self.begin().0
     }
 
-    fn begin(&self) -> (Vec<Action>, State) {
-        if self.scope.network == NetworkKind::Duplicating
-            && (self.scope.stage.is_some() || self.scope.moved > 0)
-        {
+    /// The scope that chooses the steps of the prelude, if that is not the system's own.
+    fn scope_of_prelude(&self) -> Option<Scope> {
+        let mut scope = self.scope;
+        if scope.network == NetworkKind::Duplicating && (scope.stage.is_some() || scope.moved > 0) {
             // Repeated messages would keep a move from ending. So each arrives once, and stays in flight.
-            let network = NetworkKind::Unordered;
-            let scope = Scope {
-                network,
-                ..self.scope
-            };
-            let once = System {
-                starts: self.starts,
-                ..System::new(scope, self.rules)
-            };
-            let steps = once.prelude();
+            scope.network = NetworkKind::Unordered;
+        } else if !scope.skip_no_op_deliveries && !self.has_drained_start {
+            // A reduction must not change the first state. A late vote stays in flight with or without this
+            // one: the vote changes nothing now, but it can after a disk loss.
+            scope.skip_no_op_deliveries = true;
+        } else {
+            return None;
+        }
+        Some(scope)
+    }
+
+    fn begin(&self) -> (Vec<Action>, State) {
+        if let Some(scope) = self.scope_of_prelude() {
+            let steps = self.alike(scope, self.rules).prelude();
             let take = |state, action| self.perform(&state, action).expect("it is possible").state;
             let state = steps.iter().fold(self.empty(), take);
             return (steps, state);

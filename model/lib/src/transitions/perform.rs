@@ -20,7 +20,7 @@ use crate::system::step_cache::ReplicaStep;
 use crate::world::client::{CLIENT, SECOND_CLIENT};
 use crate::world::network::{Envelope, Msg, Network};
 use crate::world::nodes::IDS;
-use crate::world::replica::Event;
+use crate::world::replica::{DynRules, Event};
 use crate::world::router::Router;
 use crate::world::state::State;
 use katakv_core::{Epoch, Message};
@@ -151,7 +151,7 @@ impl System {
             next.network = network;
         }
         if self.scope.drop_dead_messages && next.ledger.losses == self.scope.losses.0 {
-            drop_dead_messages(&mut next);
+            drop_dead_messages(self.rules, &mut next);
         }
         let mut transition = Transition {
             state: next,
@@ -184,7 +184,7 @@ impl Action {
     }
 }
 
-fn drop_dead_messages(next: &mut State) {
+fn drop_dead_messages(rules: &DynRules, next: &mut State) {
     let has_moves = next.newcomer.is_some();
     let mut answers_appends = [false; IDS];
     let mut durable = [Epoch::ZERO; IDS];
@@ -197,7 +197,11 @@ fn drop_dead_messages(next: &mut State) {
         // A dismissed replica gets an answer in any epoch, and a vacant one gives one.
         Msg::Peer(Message::PreVote { .. } | Message::RequestVote { .. }) if has_moves => false,
         Msg::Peer(Message::Append { .. }) if answers_appends[usize::from(envelope.to.0)] => false,
-        Msg::Peer(message) => message.is_stale(durable[usize::from(envelope.to.0)]),
+        Msg::Peer(message) => {
+            let epoch = durable[usize::from(envelope.to.0)];
+            // A mutant may act on a stale message.
+            message.is_stale(epoch) && rules.rules().ignores_stale_epoch(message, epoch)
+        }
         Msg::Request(_) | Msg::Reply(..) => false,
     });
 }

@@ -156,6 +156,15 @@ impl State {
         least.expect("the digest is that of one renaming")
     }
 
+    /// The renamings that exchange only replicas which are in the same state, such as two idle followers.
+    /// Messages in flight do not count.
+    #[doc(hidden)]
+    pub fn symmetries(&self) -> impl Iterator<Item = Renaming> {
+        let renamed = |renaming| self.digests_renamed(renaming).1;
+        let all = Renaming::ALL.into_iter();
+        all.filter(move |renaming| renamed(*renaming) == renamed(Renaming::IDENTITY))
+    }
+
     /// The digest of everything, and of what properties read.
     fn digests_renamed(&self, renaming: Renaming) -> (u64, u64) {
         let name = |id: NodeId| renaming.name(id);

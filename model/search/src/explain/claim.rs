@@ -1,6 +1,7 @@
 //! Whether the claim of a trace is violated, and by which values.
 
 use super::{Explained, Explainer, Test};
+use crate::find::Goal;
 use crate::liveness::{Followed, Liveness, Point};
 use crate::own::{Condition, Moment, Trouble};
 use crate::recoverability::{self, TIMERS_MAX};
@@ -40,6 +41,16 @@ impl Explainer {
                 explained
                     .remarks
                     .push(format!("`{}` is {is_true} here{why}.", wanted.text()));
+            }
+            Test::Violates(property) => {
+                let name = property.name;
+                // Every reader reports the violated properties, except refinement under a mutant.
+                let is_reported = self.mutant.is_none() || !Goal::ViolationOf(property).needs_refinement();
+                match (property.why)(self.system(), &explained.states[end]) {
+                    None => explained.remarks.push(format!("“{name}” holds here.")),
+                    Some(_) if is_reported => {}
+                    Some(why) => explained.failures[end] = Some(format!("“{name}” is violated: {why}.")),
+                }
             }
             // Only a search can tell that of any other state.
             Test::Recovers if is_whole => {

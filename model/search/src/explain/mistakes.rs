@@ -9,7 +9,7 @@
 
 use super::{Explained, Explainer, Test};
 use crate::liveness::{Followed, Liveness, Point, Runs};
-use crate::mix::schedule::outline;
+use crate::outline::outline;
 use crate::own::Condition;
 use crate::recoverability;
 use katakv_model_lib::properties::{self, Property};
@@ -60,7 +60,7 @@ impl Explainer {
         let Some(harm) = self.mutant.and_then(|_| self.harm(explained)) else {
             return;
         };
-        let trial = Trial {
+        let mut trial = Trial {
             mutant: &self.runs,
             sound: &self.sound,
             steps: &explained.claimed.trace.steps,
@@ -73,7 +73,20 @@ impl Explainer {
             ));
             return;
         }
-        let needed = trial.needed();
+        let mut needed = trial.needed();
+        // The sound protocol may answer the user's question, too. A violation on the same path still has a cause.
+        if needed.is_empty()
+            && let Some(property) = self.violated(explained)
+        {
+            trial.harm = Harm::Violates(property);
+            needed = trial.needed();
+            explained.remarks.extend((!needed.is_empty()).then(|| {
+                format!(
+                    "What was asked for needs no mistake of the mutant, but the violation of “{}” does.",
+                    property.name
+                )
+            }));
+        }
         explained.mistakes = needed.iter().map(|place| trial.tell(*place, &needed)).collect();
         if needed.is_empty() {
             let remark = "This needs no mistake of the mutant: the sound protocol can do the same.";
@@ -94,13 +107,21 @@ impl Explainer {
             }
             _ => {}
         }
+        self.violated(explained).map(Harm::Violates)
+    }
+
+    /// A built-in property that the mutant violates at the end: the expected one, if there are several.
+    fn violated(&self, explained: &Explained) -> Option<&'static Property> {
         let killer = self.mutant?.killed_by.name();
+        let expected = match self.test {
+            Test::Violates(property) => property.name,
+            _ => killer,
+        };
+        let end = explained.states.last()?;
         let violated = properties::ALL
             .iter()
-            .filter(|property| !property.holds(end.system, end.state));
-        violated
-            .min_by_key(|property| property.name != killer)
-            .map(Harm::Violates)
+            .filter(|property| !property.holds(self.system(), end));
+        violated.min_by_key(|property| property.name != expected)
     }
 }
 

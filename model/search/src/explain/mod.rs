@@ -25,11 +25,12 @@ mod telling;
 pub use future::SoundFuture;
 pub use lacked::lacked_path;
 
+use crate::find::Goal;
 use crate::liveness::{BuiltIn, Liveness, Runs};
 use crate::own::{Condition, Language, Moment, Shown, Trouble};
 use crate::recoverability;
 use katakv_core::{NodeId, Sound};
-use katakv_model_lib::properties::witnesses;
+use katakv_model_lib::properties::Property;
 use katakv_model_lib::{Action, State, System};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
 use katakv_model_trace::{Claim, Claimed, Question, ReplayError, Trace};
@@ -55,6 +56,8 @@ enum Test {
     Nothing,
     Always(Arc<dyn Condition>),
     Find(Arc<dyn Condition>),
+    /// The violation of this property was looked for.
+    Violates(&'static Property),
     Recovers,
     Eventually(Liveness),
 }
@@ -91,14 +94,19 @@ pub struct Mistake {
 impl Explainer {
     /// Reads the expressions of the claim. The error says what is wrong with one, or that the trace names no scope.
     pub fn new(claimed: Claimed, language: &dyn Language) -> Result<Explainer, String> {
-        let system = claimed.trace.system().map_err(|error| error.to_string())?;
-        let is_witness = |name: &str| witnesses::all().any(|it| it.name.eq_ignore_ascii_case(name.trim()));
+        let mut system = claimed.trace.system().map_err(|error| error.to_string())?;
         let test = match &claimed.claim.question {
             None => Test::Nothing,
             Some(Question::Always(name)) if name == recoverability::NAME => Test::Recovers,
             Some(Question::Always(text)) => Test::Always(language.condition(text, &[])?),
-            Some(Question::Find(name)) if is_witness(name) => Test::Nothing,
-            Some(Question::Find(text)) => Test::Find(language.condition(text, &[])?),
+            Some(Question::Find(text)) => match Goal::named(text) {
+                Some(goal @ Goal::ViolationOf(property)) => {
+                    system.checks_refinement |= goal.needs_refinement();
+                    Test::Violates(property)
+                }
+                Some(_) => Test::Nothing,
+                None => Test::Find(language.condition(text, &[])?),
+            },
             Some(Question::Eventually { whenever, goal }) => {
                 Test::Eventually(Liveness::new(whenever.as_deref(), goal, language)?)
             }

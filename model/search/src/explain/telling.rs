@@ -5,7 +5,7 @@ use super::contrast::{self, Subjects};
 use super::mistakes::{Harm, Taken, Trial, Wrong, attempt, enabled};
 use super::{Mistake, answers, decisions};
 use crate::liveness::Point;
-use crate::mix::schedule::outline;
+use crate::outline::outline;
 use crate::own::Moment;
 use katakv_core::{Effect, Input};
 use katakv_model_lib::process::text::listed;

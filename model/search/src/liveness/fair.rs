@@ -24,8 +24,9 @@ const EPOCHS_BEYOND: u64 = 12;
 
 /// A state, and in which part of a run it is.
 #[derive(Clone)]
-pub(crate) struct Point {
-    pub(crate) state: State,
+pub struct Point {
+    /// The state.
+    pub state: State,
     /// The last step of the run. The end of the faults is not a step, so it does not change this field.
     pub(crate) last: Option<Action>,
     /// The state before that step, if a condition can see it.
@@ -36,7 +37,7 @@ pub(crate) struct Point {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Part {
+pub enum Part {
     Faults,
     /// The faults have just ended. Many states lead to one such point, from which each node may stay away.
     Ended,
@@ -49,7 +50,7 @@ pub(crate) enum Part {
 
 impl Point {
     /// A point before the faults end.
-    pub(crate) fn faulty(state: State, arrival: Arrival<'_>) -> Point {
+    pub fn faulty(state: State, arrival: Arrival<'_>) -> Point {
         let (before, last) = arrival.unzip();
         Point {
             state,
@@ -80,7 +81,7 @@ impl Point {
     }
 
     /// The step that has led here. There is none where the faults end.
-    pub(crate) fn step(&self) -> Option<&Action> {
+    pub fn step(&self) -> Option<&Action> {
         self.last.as_ref().filter(|_| self.is_step)
     }
 
@@ -90,7 +91,7 @@ impl Point {
     }
 
     /// The same only for points at which every replica has the same name and state, and the same timers have fired.
-    pub(crate) fn identity(&self) -> (u64, Part) {
+    pub fn identity(&self) -> (u64, Part) {
         let mut state = self.state.clone();
         state.update_digest(false);
         (state.digest(), self.part)
@@ -122,7 +123,8 @@ impl Point {
         matches!(self.part, Part::Fair { .. })
     }
 
-    pub(crate) fn away(&self) -> Option<NodeId> {
+    /// The node that stays away for good.
+    pub fn away(&self) -> Option<NodeId> {
         match self.part {
             Part::Fair { away, .. } => away,
             Part::Faults | Part::Ended => None,
@@ -130,7 +132,8 @@ impl Point {
     }
 }
 
-pub(crate) struct Runs {
+/// The steps of both parts of a run.
+pub struct Runs {
     /// The system until the faults end.
     pub(crate) faulty: System,
     fair: System,
@@ -142,7 +145,8 @@ pub(crate) struct Runs {
 }
 
 impl Runs {
-    pub(crate) fn new(faulty: System, one_stays_away: bool, conditions: Vec<Arc<dyn Condition>>) -> Runs {
+    /// The runs of `faulty`. Points keep what `conditions` can see of their last step.
+    pub fn new(faulty: System, one_stays_away: bool, conditions: Vec<Arc<dyn Condition>>) -> Runs {
         let scope = Scope {
             unsteady: &[],
             ..faulty.scope.with_no_op_deliveries()
@@ -204,7 +208,7 @@ impl Runs {
     }
 
     /// What can follow `point`. There is nothing if the run cannot be followed further.
-    pub(crate) fn steps(&self, point: &Point) -> Vec<Point> {
+    pub fn steps(&self, point: &Point) -> Vec<Point> {
         let state = &point.state;
         match point.part {
             Part::Faults => {
@@ -233,7 +237,7 @@ impl Runs {
     }
 
     /// The first point of the fair run that begins at `point`.
-    pub(crate) fn end_faults(&self, point: &Point, away: Option<NodeId>) -> Point {
+    pub fn end_faults(&self, point: &Point, away: Option<NodeId>) -> Point {
         self.calm(point, Part::Fair { away, fired: 0 })
     }
 
@@ -243,6 +247,10 @@ impl Runs {
             part,
             ..point.clone()
         };
+        if self.keeps_before {
+            // The first state is its own `before`, which keeps the messages that are lost now.
+            calm.before.get_or_insert_with(|| Box::new(point.state.clone()));
+        }
         calm.state.network.keep_once(is_repeated);
         self.tidy(calm)
     }

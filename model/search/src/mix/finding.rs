@@ -1,13 +1,11 @@
 //! A violation, in as few steps and within as small bounds as can be found.
 
-use super::schedule::outline;
 use crate::own::{Condition, Own};
 use crate::recoverability;
-use crate::shrink::fewer_steps;
+use crate::shrink::{fewer_steps, follow};
 use katakv_model_lib::process::interrupt;
 use katakv_model_lib::properties;
-use katakv_model_lib::system::step::Arrival;
-use katakv_model_lib::{Action, Scope, State, System, scopes};
+use katakv_model_lib::{Action, Scope, System, scopes};
 use katakv_model_trace::{Claimed, Question, Trace};
 use serde_json::Value;
 use std::sync::Arc;
@@ -108,31 +106,4 @@ fn smaller(value: &Value, base: &Value) -> Vec<Value> {
         _ => {}
     }
     values
-}
-
-/// Follows `steps` as nearly as it can, for as long as it `goes_on`, and returns those that it has taken. Without an earlier step,
-/// later messages have other numbers in them. So a step that is not possible stands for one of its kind, or else for none.
-fn follow(
-    system: &System,
-    steps: &[Action],
-    mut goes_on: impl FnMut(&State, Arrival<'_>) -> bool,
-) -> (Vec<Action>, State) {
-    let (mut state, mut taken, mut steps) = (system.initial(), Vec::new(), steps.iter());
-    let mut before = None;
-    while goes_on(&state, before.as_ref().zip(taken.last()))
-        && !interrupt::requested()
-        && let Some(wanted) = steps.next()
-    {
-        let mut enabled = Vec::new();
-        system.enabled(&state, &mut enabled);
-        let same = enabled.iter().find(|action| *action == wanted);
-        if let Some(action) =
-            same.or_else(|| enabled.iter().find(|action| outline(action) == outline(wanted)))
-            && let Some(transition) = system.perform(&state, action)
-        {
-            before = Some(std::mem::replace(&mut state, transition.state));
-            taken.push(action.clone());
-        }
-    }
-    (taken, state)
 }

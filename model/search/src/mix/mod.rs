@@ -190,7 +190,8 @@ impl Plan {
             Some(mutant) => System::new(scope, mutant.rules),
             None => System::new(scope, &Sound).with_refinement(),
         };
-        self.own.watch(system, Some(self.time))
+        let watched = self.own.watch(system, Some(self.time));
+        watched.expect("`mix` begins with no trace")
     }
 
     fn trace(&self, scope: &Scope, steps: Vec<Action>) -> Trace {
@@ -294,5 +295,5 @@ fn occur_together(system: &System, features: Features) -> bool {
             false => ControlFlow::Continue(()),
         }
     });
-    !reached.exhausted
+    reached.exhaustive.is_none()
 }

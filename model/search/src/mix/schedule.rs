@@ -6,10 +6,9 @@
 
 use super::bias::{Bias, HELD};
 use super::dice::Dice;
+use crate::outline::{kind, kind_of_message};
 use katakv_core::{Message, NodeId, Timer};
-use katakv_model_lib::world::digest::digest;
 use katakv_model_lib::{Action, MemNode, Msg, Replica, State, System, Transition};
-use std::mem::discriminant;
 
 /// What kind of walk it is.
 #[derive(Clone, Copy, PartialEq)]
@@ -155,33 +154,5 @@ pub(super) fn decisive(msg: &Msg, receiver: &Replica) -> u8 {
         Msg::Peer(Message::Dismissed { .. }) => 2,
         Msg::Peer(Message::Snapshot { .. }) => 4,
         _ => 0,
-    }
-}
-
-/// The same for actions of one kind between the same nodes.
-pub(crate) fn outline(action: &Action) -> (u64, NodeId, NodeId) {
-    match action {
-        Action::Deliver { from, to, .. } => (kind(action), *from, *to),
-        _ => (kind(action), action.node(), action.node()),
-    }
-}
-
-/// The same number for actions that differ only in their details.
-fn kind(action: &Action) -> u64 {
-    match action {
-        Action::Deliver { msg, .. } => kind_of_message(msg),
-        Action::Timeout { timer, .. } => digest(&(discriminant(action), timer)),
-        Action::Regroup { wish, .. } => digest(&(discriminant(action), discriminant(wish))),
-        Action::Lose { loss, .. } => digest(&(discriminant(action), loss)),
-        _ => digest(&discriminant(action)),
-    }
-}
-
-fn kind_of_message(msg: &Msg) -> u64 {
-    match msg {
-        // It depends on the scope which of the two a vote is.
-        Msg::Peer(Message::Vote { .. } | Message::VoteFor { .. }) => digest(&"vote"),
-        Msg::Peer(message) => digest(&("peer", discriminant(message))),
-        Msg::Request(_) | Msg::Reply(..) => digest(&"client"),
     }
 }

@@ -23,7 +23,7 @@ use std::time::Duration;
 use web_time::Instant;
 
 /// Among so many states, a shortest counterexample is looked for.
-const SHORTEST_AMONG: usize = 300_000;
+pub(crate) const SHORTEST_AMONG: usize = 300_000;
 
 /// What a user adds to a search.
 #[derive(Clone, Default)]
@@ -107,7 +107,7 @@ impl Own {
     /// `scope` without the reductions and claims that these conditions would make wrong.
     pub fn fit(&self, mut scope: Scope) -> Scope {
         for condition in self.always.iter().chain(&self.only) {
-            condition.fit(&mut scope);
+            condition.fit_as_invariant(&mut scope);
         }
         if !self.only.is_empty() {
             (scope.shows, scope.recoverability) = (&[], false);
@@ -119,16 +119,18 @@ impl Own {
     }
 
     /// Lets every search of `system` evaluate the conditions, for so long if there is a `time`.
-    pub fn watch(&self, mut system: System, time: Option<Duration>) -> System {
+    ///
+    /// # Errors
+    /// Which step of [`Own::from`] is not possible.
+    pub fn watch(&self, mut system: System, time: Option<Duration>) -> Result<System, String> {
         system.scope = self.fit(system.scope);
         if !self.from.is_empty() {
-            let prefix = onward::taken(&system, &self.from);
-            // A search that begins elsewhere vouches for nothing.
-            system
-                .observed
-                .has_gaps
-                .fetch_or(prefix.is_err(), Ordering::Relaxed);
-            system.prefix = prefix.unwrap_or_default();
+            system.prefix = onward::taken(&system, &self.from).map_err(|step| {
+                format!(
+                    "step {step} of the trace is not possible in the scope {}",
+                    system.scope.name
+                )
+            })?;
         }
         if self.always.len() + self.only.len() > 0 {
             system.watchers.push(Box::new(Watching {
@@ -137,7 +139,7 @@ impl Own {
                 time,
             }));
         }
-        system
+        Ok(system)
     }
 
     /// The first of `always` that is false in `state`.
@@ -182,34 +184,14 @@ impl Own {
     }
 
     /// A path to a flagged state that is no longer than `steps`: the shortest, if that is near.
-    pub fn shorten(&self, system: System, steps: Vec<Action>) -> Vec<Action> {
-        let nearby = self.watch(System::new(system.scope, system.rules), Some(EVALUATION_TIMEOUT));
+    pub fn shorten(&self, system: System, steps: &[Action]) -> Result<Vec<Action>, String> {
+        let nearby = self.watch(System::new(system.scope, system.rules), Some(EVALUATION_TIMEOUT))?;
         if let Some((shortest, _)) = shortest::search(&nearby, SHORTEST_AMONG, State::is_flagged).found {
-            return shortest;
+            return Ok(shortest);
         }
-        let system = self.watch(system, Some(EVALUATION_TIMEOUT));
-        let onward = steps[system.prefix.len()..].to_vec();
-        let onward = shrink::fewer_steps(onward, |steps| until_flagged(&system, steps));
-        [system.prefix, onward].concat()
+        let system = self.watch(system, Some(EVALUATION_TIMEOUT))?;
+        Ok(shrink::towards(&system, steps, State::is_flagged))
     }
-}
-
-/// Those of `steps` that are possible after the prefix of `system`, up to the first flagged state.
-fn until_flagged(system: &System, steps: Vec<Action>) -> Option<Vec<Action>> {
-    let (mut state, mut taken, mut steps) = (system.outset(), Vec::new(), steps.into_iter());
-    while !state.is_flagged() {
-        let (action, mut enabled) = (steps.next()?, Vec::new());
-        system.enabled(&state, &mut enabled);
-        if let Some(transition) = enabled
-            .contains(&action)
-            .then(|| system.follow(&state, &action))
-            .flatten()
-        {
-            state = transition.state;
-            taken.push(action);
-        }
-    }
-    Some(taken)
 }
 
 /// An error, and where it happens.
@@ -312,7 +294,8 @@ mod tests {
             always: vec![Arc::new(NoSync)],
             ..Own::default()
         };
-        let (system, node) = (own.watch(System::new(Scope::BASE, &Sound), None), NodeId(0));
+        let system = own.watch(System::new(Scope::BASE, &Sound), None).unwrap();
+        let node = NodeId(0);
         let steps = [
             Action::Timeout {
                 node,
@@ -320,12 +303,17 @@ mod tests {
             },
             Action::Sync { node },
         ];
-        let taken = |numbers: &[usize]| {
-            until_flagged(&system, numbers.iter().map(|step| steps[*step].clone()).collect())
+        let path = [1, 0, 1, 0].map(|step| steps[step].clone());
+        assert_eq!(shrink::towards(&system, &path, State::is_flagged), steps);
+    }
+
+    #[test]
+    fn no_search_begins_after_an_impossible_step() {
+        let own = Own {
+            from: vec![Action::Sync { node: NodeId(0) }],
+            ..Own::default()
         };
-        assert_eq!(
-            [taken(&[1, 0, 1, 0]), taken(&[1, 0])],
-            [Some(steps.to_vec()), None]
-        );
+        let error = own.watch(System::new(Scope::BASE, &Sound), None).err();
+        assert!(error.unwrap().starts_with("step 1 of the trace"));
     }
 }

@@ -78,7 +78,7 @@ pub fn analyze(
         }
         ControlFlow::Continue(())
     });
-    reached.exhausted.then_some(())?;
+    reached.exhaustive?;
     // A state recovers if a step leads to one that does. Most steps lead to a later place, so few rounds are
     // enough.
     let mut changed = true;

@@ -97,7 +97,7 @@ impl Setting {
                 ..self.clone()
             };
             let mut world = World::new(setting, language)?;
-            if let Some(path) = world.model().path(&trace.steps) {
+            if let Some(path) = world.model()?.path(&trace.steps) {
                 world.setting.faulty = claim.run.map(|run| path[..=run.faulty_steps].to_vec());
                 return Ok((world, path));
             }
@@ -148,24 +148,24 @@ impl World<'_> {
     }
 
     /// The system that `own` watches.
-    pub(super) fn system(&self, own: &Own) -> System {
+    pub(super) fn system(&self, own: &Own) -> Result<System, String> {
         let mut system = self.plain.alike(self.plain.scope, self.plain.rules);
         system.checks_refinement = self.plain.checks_refinement;
         own.watch(system, None)
     }
 
-    fn model(&self) -> Box<dyn Choices> {
-        let system = self.system(&self.own);
-        if self.setting.actors {
+    fn model(&self) -> Result<Box<dyn Choices>, String> {
+        let system = self.system(&self.own)?;
+        Ok(if self.setting.actors {
             Box::new(Actors::new(system))
         } else {
             Box::new(system)
-        }
+        })
     }
 
     pub(super) fn walk(&self, path: &[usize]) -> Result<Walk, String> {
         match path {
-            [0, choices @ ..] if choices.len() <= STEPS_MAX => self.model().walk(choices).map_err(|step| {
+            [0, choices @ ..] if choices.len() <= STEPS_MAX => self.model()?.walk(choices).map_err(|step| {
                 format!("step {step} of this address is not possible: it may be of another version")
             }),
             _ => Err(format!("a path begins with 0, and has at most {STEPS_MAX} steps")),

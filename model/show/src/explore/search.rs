@@ -1,11 +1,11 @@
 //! "Find from here": a breadth-first search from the end of a path.
 
 use super::address::World;
-use katakv_model_lib::properties::witnesses;
 use katakv_model_search::check::Progress;
 use katakv_model_search::find::{self, Answer, Goal};
 use katakv_model_search::own::onward;
 use katakv_model_search::watchdog;
+use katakv_model_trace::Question;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ const UNIQUE_MAX: usize = 2_000_000;
 /// What to look for.
 #[derive(Deserialize)]
 pub(super) struct Wanted {
-    /// An expression, or the name of a witness. Without a text, the search looks for a violation.
+    /// An expression, or the name of a witness or property. Without a text, any violation is looked for.
     text: String,
     /// Whether the budgets of the scope count from the end of the path, as with `find --from`.
     renews: bool,
@@ -43,21 +43,27 @@ impl Wanted {
         let goal = if text.is_empty() {
             own.always = world.own.always.clone();
             Goal::Violation
-        } else if let Some(witness) = witnesses::all().find(|it| it.name.eq_ignore_ascii_case(text)) {
-            Goal::Witness(witness)
         } else {
+            Goal::asked(text)?
+        };
+        if matches!(goal, Goal::Flagged) {
             // An error should quote the text as it was typed.
-            let names = Vec::from_iter(witnesses::all().map(|witness| witness.name));
-            world.language.condition(text, &names)?;
+            world.language.condition(text, &Goal::names())?;
             own.always
                 .push(world.language.condition(&format!("!({text})"), &[])?);
             claimed.claim.shown.retain(|shown| shown != text);
             claimed.claim.shown.push(text.to_owned());
-            Goal::Flagged
-        };
-        let mut system = world.system(&own);
+        } else if goal.needs_refinement() {
+            // Without this claim, the page of a mutant would not show the violation.
+            claimed.claim.question = Some(Question::Find(text.to_owned()));
+            claimed.claim.run = None;
+        }
+        let mut system = world.system(&own)?;
         // As in `find`, only a search for violations checks each step against the proof.
         system.checks_refinement &= text.is_empty();
+        if goal.needs_refinement() {
+            system = system.with_refinement();
+        }
         system.scope.stop = watchdog::within_free_memory(system.scope.stop);
         system.scope.stop.states_max = UNIQUE_MAX;
         let mut goes_on =
@@ -74,7 +80,14 @@ impl Wanted {
                 let address = world.setting.address_of(&claimed, world.language)?;
                 Ok(json!({"end": "found", "address": address, "steps": more}))
             }
-            Answer::Unreachable(unique) => Ok(json!({"end": "exhausted", "unique": unique})),
+            Answer::Unreachable(unique) => {
+                let wanted = if matches!(goal, Goal::ViolationOf(_)) {
+                    "Violated"
+                } else {
+                    "True"
+                };
+                Ok(json!({"end": "exhausted", "unique": unique, "wanted": wanted}))
+            }
             Answer::NotExhausted(so_far) => Ok(json!({"end": "cut off", "unique": so_far.unique})),
         }
     }

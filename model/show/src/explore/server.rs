@@ -74,7 +74,7 @@ impl<F: FnOnce(&str)> Server<F> {
             .map_err(|_| ExploreError::Replay)?;
         let banner = Some(Banner::new(&world, &path).map_err(|_| ExploreError::Replay)?);
         let address = world.setting.address(&path);
-        let system = world.system(&world.own);
+        let system = world.system(&world.own).map_err(|_| ExploreError::Replay)?;
         if setting.actors {
             self.serve(Explored::new(Actors::new(system), banner), &address, explorer)
         } else {

@@ -19,7 +19,7 @@ use cel::parser::Parser;
 use cel::{Context, IdedExpr, Value};
 use katakv_model_lib::process::{interrupt, panic_guard::guard_panic, suggest};
 use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::{Action, Scope, State};
+use katakv_model_lib::{Action, Scope, State, scopes};
 use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -85,9 +85,7 @@ impl Expression {
     }
 
     fn of_kind(text: &str, scopes: &[Scope], names: &[&str], kind: Kind) -> Result<Expression, String> {
-        let dense: String = text.split_whitespace().collect();
-        let loops: usize = LOOPS.iter().map(|word| dense.matches(word).count()).sum();
-        if text.len() > BYTES_MAX || loops > LOOPS_MAX || text.matches(',').count() > COMMAS_MAX {
+        if text.len() > BYTES_MAX || loops(text) > LOOPS_MAX || text.matches(',').count() > COMMAS_MAX {
             return Err(format!(
                 "an expression has at most {BYTES_MAX} bytes, {LOOPS_MAX} loops and {COMMAS_MAX} commas"
             ));
@@ -136,6 +134,32 @@ impl Expression {
         self.variables.iter().any(|name| name == variable)
     }
 
+    /// Whether `last.kind == "deliver"` alone makes the expression true. All other values are missing in this
+    /// evaluation, and CEL passes over a missing value only where it cannot change the result.
+    fn holds_after_any_delivery(&self) -> bool {
+        let mut context = Context::with_env(Arc::clone(&FUNCTIONS));
+        context.add_variable_from_value("last", value(serde_json::json!({"kind": "deliver"})));
+        // `has(last.node)` would notice the missing field, and nested loops over literals could take long.
+        let is_plain = !self.text.contains("has") && loops(&self.text) <= 2;
+        is_plain
+            && on_large_stack(|| context.resolve(&self.parsed).ok()).flatten()
+                == Some(Value::Bool(!self.is_negated))
+    }
+
+    /// Switches off reductions. With `before`, two states must have the same names. With `before` or
+    /// `sees_deliveries`, a delivery that changes nothing is a step like any other.
+    fn switch_off(&self, scope: &mut Scope, sees_deliveries: bool) {
+        scope.symmetry &= !self.sight.tells_apart && !self.sees_before();
+        if sees_deliveries || self.sees_before() || self.sees("messages") {
+            // The name changes with these, since a trace needs them. The scope must show the same witnesses.
+            let bounds = "drop_dead_messages=false,skip_no_op_deliveries=false";
+            *scope = Scope {
+                shows: scope.shows,
+                ..scopes::with(*scope, bounds).expect("every scope can do without its reductions")
+            };
+        }
+    }
+
     /// The digest of all that it can see.
     fn digest(
         &self,
@@ -160,7 +184,12 @@ impl Expression {
             (state.property_digest(), state.ledger.spent(), in_flight)
         };
         digest(&(
-            (system.scope.name, of_state(state)),
+            // The `answers` of a write depend on the rules.
+            (
+                system.scope.name,
+                std::ptr::from_ref(system.rules),
+                of_state(state),
+            ),
             self.sees_before().then(|| of_state(before)),
             self.sees_of(*last),
             away.map(|away| state.canonical_renaming(system.scope.symmetry).name(away)),
@@ -268,15 +297,12 @@ impl Condition for Expression {
         self.sees(variables::BEFORE)
     }
 
-    /// With `before`, two states must have the same names, and a delivery that changes nothing is a step like
-    /// any other.
     fn fit(&self, scope: &mut Scope) {
-        scope.symmetry &= !self.sight.tells_apart && !self.sees_before();
-        if self.sees_before() || ["message", "deliver"].iter().any(|word| self.text.contains(word)) {
-            // The name changes with these, since a trace needs them.
-            let bounds = "drop_dead_messages=false,skip_no_op_deliveries=false";
-            *scope = katakv_model_lib::scopes::with(*scope, bounds).unwrap_or(*scope);
-        }
+        self.switch_off(scope, self.sees("last"));
+    }
+
+    fn fit_as_invariant(&self, scope: &mut Scope) {
+        self.switch_off(scope, self.sees("last") && !self.holds_after_any_delivery());
     }
 
     fn never_applied(&self) -> Option<&str> {
@@ -286,6 +312,11 @@ impl Condition for Expression {
             .find(|(_, is_reached)| !is_reached.load(Relaxed));
         idle.map(|(text, _)| text.as_str())
     }
+}
+
+fn loops(text: &str) -> usize {
+    let dense: String = text.split_whitespace().collect();
+    LOOPS.iter().map(|word| dense.matches(word).count()).sum()
 }
 
 /// CEL takes much stack for each level, and the threads of a search have little. `None` if `work` fails.

@@ -60,10 +60,11 @@ async function findFrom(text, from, renews = false) {
   if (result?.end === "found") {
     history.pushState(null, "", result.address);
     const steps = result.steps === 1 ? "1 more step" : `${result.steps} more steps`;
-    await route(result.steps ? `Found after ${steps}, from step ${from.end}.` : "That is true here already.");
+    await route(result.steps ? `Found after ${steps}, from step ${from.end}.` : "Found in this very state.");
   } else if (result?.end === "exhausted") {
     const budgets = renews ? "with new budgets" : "in this scope";
-    say(`True in none of the ${grouped(result.unique)} states from step ${from.end} on, ${budgets}${restriction()}.`);
+    const states = `${grouped(result.unique)} states from step ${from.end} on`;
+    say(`${result.wanted} in none of the ${states}, ${budgets}${restriction()}.`);
     element("#renew").hidden = renews;
     element("#renew").onclick = () => findFrom(text, from, true);
   } else if (result) {

@@ -27,6 +27,8 @@ interface Searched extends Figures {
   end: "found" | "exhausted" | "cut off" | "stopped";
   address?: string;
   steps?: number;
+  /** Begins the sentence about an exhausted search. */
+  wanted?: "True" | "Violated";
 }
 
 interface StatusJson {

@@ -1,0 +1,25 @@
+//! The evidence that a search needs before it may answer "holds" or "unreachable".
+
+use katakv_model_lib::System;
+use std::sync::atomic::Ordering;
+
+/// A search has taken every step from every state that it has reached.
+///
+/// The only constructor counts states. So a search that stops or prunes, for whatever reason, gets none.
+#[derive(Clone, Copy)]
+pub(crate) struct Exhaustive {
+    states: usize,
+}
+
+impl Exhaustive {
+    /// `None` if the search of `system` has not expanded each state, or has dropped a step.
+    pub(crate) fn of(system: &System, reached: usize, expanded: usize) -> Option<Exhaustive> {
+        let has_gaps = system.observed.has_gaps.load(Ordering::Relaxed);
+        (reached == expanded && !has_gaps).then_some(Exhaustive { states: reached })
+    }
+
+    /// The number of unique states.
+    pub(crate) fn states(self) -> usize {
+        self.states
+    }
+}

@@ -1,0 +1,34 @@
+//! Steps without their details, so that a step of one path can stand for a similar step of another.
+
+use katakv_core::{Message, NodeId};
+use katakv_model_lib::world::digest::digest;
+use katakv_model_lib::{Action, Msg};
+use std::mem::discriminant;
+
+/// The same for actions of one kind between the same nodes.
+pub(crate) fn outline(action: &Action) -> (u64, NodeId, NodeId) {
+    match action {
+        Action::Deliver { from, to, .. } => (kind(action), *from, *to),
+        _ => (kind(action), action.node(), action.node()),
+    }
+}
+
+/// The same number for actions that differ only in their details.
+pub(crate) fn kind(action: &Action) -> u64 {
+    match action {
+        Action::Deliver { msg, .. } => kind_of_message(msg),
+        Action::Timeout { timer, .. } => digest(&(discriminant(action), timer)),
+        Action::Regroup { wish, .. } => digest(&(discriminant(action), discriminant(wish))),
+        Action::Lose { loss, .. } => digest(&(discriminant(action), loss)),
+        _ => digest(&discriminant(action)),
+    }
+}
+
+pub(crate) fn kind_of_message(msg: &Msg) -> u64 {
+    match msg {
+        // It depends on the scope which of the two a vote is.
+        Msg::Peer(Message::Vote { .. } | Message::VoteFor { .. }) => digest(&"vote"),
+        Msg::Peer(message) => digest(&("peer", discriminant(message))),
+        Msg::Request(_) | Msg::Reply(..) => digest(&"client"),
+    }
+}
