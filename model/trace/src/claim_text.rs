@@ -22,6 +22,7 @@ pub(crate) enum Said<'a> {
     Whenever(&'a str),
     Eventually(&'a str),
     Show(&'a str),
+    Budgets(&'a str),
     FaultsEnd(&'a str),
     CycleBegins,
 }
@@ -36,6 +37,7 @@ impl Said<'_> {
             "whenever" => Said::Whenever(value),
             "eventually" => Said::Eventually(value),
             "show" => Said::Show(value),
+            "budgets" => Said::Budgets(value),
             _ => return None,
         })
     }
@@ -81,7 +83,8 @@ impl Claim {
         };
         let lines = asked
             .into_iter()
-            .chain(self.shown.iter().map(|text| ("show", text)));
+            .chain(self.shown.iter().map(|text| ("show", text)))
+            .chain(self.budgets.iter().map(|text| ("budgets", text)));
         lines
             .map(|(key, text)| format!("{key}: {}\n", quoted(text)))
             .collect()
@@ -98,7 +101,12 @@ pub(crate) struct Reader {
 impl Reader {
     /// Takes a line that stands after so many `steps`.
     pub(crate) fn take(&mut self, said: Said<'_>, steps: usize) -> Result<(), &'static str> {
-        let Claim { question, run, shown } = &mut self.claim;
+        let Claim {
+            question,
+            run,
+            shown,
+            budgets,
+        } = &mut self.claim;
         let is_about_liveness = matches!(question, Some(Question::Eventually { .. }));
         let is_repeated = match said {
             Said::Always(value) => question.replace(Question::Always(unquoted(value))).is_some(),
@@ -112,6 +120,10 @@ impl Reader {
             }
             Said::Show(value) => {
                 shown.push(unquoted(value));
+                false
+            }
+            Said::Budgets(value) => {
+                *budgets = Some(unquoted(value));
                 false
             }
             // In any other trace these are words like any others.

@@ -77,10 +77,12 @@ pub(crate) struct Args {
     /// The seed of the random walks through deep scopes.
     #[arg(long, default_value_t = 0)]
     seed: u64,
+    /// The number of the first random walk: where an earlier search with this seed ended [default: 0].
+    #[arg(long, value_name = "N")]
+    first_walk: Option<u64>,
     /// Begin at the end of this trace: a file, or a mutant for its counterexample. The budgets of the scope
-    /// count from there, and the result is the whole path. A number is that of the first random walk: where
-    /// an earlier search with this seed ended. One of each may be given.
-    #[arg(long, value_name = "TRACE|N")]
+    /// count from there, and the result is the whole path. A number here is the older form of --first-walk.
+    #[arg(long, value_name = "TRACE")]
     from: Vec<String>,
     /// Only share K of N, to divide the work among machines: every N-th exhaustive scope, and walks of its own through each deep one.
     #[arg(long, value_name = "K/N")]
@@ -100,12 +102,16 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// The two meanings of `--from`: the number of the first random walk, and a trace.
+    /// The number of the first random walk, and the trace of `--from`.
     fn beginnings(&self) -> Result<(u64, Option<&str>), ExitCode> {
-        let walks = Vec::from_iter(self.from.iter().filter_map(|from| from.parse::<u64>().ok()));
+        let numbers = self.from.iter().filter_map(|from| from.parse::<u64>().ok());
+        let walks = Vec::from_iter(numbers.chain(self.first_walk));
         let traces = Vec::from_iter(self.from.iter().filter(|from| from.parse::<u64>().is_err()));
         if walks.len() > 1 || traces.len() > 1 {
-            return Err(error(USAGE, "give --from one trace and one number at most"));
+            return Err(error(
+                USAGE,
+                "give at most one trace with --from, and one number with --first-walk",
+            ));
         }
         Ok((
             walks.first().copied().unwrap_or(0),
@@ -113,7 +119,7 @@ impl Args {
         ))
     }
 
-    /// The scopes to search.
+    /// The scopes to search, before `--from` raises their budgets.
     fn scopes(&self, prefix: &Prefix) -> Result<Vec<Scope>, ExitCode> {
         let default = [prefix.scope_name().unwrap_or("quick").to_owned()];
         let mut scopes = self.with.scopes(if self.what.is_empty() {
@@ -132,17 +138,16 @@ impl Args {
         if let Some(shard) = self.shard {
             scopes = share(scopes, shard).map_err(|problem| error(USAGE, problem))?;
         }
-        scopes
-            .into_iter()
-            .map(|scope| Ok(self.limits.on(prefix.scope(scope)?)))
-            .collect()
+        Ok(scopes.into_iter().map(|scope| self.limits.on(scope)).collect())
     }
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let (first_walk, trace) = args.beginnings()?;
     let prefix = Prefix::new(trace, args.mutant.as_deref(), &args.limits)?;
-    let (scopes, mutant) = (args.scopes(&prefix)?, prefix.mutant);
+    let chosen = args.scopes(&prefix)?;
+    let scopes: Vec<_> = Result::from_iter(chosen.iter().map(|scope| prefix.scope(*scope)))?;
+    let budgets: Vec<_> = Result::from_iter(chosen.iter().map(|scope| prefix.budgets(*scope)))?;
     let constraints = Own {
         from: prefix.steps(),
         ..args.own.own(&scopes)?.constraints()
@@ -160,20 +165,24 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     };
     args.then.show.check(&scopes)?;
     args.then.handle_interrupts();
-    let (reports, own) = check_safety(args, &scopes, &prefix, options)?;
+    let (reports, own) = check_safety(args, &scopes, &budgets, &prefix, options)?;
     let (mut outcomes, mut progress) = (own.always, Progress::new());
     let always = outcomes.len();
     for (property, scope) in liveness
         .iter()
         .flat_map(|property| scopes.iter().map(move |scope| (property, scope)))
     {
-        let outcome = property.check(*scope, mutant, &constraints, |so_far| {
+        let outcome = property.check(*scope, prefix.mutant, &constraints, |so_far| {
             progress.show(|| format!("liveness in {}: {so_far}", scope.name))
         });
         progress.clear();
         outcomes.push(outcome.map_err(|problem| error(USAGE, problem))?);
     }
-    let violations = reports.iter().filter_map(claimed);
+    let violations = reports.iter().zip(&budgets).filter_map(|(report, budgets)| {
+        let mut path = claimed(report)?;
+        path.claim.budgets.clone_from(budgets);
+        Some(path)
+    });
     let violations = violations.map(|claimed| args.then.show.explain(claimed));
     let violations = violations.collect::<Result<Vec<_>, _>>()?;
     let paths = args.then.show.explain_all(&mut outcomes)?;
@@ -281,6 +290,7 @@ fn tell_early(args: &Args, violation: &Outcome) {
 fn check_safety(
     args: &Args,
     scopes: &[Scope],
+    budgets: &[Option<String>],
     prefix: &Prefix,
     options: SearchOptions,
 ) -> Result<(Vec<ScopeReport>, OwnReport), ExitCode> {
@@ -317,8 +327,11 @@ fn check_safety(
         },
     );
     let (mut reports, mut all) = (Vec::new(), OwnReport::default());
-    for result in results {
-        let (report, found) = result.map_err(|problem| error(USAGE, problem))?;
+    for (result, budgets) in results.into_iter().zip(budgets) {
+        let (report, mut found) = result.map_err(|problem| error(USAGE, problem))?;
+        for path in found.always.iter_mut().flat_map(|outcome| &mut outcome.path) {
+            path.claim.budgets.clone_from(budgets);
+        }
         all.always.extend(found.always);
         all.unused.extend(
             found

@@ -93,7 +93,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         Some(question) => (args.scope.as_str(), question),
         None => (prefix.scope_name().expect("clap asks for --from"), &args.scope),
     };
-    let scope = args.limits.on(prefix.scope(args.with.scope(scope)?)?);
+    let scope = args.with.scope(scope)?;
+    let budgets = prefix.budgets(scope)?;
+    let scope = args.limits.on(prefix.scope(scope)?);
     let question = Question::new(asked).map_err(|problem| error(USAGE, problem))?;
     args.then.show.check(&[scope])?;
     args.then.handle_interrupts();
@@ -109,7 +111,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let (found, scope) = found.map_err(|problem| error(USAGE, problem))?;
     let explain = |steps: &Vec<_>| {
         let trace = Trace::new(scope.name, mutant, steps.clone());
-        args.then.show.explain(Claimed::new(trace, Find(asked.clone())))
+        let mut claimed = Claimed::new(trace, Find(asked.clone()));
+        claimed.claim.budgets.clone_from(&budgets);
+        args.then.show.explain(claimed)
     };
     let paths = found.paths.iter().map(explain).collect::<Result<Vec<_>, _>>()?;
     let restriction = own.restriction();

@@ -12,6 +12,8 @@ use std::process::ExitCode;
 /// The trace after which a search begins, if there is one, and the rules of the search.
 pub(super) struct Prefix {
     trace: Option<Trace>,
+    /// The scope of the trace, with its original budgets.
+    scope: Option<Scope>,
     /// The mutant that the user has named, or else that of the trace.
     pub(super) mutant: Option<&'static Mutant>,
 }
@@ -19,23 +21,26 @@ pub(super) struct Prefix {
 impl Prefix {
     /// `from` is a file, whose first trace counts, or a mutant, whose counterexample does.
     pub(super) fn new(from: Option<&str>, mutant: Option<&str>, limits: &Limits) -> Result<Prefix, ExitCode> {
-        let read = |name| limits.load(name, || trace_source::find(name, None, 0));
-        let trace = from.map(read).transpose();
-        let trace = trace.map_err(|problem| match problem {
+        let read = |name| limits.load(name, || trace_source::with_claim(name, None, 0));
+        let claimed = from.map(read).transpose();
+        let claimed = claimed.map_err(|problem| match problem {
             SourceError::NoWitness(scope) => error(
                 USAGE,
                 format_args!("--from: {scope} is a scope. Name a trace, which `find -o FILE` writes"),
             ),
             other => error(USAGE, format_args!("--from: {other}")),
         })?;
+        let scope = claimed.as_ref().map(onward::original_scope).transpose();
+        let scope = scope.map_err(|problem| error(USAGE, format_args!("--from: {problem}")))?;
+        let trace = claimed.map(|claimed| claimed.trace);
         let mutant = mutant.or(trace.as_ref().and_then(|trace| trace.mutant.as_deref()));
         let mutant = mutant.map(super::mutant).transpose()?;
-        Ok(Prefix { trace, mutant })
+        Ok(Prefix { trace, scope, mutant })
     }
 
     /// The name of the scope of the trace.
     pub(super) fn scope_name(&self) -> Option<&str> {
-        Some(&self.trace.as_ref()?.scope)
+        Some(self.scope?.name)
     }
 
     /// The steps with which every path begins.
@@ -43,6 +48,11 @@ impl Prefix {
         self.trace
             .as_ref()
             .map_or(Vec::new(), |trace| trace.steps.clone())
+    }
+
+    /// What a path through [`Prefix::scope`] has to carry, so that the next `--from` gets the budgets of `scope`.
+    pub(super) fn budgets(&self, scope: Scope) -> Result<Option<String>, ExitCode> {
+        Ok(onward::budgets(&scope, &self.scope(scope)?))
     }
 
     /// `scope` with budgets that count from the end of the trace.

@@ -1,8 +1,10 @@
 //! `--from` and `--count`.
 
 use crate::claims::{explained, written};
+use crate::reference::explorer;
 use crate::{in_file, read, run};
 use katakv_model::{Action, Trace};
+use serde_json::json;
 use std::collections::BTreeSet;
 
 /// What the command prints with `--from` and a file that has the trace `text`.
@@ -56,6 +58,40 @@ fn budgets_count_from_the_end_of_the_trace() {
         &["check", "--with", "writes=0,crashes=0", "--always", "writes == 1"],
         0,
     );
+}
+
+#[test]
+fn each_link_of_a_chain_gets_the_budgets_of_the_first() {
+    let mut trace = run(&["find", "base with start=leading,writes=1", "writes == 1"], 0);
+    for writes in 2..=5 {
+        let goal = format!("writes == {writes}");
+        trace = match writes {
+            2 => from(&trace, &["find", &goal, "--json"], 0),
+            3 => from(&trace, &["check", "--always=writes < 3"], 1),
+            _ => from(&trace, &["find", &goal], 0),
+        };
+        assert_eq!(crate::scope(&read(&trace).unwrap()[0].scope).writes, writes);
+    }
+    let damaged = trace.replace("`writes=1`", "`writes=many`");
+    assert!(from(&damaged, &["find", "true"], 2).contains("the `budgets` of the trace"));
+    let written = run(&["find", "client", "acks.size() == 1"], 0);
+    let once = from(&written, &["find", "true"], 0);
+    assert_eq!(from(&once, &["find", "true"], 0), once);
+    let setting = json!({"scope": "base with start=leading,writes=4", "budgets": "writes=1"});
+    let found = explorer(
+        json!({"ask": "find", "text": "writes == 1", "renews": true, "setting": setting, "path": [0, 1]}),
+    );
+    let address = found["answer"]["address"].as_str().unwrap();
+    assert!(
+        address.contains("writes%3D2&budgets=%22writes%3D1%22"),
+        "{address}"
+    );
+}
+
+#[test]
+fn the_first_walk_has_a_flag_of_its_own() {
+    assert!(run(&["check", "storm", "--seconds=0", "--first-walk=64"], 3).contains("walks 64.."));
+    run(&["check", "storm", "--first-walk=64", "--from=3"], 2);
 }
 
 #[test]

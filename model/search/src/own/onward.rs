@@ -1,12 +1,32 @@
 //! A search that begins at the end of a trace.
 //!
 //! Its scope is an ordinary one, whose budgets are larger by what the trace has spent. So the whole path is
-//! an ordinary trace, which every command reads.
+//! an ordinary trace, which every command reads. The claim of that trace keeps the original budgets, so that
+//! they do not compound along a chain of searches.
 
 use super::bounds::bounds;
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::{Action, DynRules, Scope, State, System, scopes};
-use katakv_model_trace::Trace;
+use katakv_model_trace::{Claimed, Trace};
+
+/// The scope of a trace, with the budgets that its search was given.
+///
+/// # Errors
+/// What is wrong with the scope or the budgets.
+pub fn original_scope(Claimed { trace, claim }: &Claimed) -> Result<Scope, String> {
+    let scope = scopes::by_name(&trace.scope).map_err(|error| error.to_string())?;
+    let budgets = claim.budgets.as_deref().unwrap_or_default();
+    scopes::with(scope, budgets).map_err(|error| format!("the `budgets` of the trace: {error}"))
+}
+
+/// The budgets of `scope` that [`scope_after`] has raised in `larger`, as a claim carries them.
+pub fn budgets(scope: &Scope, larger: &Scope) -> Option<String> {
+    let raised = larger.fields();
+    let fields = scope.fields().into_iter();
+    let budgets = fields.filter(|(key, value)| !value.is_boolean() && raised[key] != *value);
+    let json = joined(budgets.map(|(key, value)| format!("{key}={value}")), ",");
+    (!json.is_empty()).then(|| json.replace('"', "").replace(':', "="))
+}
 
 /// The scope in which, after `trace`, as much is left of each budget as `scope` has in its first state.
 ///

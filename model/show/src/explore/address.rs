@@ -33,6 +33,7 @@ pub struct Setting {
     faulty: Option<Vec<usize>>,
     away: Option<NodeId>,
     shown: Vec<String>,
+    budgets: Option<String>,
 }
 
 /// `text` as a part of an address.
@@ -94,6 +95,7 @@ impl Setting {
                 question: claim.question.clone(),
                 away: claim.run.and_then(|run| run.away),
                 shown: claim.shown.clone(),
+                budgets: claim.budgets.clone(),
                 ..self.clone()
             };
             let mut world = World::new(setting, language)?;
@@ -185,6 +187,7 @@ impl World<'_> {
                     cycle_from: None,
                 }),
                 shown: setting.shown.clone(),
+                budgets: setting.budgets.clone(),
             },
         })
     }

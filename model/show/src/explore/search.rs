@@ -32,7 +32,9 @@ impl Wanted {
         let renewed;
         let mut world = world;
         if self.renews {
-            let scope = onward::scope_after(&claimed.trace, world.plain.scope, world.plain.rules)?;
+            let original = onward::original_scope(&claimed)?;
+            let scope = onward::scope_after(&claimed.trace, original, world.plain.rules)?;
+            claimed.claim.budgets = onward::budgets(&original, &scope);
             claimed.trace.scope = scope.name.to_owned();
             renewed = world.setting.open(&claimed, world.language)?.0;
             world = &renewed;

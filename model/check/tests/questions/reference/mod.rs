@@ -15,6 +15,7 @@ use katakv_model_search::random_walks;
 use naive::Graph;
 use predicates::Predicate;
 use queries::Case;
+pub use queries::explorer;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
