@@ -3,14 +3,23 @@
 use crate::progress::{HAS_LACKED_MEMORY, POLL, is_out_of_memory, memory_mib_max, share};
 use katakv_model_lib::Stop;
 use katakv_model_lib::process::{memory, terminal::note};
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Instant;
 use std::{process, thread};
 
-/// `stop` with no more memory than three quarters of what is free.
+static PROCESS_MIB_MAX: OnceLock<u64> = OnceLock::new();
+
+/// Sets the user's limit for searches that get no flags, such as those of the Explorer.
+pub fn limit_process(mib: u64) {
+    PROCESS_MIB_MAX.get_or_init(|| mib);
+}
+
+/// `stop` with no more memory than [`limit_process`] allows, or else three quarters of what is free.
 pub fn within_free_memory(stop: Stop) -> Stop {
-    let room = share(memory::free_mib(), 3, 4);
+    let limit = PROCESS_MIB_MAX.get().copied();
+    let room = limit.unwrap_or_else(|| share(memory::free_mib(), 3, 4));
     Stop {
         memory_mib_max: stop.memory_mib_max.min(room),
         ..stop

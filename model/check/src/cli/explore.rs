@@ -76,6 +76,7 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     if args.scope.is_none() && args.mutant.is_none() && args.trace.is_none() {
+        args.limits.limit_process();
         interrupt::ends_with("the Explorer is stopped");
         let server = Server {
             port: args.port,

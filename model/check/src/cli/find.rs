@@ -9,6 +9,7 @@ use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::question::{Answer, Question};
 use katakv_model::show::table::{self, grouped};
 use katakv_model::{System, Trace};
+use katakv_model_lib::process::memory;
 use katakv_model_search::distinct::Paths;
 use katakv_model_search::find::Goal;
 use katakv_model_trace::{Claimed, Question::Find};
@@ -115,7 +116,15 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         claimed.claim.budgets.clone_from(&budgets);
         args.then.show.explain(claimed)
     };
-    let paths = found.paths.iter().map(explain).collect::<Result<Vec<_>, _>>()?;
+    // The memory that the search has freed is still resident, and the paths may use it.
+    let mib_max = scope.stop.memory_mib_max.max(memory::resident_mib());
+    let mut paths = Vec::new();
+    for steps in &found.paths {
+        paths.push(explain(steps)?);
+        if memory::resident_mib() > mib_max {
+            break;
+        }
+    }
     let restriction = own.restriction();
     let (code, answer, text) = match &found.end {
         Answer::Unreachable(unique) if paths.is_empty() => {
@@ -163,6 +172,9 @@ fn told(found: &Paths, paths: &[Path], wanted: usize, restriction: &str) -> Stri
     let count = paths.len();
     let mut text = match &found.end {
         _ if count == wanted => String::new(),
+        _ if count < found.paths.len() => {
+            format!("Only {count} of {wanted} paths fit into memory: raise --memory-mib.\n")
+        }
         Answer::NotExhausted(so_far) if so_far.queue.is_some() => {
             format!(
                 "Found {count} of {wanted} paths before the search was stopped: {}.\n",

@@ -18,7 +18,11 @@ pub(super) struct Path {
 
 impl Path {
     fn drawn(&self) -> TraceSteps {
-        TraceSteps::drawn(self.explainer.system(), &self.explained, true)
+        // A system of its own, so that a thousand paths do not each keep the caches that drawing fills.
+        let explained = self.explainer.system();
+        let mut system = explained.alike(explained.scope, explained.rules);
+        system.checks_refinement = explained.checks_refinement;
+        TraceSteps::drawn(&system, &self.explained, true)
     }
 }
 
@@ -167,20 +171,20 @@ impl Output {
     /// A file of text or of JSON holds all paths. In the other forms, the second path goes to `NAME-2.svg`,
     /// and so on.
     fn write_all(&self, paths: &[Path]) -> Result<(), ExitCode> {
-        let texts: Result<Vec<_>, _> = paths.iter().map(self.form).collect();
-        let mut texts = texts.map_err(|problem| error(FAILURE, problem))?;
-        match self.ending {
-            ".trace" => texts = vec![texts.join("\n")],
-            ".json" => texts = vec![texts.concat()],
-            _ => {}
-        }
+        let text = |path| (self.form)(path).map_err(|problem| error(FAILURE, problem));
+        let (paths_per_file, separator) = match self.ending {
+            ".trace" => (usize::MAX, "\n"),
+            ".json" => (usize::MAX, ""),
+            _ => (1, ""),
+        };
         let stem = &self.name[..self.name.len() - self.ending.len()];
-        for (number, text) in (1..).zip(texts) {
+        for (number, paths) in (1..).zip(paths.chunks(paths_per_file)) {
+            let texts: Vec<_> = Result::from_iter(paths.iter().map(text))?;
             let name = match number {
                 1 => self.name.clone(),
                 _ => format!("{stem}-{number}{}", self.ending),
             };
-            std::fs::write(&name, text)
+            std::fs::write(&name, texts.join(separator))
                 .map_err(|problem| error(FAILURE, format_args!("cannot write {name}: {problem}")))?;
         }
         Ok(())

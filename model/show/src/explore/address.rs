@@ -8,12 +8,15 @@ use katakv_core::NodeId;
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::process::text::joined;
-use katakv_model_lib::{Action, System};
+use katakv_model_lib::{Action, System, scopes};
 use katakv_model_search::own::{Language, Own};
 use katakv_model_trace::file::STEPS_MAX;
 use katakv_model_trace::{Claim, Claimed, FairRun, Question, Trace};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+
+/// Every request reads each expression of its address again, and evaluates it at every step.
+const EXPRESSIONS_MAX: usize = 64;
 
 /// All of an address but its path. `scope` and `mutant` stand there as text, and the other fields as JSON.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -120,6 +123,13 @@ pub(super) struct World<'a> {
 
 impl World<'_> {
     pub(super) fn new(mut setting: Setting, language: &dyn Language) -> Result<World<'_>, String> {
+        if setting.always.len() + setting.only.len() + setting.shown.len() > EXPRESSIONS_MAX {
+            return Err(format!(
+                "the Explorer takes at most {EXPRESSIONS_MAX} expressions: remove some"
+            ));
+        }
+        // A trace would only say that its scope is unknown, and not which bound is wrong.
+        scopes::by_name(&setting.scope).map_err(|error| error.to_string())?;
         let conditions =
             |texts: &[String]| Result::from_iter(texts.iter().map(|it| language.condition(it, &[])));
         let mut own = Own {

@@ -10,12 +10,15 @@
 //! | `banner`, `state_panel`, `view.html` | how a state is shown |
 //! | `search` | "Find from here" |
 //! | `server`, `explored` | the server in front of Stateright's, and the model that Stateright's gets |
+//! | `http` | requests of bounded size |
 //! | `page/` | the scripts and styles that are added to Stateright's page |
 
 mod address;
 mod banner;
 #[cfg(not(target_family = "wasm"))]
 mod explored;
+#[cfg(not(target_family = "wasm"))]
+mod http;
 mod search;
 #[cfg(not(target_family = "wasm"))]
 pub mod server;

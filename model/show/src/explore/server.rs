@@ -5,6 +5,7 @@
 
 use super::banner::Banner;
 use super::explored::Explored;
+use super::http::{self, Request};
 use super::{ExploreError, Explorer, Setting};
 use crate::trace_source;
 use katakv_core::Sound;
@@ -16,13 +17,10 @@ use serde_json::json;
 use stateright::Model;
 use std::fmt::Debug;
 use std::hash::Hash;
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 use std::{fs, thread};
-use tiny_http::{Header, Request, Response};
-
-const REQUEST_BYTES_MAX: u64 = 16 << 20;
 
 /// [`ADDITIONS`] stand before this part of Stateright's page.
 const STATERIGHTS_SCRIPT: &str = "<script src=\"app.js\">";
@@ -96,8 +94,7 @@ impl<F: FnOnce(&str)> Server<F> {
             ready,
         } = self;
         let no_port = |error| ExploreError::Port(port, error);
-        let server = tiny_http::Server::http((Ipv4Addr::LOCALHOST, port));
-        let server = server.map_err(|error| no_port(io::Error::other(error)))?;
+        let server = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(no_port)?;
         let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
         let stateright = free.map_err(no_port)?;
         let behind =
@@ -108,15 +105,21 @@ impl<F: FnOnce(&str)> Server<F> {
             }
             thread::sleep(Duration::from_millis(5));
         }
-        ready(&format!("http://{}/{address}", server.server_addr()));
+        ready(&format!(
+            "http://{}/{address}",
+            server.local_addr().map_err(no_port)?
+        ));
         let served = json!({"address": address, "statesMax": states_max, "answers": explorer.is_some()});
-        for request in server.incoming_requests() {
+        for stream in server.incoming().flatten() {
             let served = served.to_string();
             // A request fails if its page has gone, so there is nobody to tell.
-            thread::spawn(move || match (request.url(), explorer) {
-                ("/.served", _) => request.respond(Response::from_string(served)),
-                ("/.ask", Some(explorer)) => answer(request, explorer),
-                _ => pass_on(request, stateright),
+            thread::spawn(move || match (http::read(&stream), explorer) {
+                (Err(refusal), _) => http::refuse(&stream, refusal),
+                (Ok(request), _) if request.url == "/.served" => http::respond(&stream, "200 OK", &served),
+                (Ok(request), Some(explorer)) if request.url == "/.ask" => {
+                    answer(&stream, &request, explorer)
+                }
+                (Ok(request), _) => pass_on(&stream, &request, stateright),
             });
         }
         Ok(())
@@ -124,34 +127,31 @@ impl<F: FnOnce(&str)> Server<F> {
 }
 
 /// Sends each line at once. A page stops a search by closing the connection.
-fn answer(mut request: Request, explorer: Explorer) -> io::Result<()> {
+fn answer(mut stream: &TcpStream, request: &Request, explorer: Explorer) -> io::Result<()> {
     // A browser does not let the pages of other sites send this type.
-    let is_json = |it: &Header| it.field.equiv("Content-Type") && it.value == "application/json";
-    if !request.headers().iter().any(is_json) {
-        return request.respond(Response::empty(415));
+    if !request.is_json {
+        return http::respond(stream, "415 Unsupported Media Type", "send application/json");
     }
-    let asked = io::read_to_string(request.as_reader().take(REQUEST_BYTES_MAX))?;
-    let mut stream = request.into_writer();
     let mut send = |text: &str| stream.write_all(text.as_bytes()).and_then(|()| stream.flush());
     send(
         "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\
          Transfer-Encoding: chunked\r\nConnection: close\r\n\r\n",
     )?;
-    explorer.answer(&asked, &mut |line| {
+    explorer.answer(&request.body, &mut |line| {
         send(&format!("{:x}\r\n{line}\n\r\n", line.len() + 1)).is_ok()
     });
     send("0\r\n\r\n")
 }
 
-fn pass_on(request: Request, stateright: SocketAddr) -> io::Result<()> {
+fn pass_on(client: &TcpStream, request: &Request, stateright: SocketAddr) -> io::Result<()> {
     let mut stream = TcpStream::connect(stateright)?;
-    stream.write_all(format!("{} {} HTTP/1.0\r\n\r\n", request.method(), request.url()).as_bytes())?;
+    stream.write_all(format!("{} {} HTTP/1.0\r\n\r\n", request.method, request.url).as_bytes())?;
     let response = io::read_to_string(stream)?;
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
-    let status = head.split(' ').nth(1).and_then(|code| code.parse::<u16>().ok());
-    let body = match request.url() {
+    let status = head.lines().next().and_then(|line| Some(line.split_once(' ')?.1));
+    let body = match request.url.as_str() {
         "/" => body.replacen(STATERIGHTS_SCRIPT, &[ADDITIONS, STATERIGHTS_SCRIPT].concat(), 1),
         _ => body.to_owned(),
     };
-    request.respond(Response::from_data(body).with_status_code(status.unwrap_or(502)))
+    http::respond(client, status.unwrap_or("502 Bad Gateway"), &body)
 }

@@ -18,7 +18,7 @@ use cel::context::VariableResolver;
 use cel::parser::Parser;
 use cel::{Context, IdedExpr, Value};
 use katakv_model_lib::process::{interrupt, panic_guard::guard_panic, suggest};
-use katakv_model_lib::world::digest::digest;
+use katakv_model_lib::world::digest::{digest, mix};
 use katakv_model_lib::{Action, Scope, State, scopes};
 use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
 use std::collections::HashMap;
@@ -37,7 +37,13 @@ const COMMAS_MAX: usize = 24;
 const LOOPS: [&str; 4] = [".all", ".exists", ".map", ".filter"];
 
 /// How many results are remembered.
-const SLOTS: usize = 1 << 18;
+const SLOTS: usize = 1 << 19;
+
+/// Digests of what evaluations have seen, with the result in the lowest bit. Most states differ from an earlier
+/// one only in what an expression does not see. All expressions share this cache, so its size is fixed.
+static RESULTS: [AtomicU64; SLOTS] = [const { AtomicU64::new(0) }; SLOTS];
+
+static NEXT_ID: AtomicU64 = AtomicU64::new(0);
 
 static FUNCTIONS: LazyLock<Arc<cel::Env>> = LazyLock::new(|| Arc::new(cel::Env::stdlib()));
 
@@ -72,9 +78,8 @@ pub struct Expression {
     pub(super) is_negated: bool,
     /// The text of each part that can be skipped, and whether an evaluation has reached it.
     probes: Vec<(String, AtomicBool)>,
-    /// Digests of what evaluations have seen, with the result in the lowest bit. Most states differ from an earlier one only in
-    /// what the expression does not see.
-    results: Box<[AtomicU64]>,
+    /// Tells the [`RESULTS`] of this expression from those of all others.
+    id: u64,
 }
 
 impl Expression {
@@ -99,9 +104,13 @@ impl Expression {
             .max_recursion_depth(DEPTH_MAX)
             .parse(text)
             .map_err(|errors| {
-                match names.is_empty() || text.contains(['=', '<', '>', '(', '.', '&', '|']) {
-                    true => format!("cannot read the expression:\n{errors}"),
-                    false => suggest::unknown("name", text, names, "`katakv-model properties`"),
+                let errors = errors.to_string();
+                if errors.contains("Recursion limit") {
+                    format!("cannot read the expression: nest it in at most {DEPTH_MAX} levels")
+                } else if names.is_empty() || text.contains(['=', '<', '>', '(', '.', '&', '|']) {
+                    format!("cannot read the expression:\n{errors}")
+                } else {
+                    suggest::unknown("name", text, names, "`katakv-model properties`")
                 }
             })?;
         let types = variables::types(scopes);
@@ -126,7 +135,7 @@ impl Expression {
                 .into_iter()
                 .map(|text| (text, AtomicBool::default()))
                 .collect(),
-            results: (0..SLOTS).map(|_| AtomicU64::default()).collect(),
+            id: NEXT_ID.fetch_add(1, Relaxed),
         })
     }
 
@@ -202,7 +211,8 @@ impl Expression {
         seen: u64,
         evaluate: impl FnOnce() -> Result<bool, Trouble>,
     ) -> Result<bool, Trouble> {
-        let slot = &self.results[seen as usize % SLOTS];
+        let seen = mix([seen, self.id]);
+        let slot = &RESULTS[seen as usize % SLOTS];
         match slot.load(Relaxed) ^ seen {
             result @ (0 | 1) => Ok(result == 1),
             _ => evaluate().inspect(|is_true| slot.store(seen ^ u64::from(*is_true), Relaxed)),

@@ -10,6 +10,7 @@ const host = {
   async converse(body, take, signal) {
     const headers = { "Content-Type": "application/json" };
     const response = await fetchFromServer("/.ask", { method: "POST", headers, body, signal }).catch(() => null);
+    if (response?.status === 413) throw new Error(await response.text());
     if (!response?.ok || !response.body) throw new Error("the server does not answer: start the Explorer again");
     let rest = "";
     const lines = new WritableStream({
