@@ -125,7 +125,11 @@ fn shrink_violation(system: &System, walk: &mut Trace) {
 }
 
 /// Searches all `of` states again, with every step between them. `None` after Ctrl-C, or without memory.
-fn find_stuck_states(system: &System, of: usize, mut progress: impl FnMut(Stage)) -> Option<Recoverability> {
+pub(crate) fn find_stuck_states(
+    system: &System,
+    of: usize,
+    mut progress: impl FnMut(Stage),
+) -> Option<Recoverability> {
     let (began, mut reported) = (Instant::now(), Instant::now());
     recoverability::analyze(system, None, |unique| {
         if reported.elapsed() >= POLL {

@@ -49,6 +49,13 @@ pub fn run(
             options,
             &mut progress,
         )?;
+        // A search of the actors leaves out recoverability, which is known only of the built-in scopes.
+        if options.actors && scope.recoverability && report.exhausted && (is_changed || mutant.is_some()) {
+            let plain = own.constraints().watch(system(), None)?;
+            report.recovery = check::find_stuck_states(&plain, report.unique, &mut progress);
+            report.exhausted = report.recovery.is_some();
+            report.counterexample = report.recovery.as_ref().and_then(|it| it.nearest.clone());
+        }
         report
             .counterexample
             .iter_mut()

@@ -23,7 +23,9 @@ fn no_reduction_changes_the_first_state() {
 }
 
 #[test]
-fn a_true_property_or_a_shown_value_changes_no_verdict() {
+fn no_true_property_and_no_flag_changes_a_verdict() {
+    let lacking = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&lacking, "start = 'leading'\nshows = ['a session gets LOST']").unwrap();
     for (scope, flag, verdict) in [
         (
             "rebuild-crash with epochs=1,writes=0",
@@ -35,10 +37,16 @@ fn a_true_property_or_a_shown_value_changes_no_verdict() {
             "--mutant=stale-epoch-heard",
             "VIOLATED",
         ),
-        ("quorum", "--mutant=never-steps-down", "witnesses missing"),
+        ("tiny with writes=0", "--mutant=held-forever", "STUCK"),
+        (
+            lacking.path().to_str().unwrap(),
+            "--always=true",
+            "witnesses missing",
+        ),
     ] {
         for more in [
             "--threads=1",
+            "--actors",
             "--always=losses >= before.losses",
             "--show=before.messages",
         ] {
