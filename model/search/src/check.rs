@@ -115,7 +115,8 @@ fn search_and_explain(
     report
 }
 
-/// Leaves out the steps that a walk does not need for the built-in property that it violates, if there is one.
+/// Leaves out the steps that a walk does not need for the built-in property that it violates, if there is
+/// one.
 fn shrink_violation(system: &System, walk: &mut Trace) {
     let states = walk.replay(system).expect("the walk has taken these steps");
     let end = &states[walk.steps.len()];

@@ -50,7 +50,8 @@ impl Prefix {
             .map_or(Vec::new(), |trace| trace.steps.clone())
     }
 
-    /// What a path through [`Prefix::scope`] has to carry, so that the next `--from` gets the budgets of `scope`.
+    /// What a path through [`Prefix::scope`] has to carry, so that the next `--from` gets the budgets of
+    /// `scope`.
     pub(super) fn budgets(&self, scope: Scope) -> Result<Option<String>, ExitCode> {
         Ok(onward::budgets(&scope, &self.scope(scope)?))
     }

@@ -74,7 +74,8 @@ impl Explainer {
             return;
         }
         let mut needed = trial.needed();
-        // The sound protocol may answer the user's question, too. A violation on the same path still has a cause.
+        // The sound protocol may answer the user's question, too. A violation on the same path still has a
+        // cause.
         if needed.is_empty()
             && let Some(property) = self.violated(explained)
         {

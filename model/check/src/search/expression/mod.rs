@@ -39,8 +39,9 @@ const LOOPS: [&str; 4] = [".all", ".exists", ".map", ".filter"];
 /// How many results are remembered.
 const SLOTS: usize = 1 << 19;
 
-/// Digests of what evaluations have seen, with the result in the lowest bit. Most states differ from an earlier
-/// one only in what an expression does not see. All expressions share this cache, so its size is fixed.
+/// Digests of what evaluations have seen, with the result in the lowest bit. Most states differ from an
+/// earlier one only in what an expression does not see. All expressions share this cache, so its size is
+/// fixed.
 static RESULTS: [AtomicU64; SLOTS] = [const { AtomicU64::new(0) }; SLOTS];
 
 static NEXT_ID: AtomicU64 = AtomicU64::new(0);

@@ -1,5 +1,6 @@
 //! Every kind of query against a naive search. A seed decides a scope, a mutant, a trace to begin with, and
-//! some queries. `SEEDS=100..2000` runs other seeds, and `--nocapture` prints how the verdicts are distributed.
+//! some queries. `SEEDS=100..2000` runs other seeds, and `--nocapture` prints how the verdicts are
+//! distributed.
 
 mod naive;
 mod predicates;

@@ -58,7 +58,8 @@ impl Graph {
         Some(path)
     }
 
-    /// The moments that can follow `start`, with their distance, the nearest first; and whether these are all.
+    /// The moments that can follow `start`, with their distance, the nearest first; and whether these are
+    /// all.
     pub fn search(&mut self, start: &At, only: &Predicate) -> (Vec<(usize, At)>, bool) {
         let mut moments = vec![(0, start.clone())];
         let mut expanded = HashSet::new();
