@@ -8,7 +8,7 @@ use std::str::FromStr;
 /// Which replica a read is sent to first. If it does not answer, the others follow, the leader last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReadPreference {
-    /// The first replica in the placement that does not lead: the leader has the most to do.
+    /// The followers, in turn: the leader has the most to do.
     #[default]
     Follower,
     /// This one, if it holds the partition.

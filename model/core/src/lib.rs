@@ -52,6 +52,7 @@
 //! | `sync_queue.rs` | messages and votes that are held until their records are synced |
 //! | `state_machine/` | applying entries, idempotent writes, TTLs, the store |
 //! | `reads/` | session reads, linearizable reads, stale reads, the fate of a write |
+//! | [`session`] | the client's half of a session: its token, and the requests of one read |
 //! | `takeover/` | whether the other replicas can do without one of them |
 //! | `health.rs`, `clocks.rs` | when a node is too sick to lead, and which time counts if clocks disagree |
 //! | `node_list/`, `upgrade.rs` | which nodes a cluster has, and which version they use |
@@ -103,6 +104,7 @@ mod replication;
 mod requests;
 mod role;
 mod rules;
+pub mod session;
 mod state_machine;
 mod step;
 mod sync_queue;

@@ -1,15 +1,7 @@
 //! Merges two sessions, so that one service can pass what it has seen to another one.
-//!
-//! Of two positions in one epoch the higher one includes the lower one: an epoch has one leader and one log.
-//! Of two epochs, neither position includes the other, as after a write. So the merged session keeps the
-//! highest position of each epoch, whether it was in doubt or not: the lower one is in doubt until a read
-//! under it is answered.
-//!
-//! A token has room for two epochs. If there are more, the merge fails: dropping one could hide that a write
-//! is lost.
 
-use super::{Seen, Session, WrongCluster};
-use katakv_core::{EntryId, Partition};
+use super::{Session, WrongCluster};
+use katakv_core::Partition;
 
 /// Why two sessions cannot be merged. Both are unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,30 +30,11 @@ impl Session {
             merged.bind_cluster(cluster)?;
         }
         for partition in Partition::all() {
-            let seen = merge_seen(self.slot(partition), other.slot(partition));
-            *merged.slot_mut(partition) = seen.ok_or(MergeError::InDoubt { partition })?;
+            let seen = self.token(partition).merge(&other.token(partition));
+            *merged.token_mut(partition) = seen.ok_or(MergeError::InDoubt { partition })?;
         }
         *self = merged;
         Ok(())
-    }
-}
-
-/// What both have seen of a partition; `None` if that is more than a token can hold.
-fn merge_seen(one: Seen, other: Seen) -> Option<Seen> {
-    let mut positions: Vec<EntryId> = [one, other]
-        .into_iter()
-        .flat_map(|seen| seen.in_doubt.into_iter().chain([seen.newest]))
-        .filter(|at| *at != EntryId::ZERO)
-        .collect();
-    positions.sort_by(|a, b| b.cmp(a));
-    // Keeps the highest position of each epoch.
-    positions.dedup_by_key(|at| at.epoch);
-    let seen = |newest, in_doubt| Some(Seen { newest, in_doubt });
-    match positions[..] {
-        [] => seen(EntryId::ZERO, None),
-        [newest] => seen(newest, None),
-        [newest, lower] => seen(newest, Some(lower)),
-        _ => None,
     }
 }
 
@@ -69,7 +42,8 @@ fn merge_seen(one: Seen, other: Seen) -> Option<Seen> {
 mod tests {
     use super::*;
     use crate::wire::ClusterId;
-    use katakv_core::{Entry, Epoch, Index, Log, MemLog, Payload, SessionRead, session_read};
+    use katakv_core::session::Token;
+    use katakv_core::{Entry, EntryId, Epoch, Index, Log, MemLog, Payload, SessionRead, session_read};
     use rand::rngs::StdRng;
     use rand::{Rng, SeedableRng};
 
@@ -81,7 +55,7 @@ mod tests {
 
     fn seen(newest: EntryId, in_doubt: Option<EntryId>) -> Session {
         let mut session = Session::default();
-        *session.slot_mut(P) = Seen { newest, in_doubt };
+        *session.token_mut(P) = Token::new(newest, in_doubt);
         session
     }
 

@@ -1,7 +1,7 @@
 //! How a session advances, and that it never drops a write that may be lost.
 
 use super::*;
-use katakv_core::Epoch;
+use katakv_core::{Epoch, Index};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 

@@ -7,7 +7,8 @@
 //!
 //! Each session has exactly one text, and only that text is accepted.
 
-use super::{Seen, Session};
+use super::Session;
+use katakv_core::session::Token;
 use katakv_core::{EntryId, Epoch, Index, Partition};
 use std::fmt;
 use std::str::FromStr;
@@ -105,7 +106,7 @@ fn parse(text: &str) -> Option<Session> {
         if in_doubt.is_some_and(|in_doubt| in_doubt.epoch >= newest.epoch) {
             return None;
         }
-        *session.seen.get_mut(partition.parse::<usize>().ok()?)? = Seen { newest, in_doubt };
+        *session.seen.get_mut(partition.parse::<usize>().ok()?)? = Token::new(newest, in_doubt);
     }
     Some(session)
 }

@@ -14,7 +14,6 @@ pub(crate) mod write;
 pub(crate) mod write_ids;
 
 use crate::client::operations::write_ids::WriteIds;
-use crate::client::routing::answers::answers;
 use crate::client::routing::cluster::Cluster;
 use crate::client::routing::via_router::RouterClient;
 use katakv_common::Address;
@@ -25,6 +24,7 @@ use katakv_common::security::Credentials;
 use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest,
 };
+use katakv_core::session::answers;
 use katakv_core::{AckLevel, Partition, Reply, RequestBody};
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,13 +3,15 @@
 //! A session read is answered from a state that includes what the session has seen, or with LOST. A stale
 //! read needs no leader, no majority and no session. It adds nothing to a session either: a later session
 //! read may be of an older state.
+//!
+//! [`katakv_core::session`] decides what a session read sends and returns. This file does the IO.
 
 use super::Client;
 use super::write::WriteResponse;
-use crate::client::routing::answers::includes;
 use katakv_common::connection::backoff::Backoff;
 use katakv_common::session::Session;
 use katakv_common::wire::{Error, Response};
+use katakv_core::session::{Next, Read, Token};
 use katakv_core::{AckLevel, Bytes, EntryId, Fate, NodeId, Partition, Payload, Reply, RequestBody};
 
 /// The answer to a read.
@@ -59,14 +61,7 @@ pub struct FateReport {
 impl Client {
     /// Reads `key` from a state that includes everything that the session has seen of its partition.
     pub async fn get(&self, session: &mut Session, key: impl Into<Bytes>) -> Result<GetResponse, Error> {
-        let key = key.into();
-        let partition = Partition::of_key(&key);
-        let body = |seen| RequestBody::Read {
-            key: key.clone(),
-            seen,
-        };
-        let response = self.read(session, partition, body).await?;
-        value(session, partition, response)
+        self.read_key(session, key.into(), Read::session()).await
     }
 
     /// Reads `key` linearizably: includes every write that was acknowledged to any client at level `quorum`
@@ -84,33 +79,15 @@ impl Client {
         if session.seen(partition) != EntryId::ZERO {
             self.get(session, key.clone()).await?;
         }
-        let body = RequestBody::LinearizableRead { key };
-        let response = self.request(None, partition, &body).await?;
-        session.bind_cluster(response.cluster)?;
-        value(session, partition, response)
+        // The token is committed now, so the leader's answer includes it, as that of a session read would.
+        let body = |_: &Read, _: &Token| RequestBody::LinearizableRead { key: key.clone() };
+        value(self.read(session, partition, Read::session(), body).await?)
     }
 
-    /// As [`Client::get_linearizable`], but it asks the leader first. Mostly that answer shows by itself that it includes
-    /// what the session has seen: within an epoch there is one log. Only otherwise a session read follows.
+    /// As [`Client::get_linearizable`], but usually with one request: see [`Read::leader_first`].
     #[doc(hidden)]
     pub async fn get_newest(&self, session: &mut Session, key: Bytes) -> Result<GetResponse, Error> {
-        let partition = Partition::of_key(&key);
-        let body = RequestBody::LinearizableRead { key: key.clone() };
-        let response = self.read_after(session, partition, body).await?;
-        let (newest, seen) = (
-            value(&mut Session::default(), partition, response)?,
-            session.seen(partition),
-        );
-        let is_included = seen == EntryId::ZERO || seen.epoch == newest.at.epoch && seen <= newest.at;
-        if !is_included || session.in_doubt(partition).is_some() {
-            // Both states are committed, so the later one includes the other.
-            let own = self.get(session, key).await?;
-            if own.at > newest.at {
-                return Ok(own);
-            }
-        }
-        session.record_read(partition, newest.at);
-        Ok(newest)
+        self.read_key(session, key, Read::leader_first()).await
     }
 
     /// Reads `key` in whatever state the first replica has that answers, also while there is no leader. The
@@ -191,66 +168,78 @@ impl Client {
         }
     }
 
-    /// Sends the session read that `body` makes of what the session has seen.
+    async fn read_key(&self, session: &mut Session, key: Bytes, read: Read) -> Result<GetResponse, Error> {
+        let body = |read: &Read, token: &Token| read.request(token, key.clone());
+        value(self.read(session, Partition::of_key(&key), read, body).await?)
+    }
+
+    /// Runs `read` to its end, and returns the response that is its result. `body` makes each request.
     pub(super) async fn read(
         &self,
         session: &mut Session,
         partition: Partition,
-        body: impl Fn(EntryId) -> RequestBody,
+        mut read: Read,
+        body: impl Fn(&Read, &Token) -> RequestBody,
     ) -> Result<Response, Error> {
-        self.resolve_in_doubt(session, partition, &body).await?;
-        let seen = session.seen(partition);
-        self.read_after(session, partition, body(seen)).await
+        let mut first = None;
+        loop {
+            let (next, response) = self.read_step(session, partition, &mut read, &body).await?;
+            match next {
+                Next::Request => first = first.or(Some(response)),
+                Next::ReturnFirst => return first.ok_or_else(Client::unexpected_reply),
+                _ => return Ok(response),
+            }
+        }
     }
 
-    /// Finds out whether a position in doubt is committed: see [`katakv_common::session`].
+    /// Finds out whether the position in doubt, if there is one, is committed: the first step of a read.
     pub(super) async fn resolve_in_doubt(
         &self,
         session: &mut Session,
         partition: Partition,
-        body: impl Fn(EntryId) -> RequestBody,
+        body: impl Fn(&Read, &Token) -> RequestBody,
     ) -> Result<(), Error> {
-        if let Some(in_doubt) = session.in_doubt(partition) {
-            self.read_after(session, partition, body(in_doubt)).await?;
-            session.resolve_in_doubt(partition);
+        if session.in_doubt(partition).is_some() {
+            self.read_step(session, partition, &mut Read::session(), body)
+                .await?;
         }
         Ok(())
     }
 
-    async fn read_after(
+    /// Sends one request of `read`, and advances the session by the reply.
+    async fn read_step(
         &self,
         session: &mut Session,
         partition: Partition,
-        body: RequestBody,
-    ) -> Result<Response, Error> {
+        read: &mut Read,
+        body: impl Fn(&Read, &Token) -> RequestBody,
+    ) -> Result<(Next, Response), Error> {
+        let body = body(read, &session.token(partition));
         let response = self.request(None, partition, &body).await?;
         session.bind_cluster(response.cluster)?;
-        match response.reply {
-            Reply::Lost(range) => Err(Error::Lost { partition, range }),
-            _ => Ok(response),
+        match read.receive(session.token_mut(partition), &response.reply) {
+            next @ (Next::Request | Next::Return | Next::ReturnFirst) => Ok((next, response)),
+            Next::Lost(range) => Err(Error::Lost { partition, range }),
+            _ => Err(Client::unexpected_reply()),
         }
     }
 }
 
-/// The value in a response. The session advances to it.
-fn value(session: &mut Session, partition: Partition, response: Response) -> Result<GetResponse, Error> {
-    let node = response.node;
+/// The value in a response.
+fn value(response: Response) -> Result<GetResponse, Error> {
     match response.reply {
         Reply::Value {
             value,
             version,
             expires_ms,
             at,
-        } if includes(at, session.seen(partition)) => {
-            session.record_read(partition, at);
-            Ok(GetResponse {
-                value,
-                version,
-                expires_ms,
-                at,
-                node,
-            })
-        }
+        } => Ok(GetResponse {
+            value,
+            version,
+            expires_ms,
+            at,
+            node: response.node,
+        }),
         _ => Err(Client::unexpected_reply()),
     }
 }

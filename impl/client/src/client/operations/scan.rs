@@ -9,6 +9,7 @@ use super::cursor::Cursor;
 use katakv_common::session::Session;
 use katakv_common::wire::{Error, Response};
 use katakv_core::limits::SCAN_BYTES_MAX;
+use katakv_core::session::{Read, Token};
 use katakv_core::{Bytes, EntryId, NodeId, PARTITIONS, Partition, Reply, RequestBody, Scan, Versioned};
 
 /// A page of a scan.
@@ -46,9 +47,9 @@ impl Client {
             keys_max,
             bytes_max: SCAN_BYTES_MAX,
         };
-        let body = |seen| RequestBody::Scan {
+        let body = |_: &Read, token: &Token| RequestBody::Scan {
             scan: scan.clone(),
-            seen,
+            seen: token.position(),
         };
         let partition = cursor.map_or(Partition(0), |cursor| cursor.partition);
         // The session stays as it is if anything fails.
@@ -60,11 +61,11 @@ impl Client {
             // session has seen in a lower epoch may be lost all the same.
             ahead.record_write(partition, cursor.at);
         }
-        let Response { cluster, node, reply } = self.read(&mut ahead, partition, body).await?;
+        let Response { cluster, node, reply } =
+            self.read(&mut ahead, partition, Read::session(), body).await?;
         let Reply::Page { page, at } = reply else {
             return Err(Client::unexpected_reply());
         };
-        ahead.record_read(partition, at);
         *session = ahead;
         let next = match page.more {
             true => Some((partition, page.end().cloned(), at)),

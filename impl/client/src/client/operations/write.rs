@@ -13,6 +13,7 @@ use super::write_ids::{Allocation, WriteIdGuard};
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::session::Session;
 use katakv_common::wire::{ClusterId, Error, Response};
+use katakv_core::session::{Read, Token};
 use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, IdempotentWrite, NodeId, Op, Outcome, Partition, Reply, RequestBody,
     Transaction,
@@ -169,10 +170,7 @@ impl Client {
         let body = RequestBody::Transact { transaction, level };
         // Before it waits for anything: what is too large must not stay in memory.
         body.check(partition)?;
-        let read = |seen| RequestBody::Read {
-            key: key.clone(),
-            seen,
-        };
+        let read = |read: &Read, token: &Token| read.request(token, key.clone());
         self.resolve_in_doubt(session, partition, read).await?;
         let response = self.send_write(session.cluster(), partition, body, level).await?;
         session.bind_cluster(response.cluster)?;

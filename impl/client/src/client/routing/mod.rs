@@ -1,7 +1,7 @@
 //! Finds the node that can answer a request.
 //!
 //! - `cluster.rs`: the nodes, and who answers what. A router's requests come in here, too;
-//! - `to_leader.rs` and `to_replicas.rs`: the two ways to get an answer; `answers.rs` says what is one;
+//! - `to_leader.rs` and `to_replicas.rs`: the two ways to get an answer;
 //! - `detours.rs`: the way to a leader that only its peers can reach;
 //! - `one_node.rs` and `all_nodes.rs`: a request to one node, and to each;
 //! - `leader_cache.rs` with `watch_elections.rs`: who leads; `read_preference.rs` with `nearest.rs`,
@@ -10,7 +10,6 @@
 //! - `via_router.rs`: leaves all of it to a router.
 
 mod all_nodes;
-pub(crate) mod answers;
 mod avoided;
 pub(crate) mod cluster;
 mod detours;

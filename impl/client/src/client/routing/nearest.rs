@@ -11,9 +11,9 @@
 //!
 //! This decides only where a read goes first. The session's token decides which replies are valid.
 
-use super::answers::includes;
 use super::latency::LatencyEstimate;
 use katakv_common::wire::Status;
+use katakv_core::session::may_include;
 use katakv_core::{EntryId, NodeId, PARTITIONS, Partition, REPLICAS};
 use parking_lot::Mutex;
 use std::time::Duration;
@@ -101,7 +101,7 @@ impl Nearest {
             Candidate {
                 node,
                 estimate: measured.estimate,
-                behind: measured.behind[place].is_some_and(|applied| !includes(applied, seen)),
+                behind: measured.behind[place].is_some_and(|applied| !may_include(applied, seen)),
             }
         });
         let nearest = nearest(&candidates, state.nearest[place])?;

@@ -4,7 +4,6 @@
 //! another node of this cluster answers about a partition is right, because its replica decides. In both cases the next request
 //! goes to the node's next address.
 
-use super::answers::answers;
 use super::cluster::{Caller, Cluster};
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::calls::CallError;
@@ -15,6 +14,7 @@ use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, Error, Response, Status, UpgradeReply, UpgradeRequest,
     WrongCluster, forward,
 };
+use katakv_core::session::answers;
 use katakv_core::{NodeId, Partition, RequestBody};
 
 impl Cluster {

@@ -15,6 +15,7 @@ use katakv_common::read_preference::ReadPreference;
 use katakv_common::timeout::Timeout;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_common::wire::{Error, Response};
+use katakv_core::session::is_final;
 use katakv_core::{Fate, NodeId, Partition, REPLICAS, Reply, RequestBody};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -60,7 +61,7 @@ impl Cluster {
                 self.observe_read(node, partition, result.as_ref().err());
                 self.avoided.note(node, result.as_ref().err());
                 match result {
-                    Ok(response) if is_final(&response.reply) => return Ok(response),
+                    Ok(response) if is_final(body, &response.reply) => return Ok(response),
                     // A replica that knows of the truncation says more than one that does not.
                     Ok(response) => match undecided {
                         Some(Response {
@@ -116,22 +117,6 @@ impl Cluster {
     }
 }
 
-/// Whether no other replica can say more. Another one may know the fate of a write, or have a truncated one
-/// in quarantine.
-fn is_final(reply: &Reply) -> bool {
-    !matches!(
-        reply,
-        Reply::Fate {
-            fate: Fate::Unknown,
-            ..
-        } | Reply::Fate {
-            fate: Fate::Truncated,
-            lost: None,
-            ..
-        }
-    )
-}
-
 /// The preferred replica, then the others in the order of the placement, then the leader unless it is
 /// preferred.
 fn order(replicas: [NodeId; REPLICAS], first: Option<NodeId>, leader: Option<NodeId>) -> [NodeId; REPLICAS] {
@@ -147,6 +132,22 @@ fn order(replicas: [NodeId; REPLICAS], first: Option<NodeId>, leader: Option<Nod
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn session_reads_go_to_the_replicas_in_turn() {
+        let nobody = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
+        let cluster = Cluster::new([nobody; 3], Default::default());
+        let read = RequestBody::Read {
+            key: "k".into(),
+            seen: Default::default(),
+        };
+        let mut times_first = [0; REPLICAS];
+        for _ in 0..REPLICAS * READS_PER_TURN {
+            let [first, ..] = cluster.order(Partition(0), &read).await;
+            times_first[usize::from(first.0)] += 1;
+        }
+        assert_eq!(times_first, [READS_PER_TURN; REPLICAS]);
+    }
 
     #[test]
     fn the_leader_is_last_unless_it_is_preferred() {

@@ -12,7 +12,7 @@ use super::{Connection, Known};
 use crate::Gateway;
 use crate::answer::Answer;
 use crate::failure::Failure;
-use katakv_client::client::{AckLevel, EntryId, Partition, Session};
+use katakv_client::client::{AckLevel, EntryId, Partition};
 use katakv_common::wire::AccessToken;
 use katakv_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_PARTS_MAX};
 use katakv_core::{Bytes, PARTITIONS, slot_of_key};
@@ -299,7 +299,7 @@ impl Lane {
             (own, answers) = answers.split_at(ticket.jobs.len().min(answers.len()));
             ticket.fork.reply_memory.clear();
             let is_admitted = !ticket.is_over()
-                && oldest.is_none_or(|at| includes(at, &ticket.fork.session, partition))
+                && oldest.is_none_or(|at| ticket.fork.session.token(partition).is_included_in(at))
                 && ticket.fork.take_reply_memory(prepared.memory_of(own)).is_ok();
             !own.is_empty() && !is_admitted
         })
@@ -352,12 +352,6 @@ impl Lane {
         }
         self.tickets.extend(tickets);
     }
-}
-
-/// Whether the state `at` is known to include what a session has seen. Within an epoch there is one log.
-pub(super) fn includes(at: EntryId, session: &Session, partition: Partition) -> bool {
-    let seen = session.seen(partition);
-    seen == EntryId::ZERO || seen.epoch == at.epoch && seen <= at
 }
 
 #[cfg(test)]

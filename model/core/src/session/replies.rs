@@ -1,14 +1,29 @@
-//! Whether a reply answers a request. A broken node may send anything: then the next one is asked.
+//! Whether a reply ends a request, or the request goes to the next replica.
 
-use katakv_core::{EntryId, Reply, RequestBody};
+use crate::{EntryId, Fate, Reply, RequestBody};
 
-/// Whether `reply` answers `body`. The answer to a session's read includes what the session has seen.
-pub(crate) fn answers(body: &RequestBody, reply: &Reply) -> bool {
+/// Whether `reply` is the final answer to `body`. If not, the caller falls back: it sends the same request to
+/// the next replica. The caller does the same if a replica stays silent.
+pub fn is_final(body: &RequestBody, reply: &Reply) -> bool {
+    let another_may_know_more = match reply {
+        // This replica is behind or busy.
+        Reply::Refused(_) => true,
+        // Another replica may know the fate of the write, or have the truncated write in quarantine.
+        Reply::Fate { fate, lost, .. } => {
+            *fate == Fate::Unknown || (*fate == Fate::Truncated && lost.is_none())
+        }
+        _ => false,
+    };
+    answers(body, reply) && !another_may_know_more
+}
+
+/// Whether a correct replica can send `reply` for `body`. A broken node may send anything.
+pub fn answers(body: &RequestBody, reply: &Reply) -> bool {
     match (body, reply) {
         (_, Reply::Refused(_)) => true,
-        (RequestBody::Read { seen, .. }, Reply::Value { at, .. }) => includes(*at, *seen),
+        (RequestBody::Read { seen, .. }, Reply::Value { at, .. }) => may_include(*at, *seen),
         (RequestBody::Scan { scan, seen }, Reply::Page { page, at }) => {
-            includes(*at, *seen) && page.items.len() <= scan.keys_max as usize
+            may_include(*at, *seen) && page.items.len() <= scan.keys_max as usize
         }
         (RequestBody::Read { .. } | RequestBody::Scan { .. }, Reply::Lost(_))
         | (RequestBody::LinearizableRead { .. }, Reply::Value { .. })
@@ -29,14 +44,14 @@ pub(crate) fn answers(body: &RequestBody, reply: &Reply) -> bool {
 }
 
 /// Whether a state at `at` can include the entry `seen`. Neither epochs nor indexes decrease along a log.
-pub(crate) fn includes(at: EntryId, seen: EntryId) -> bool {
+pub fn may_include(at: EntryId, seen: EntryId) -> bool {
     at.epoch >= seen.epoch && at.index >= seen.index
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{AckLevel, Bytes, Epoch, Fate, Index, LostRange, Scan, ScanPage, Versioned};
+    use crate::{AckLevel, Bytes, Epoch, Index, LostRange, Scan, ScanPage, Versioned};
 
     #[test]
     fn an_answer_is_about_the_entry_that_was_asked_about() {
@@ -89,9 +104,9 @@ mod tests {
     #[test]
     fn a_later_epoch_at_an_earlier_index_does_not_include_what_was_seen() {
         let id = |epoch, index| EntryId::new(Epoch(epoch), Index(index));
-        assert!(includes(id(2, 6), id(1, 5)));
-        assert!(includes(id(1, 5), id(1, 5)));
-        assert!(!includes(id(2, 4), id(1, 5)));
-        assert!(!includes(id(1, 9), id(2, 5)));
+        assert!(may_include(id(2, 6), id(1, 5)));
+        assert!(may_include(id(1, 5), id(1, 5)));
+        assert!(!may_include(id(2, 4), id(1, 5)));
+        assert!(!may_include(id(1, 9), id(2, 5)));
     }
 }

@@ -1,0 +1,105 @@
+//! The session token of one partition.
+
+use crate::{EntryId, Index, LostRange};
+
+/// What a session has seen of one partition: at most two log positions.
+///
+/// One position is enough within an epoch. An epoch has one leader and one log, so a higher index includes
+/// every lower one.
+///
+/// Across epochs, neither position includes the other. Suppose that only the leader has the acknowledged
+/// write `e1:5`. A failover truncates it, and the next write is acknowledged at `e2:6`. If the token simply
+/// moved to `e2:6`, nobody would report the loss. So `e1:5` stays in the token, *in doubt*, until a read
+/// under that position is answered:
+///
+/// - With a value: `e1:5` is committed, so every later leader has it (leader completeness, Raft §5.4.3).
+///   Then `e2:6` includes `e1:5`, and the token drops the older position.
+/// - With LOST: the client reports the loss to the application.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Token {
+    /// The newest position that the session has written or read.
+    pub newest: EntryId,
+    /// A position of an earlier epoch, which a failover may have truncated.
+    pub in_doubt: Option<EntryId>,
+}
+
+impl Token {
+    /// A token with these positions. The epoch of `in_doubt` must be below that of `newest`.
+    pub fn new(newest: EntryId, in_doubt: Option<EntryId>) -> Token {
+        Token { newest, in_doubt }
+    }
+
+    /// The position that the next session read carries. A position in doubt is checked first.
+    pub fn position(&self) -> EntryId {
+        self.in_doubt.unwrap_or(self.newest)
+    }
+
+    /// Whether the positions alone prove that the state at `at` includes all that the session has seen.
+    /// They can prove that only within one epoch.
+    pub fn is_included_in(&self, at: EntryId) -> bool {
+        let is_in_same_log = self.newest.epoch == at.epoch && self.newest <= at;
+        self.in_doubt.is_none() && (self.newest == EntryId::ZERO || is_in_same_log)
+    }
+
+    /// Records that the session has read the state at `at`, so that no later read returns an older state.
+    /// The caller must know that this state includes the newest position.
+    pub fn record_read(&mut self, at: EntryId) {
+        self.newest = self.newest.max(at);
+    }
+
+    /// Records that a write was acknowledged at `at`. The token has room for one position in doubt, so the
+    /// caller must resolve that position before it sends the write. Otherwise the newer one is kept.
+    pub fn record_write(&mut self, at: EntryId) {
+        // The write may be the lower position: a deposed leader still acknowledges at level `leader`.
+        let lower = self.newest.min(at);
+        let higher = self.newest.max(at);
+        if lower != EntryId::ZERO && lower.epoch != higher.epoch {
+            self.in_doubt = self.in_doubt.max(Some(lower));
+        }
+        self.newest = higher;
+    }
+
+    /// Records that the position in doubt is committed: a read under it was answered with a value.
+    pub fn resolve_in_doubt(&mut self) {
+        self.in_doubt = None;
+    }
+
+    /// The token of a session that has seen what both tokens have: the highest position of each epoch.
+    ///
+    /// Returns `None` if there are more than two epochs, because dropping one could hide a lost write.
+    #[must_use]
+    pub fn merge(&self, other: &Token) -> Option<Token> {
+        let mut positions: Vec<EntryId> = self.positions().chain(other.positions()).collect();
+        positions.sort_by(|a, b| b.cmp(a));
+        positions.dedup_by_key(|at| at.epoch);
+        match positions[..] {
+            [] => Some(Token::default()),
+            [newest] => Some(Token::new(newest, None)),
+            [newest, lower] => Some(Token::new(newest, Some(lower))),
+            _ => None,
+        }
+    }
+
+    /// Drops lost entries from the token, once the application has decided to continue without them. Until
+    /// then, every read reports LOST again.
+    pub fn forget(&mut self, lost: &LostRange) {
+        if self.in_doubt.is_some_and(|at| lost.contains(at)) {
+            // What survived of the earlier epoch is committed, so the newest position includes it.
+            self.in_doubt = None;
+        }
+        if lost.contains(self.newest) {
+            // Go back only to the epoch's last surviving entry: the session may have written that one, too.
+            self.newest = match lost.first.previous() {
+                Index::ZERO => self.in_doubt.take().unwrap_or_default(),
+                survivor => EntryId::new(lost.epoch, survivor),
+            };
+        }
+    }
+
+    /// The positions in the token, oldest first. Together they cover each acknowledged write.
+    pub fn positions(&self) -> impl Iterator<Item = EntryId> + use<> {
+        let both = self.in_doubt.into_iter().chain([self.newest]);
+        both.filter(|at| *at != EntryId::ZERO)
+    }
+}
