@@ -21,9 +21,14 @@ use std::time::{Duration, Instant};
 /// A layer that runs for longer hangs. That counts as caught, so it is many times what the slowest layer takes.
 const HANG_TIMEOUT: Duration = Duration::from_secs(1200);
 
-/// From which scopes traces are replayed, and how many: failovers, crashes of every kind, compaction and
-/// snapshots.
-const TRACES: [(&str, usize); 3] = [("takeover", 20), ("tiny", 120), ("compaction", 120)];
+/// From which scopes traces are replayed, and how many: failovers, crashes of every kind, compaction,
+/// snapshots, and the client.
+const TRACES: [(&str, usize); 4] = [
+    ("takeover", 20),
+    ("tiny", 120),
+    ("compaction", 120),
+    ("client-newest", 120),
+];
 
 /// The packages whose tests look for the bugs.
 const TESTED: [&str; 7] = [

@@ -5,7 +5,7 @@ use crate::seeded_bugs::layers::Layer;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use katakv_model_lib::Scope;
-use katakv_model_lib::scopes::{self, ScopeError};
+use katakv_model_lib::scopes::{self, Guarantee, ScopeError};
 use katakv_simulation::plan::{Part, Seed};
 use katakv_validate::excerpt::Place;
 use std::ffi::OsString;
@@ -31,7 +31,7 @@ pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 const EXAMPLES: &str = "\
 Without a command, this program runs the main job: it checks the model, then real nodes against the model, and
 prints each result when it is known. The main job takes a sample, and says what it has left out. --long takes
-several times as long, and leaves out only the scopes of `check full`. The proof needs z3.
+several times as long, and leaves out only `check full` and `replay --guarantee`. The proof needs z3.
 
 Examples:
   katakv-conformance                      the main job
@@ -39,6 +39,8 @@ Examples:
   katakv-conformance --long               the long form, as in CI
   katakv-conformance report page          the main job, and page/index.html with tables and counterexamples
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
+  katakv-conformance replay --guarantee failover
+                                          every edge of the graphs in which a guarantee is checked
   katakv-conformance replay --traces FILE a counterexample or another trace, on real nodes
   katakv-conformance test -- COMMAND...   your own implementation of a replica, stage by stage
   katakv-conformance test --promises -- COMMAND...
@@ -93,9 +95,14 @@ pub struct Output {
 /// Which traces are replayed.
 #[derive(Debug, clap::Args)]
 pub struct TraceSelection {
-    /// Replay every edge of these scopes: names, or TOML files.
-    #[arg(value_name = "SCOPE", value_parser = scope, default_values = REPLAYED)]
-    pub scopes: Vec<Scope>,
+    /// Replay every edge of these scopes: names, or TOML files. `replication` and `read-your-writes` stand
+    /// for the scopes of that guarantee.
+    #[arg(value_name = "SCOPE", value_parser = scope_name, default_values = REPLAYED)]
+    pub scopes: Vec<String>,
+    /// Replay every edge of the graphs in which this guarantee is checked: replication, failover or
+    /// read-your-writes.
+    #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with_all = ["scopes", "traces"])]
+    pub guarantee: Option<&'static Guarantee>,
     /// Other bounds for them, such as writes=2,crashes=0.
     #[arg(long, value_name = "KEY=VALUE,...", conflicts_with = "traces")]
     pub with: Vec<String>,
@@ -202,6 +209,9 @@ Examples:
         /// A set (quick, standard, full, deep) or scopes by name.
         #[arg(value_name = "SET|SCOPE", value_parser = set_or_scope, default_value = "quick")]
         what: Vec<String>,
+        /// Check the scopes of this guarantee: replication, failover or read-your-writes.
+        #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with = "what")]
+        guarantee: Option<&'static Guarantee>,
         /// Print JSON.
         #[arg(long)]
         json: bool,
@@ -396,6 +406,10 @@ fn svg_or_html(name: &str) -> Result<PathBuf, &'static str> {
 
 fn scope(name: &str) -> Result<Scope, ScopeError> {
     scopes::chosen(name, "")
+}
+
+fn scope_name(name: &str) -> Result<String, ScopeError> {
+    scope(name).map(|_| name.to_owned())
 }
 
 fn set_or_scope(name: &str) -> Result<String, ScopeError> {

@@ -11,13 +11,14 @@ mod verdict;
 
 use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
 use super::part::{Part, number};
-use super::{mix, model, recorded, replay, simulate};
+use super::{guarantee, mix, model, recorded, replay, simulate};
 use crate::data_dir::DataDir;
 use crate::machine::{self, Trouble};
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::matrix::Matrix;
 use anyhow::Context;
 use katakv_model_lib::process::terminal::{Progress, note, say};
+use katakv_model_lib::scopes::GUARANTEES;
 use katakv_model_lib::{Scope, ScopeSet, scopes};
 use katakv_model_proof as proof;
 use katakv_model_search::check::Verdict;
@@ -147,11 +148,16 @@ impl Runner {
 
     /// The parts that only compute. They open no file and start no program, so they can run beside
     /// [`Runner::processes`]: a child process would share their file locks until it has started.
-    fn searches(&mut self) {
-        for guarantee in &model::GUARANTEES {
-            self.run(Task::whole(guarantee.name, guarantee.says), |_| {
-                Ok(guarantee.check())
-            });
+    ///
+    /// `samples` are the replays of the guarantees, which have run before for that reason.
+    fn searches(&mut self, samples: [anyhow::Result<Part>; 3]) {
+        let is_long = self.flags.all;
+        for (guarantee, replayed) in GUARANTEES.iter().zip(samples) {
+            let task = Task {
+                left_out: Some(guarantee::left_out(guarantee, is_long)),
+                ..Task::whole(guarantee.name, guarantee.says)
+            };
+            self.run(task, |_| Ok(guarantee::check(guarantee, is_long, replayed?)));
         }
         let checks = "Membership changes end: once the faults stop, the replacement of a replica is finished \
                       or undone. Their safety is checked by `check`, `mix` and `prove`.";
@@ -204,17 +210,17 @@ impl Runner {
     }
 
     /// Runs the searches, and returns the processes that have run meanwhile.
-    fn searches_beside_processes(&mut self, data_dir: &Path) -> Runner {
+    fn searches_beside_processes(&mut self, samples: [anyhow::Result<Part>; 3], data_dir: &Path) -> Runner {
         let mut processes = Runner::new(self.flags);
         // Tables and steps are printed line by line, and must not mix.
         if self.flags.verbose {
-            self.searches();
+            self.searches(samples);
             processes.processes(data_dir);
             return processes;
         }
         thread::scope(|threads| {
             let waiting = threads.spawn(|| processes.processes(data_dir));
-            self.searches();
+            self.searches(samples);
             if !waiting.is_finished() {
                 note("Waiting for the real processes.\n");
             }
@@ -247,7 +253,8 @@ impl Runner {
         let rest = format!("{} of every {REPLAYED_ONE_OF} paths", REPLAYED_ONE_OF - 1);
         let selection = TraceSelection {
             binary: None,
-            scopes: found(&REPLAYED),
+            scopes: REPLAYED.map(str::to_owned).into(),
+            guarantee: None,
             with: Vec::new(),
             traces: None,
             trace: None,
@@ -361,7 +368,10 @@ pub fn run(
 
     let mut job = Runner::new(flags);
     job.print(verdict::INTRODUCTION);
-    let processes = job.searches_beside_processes(disk.path());
+    let samples = GUARANTEES
+        .each_ref()
+        .map(|it| guarantee::replay_sample(it, flags.all, memory.path()));
+    let processes = job.searches_beside_processes(samples, disk.path());
     job.mix(memory.path());
     if has_proof {
         job.prove();

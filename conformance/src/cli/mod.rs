@@ -5,7 +5,8 @@
 //! | `args.rs` | commands, flags and their help |
 //! | `part.rs` | what every check returns: text, a summary, JSON, and whether it holds |
 //! | `main_job.rs` | all checks, the verdict, and the report page |
-//! | `model.rs` | the three promises, `check` and `mutants`, which need the model alone |
+//! | `guarantee.rs` | one of the three guarantees: checked in the model, and sampled on the real code |
+//! | `model.rs` | `check` and `mutants`, which need the model alone |
 //! | `replay.rs` | `generate` and `replay` |
 //! | `test.rs` | `test`: any program as a replica |
 //! | `promises.rs` | `test --promises`: any program as all three replicas |
@@ -18,6 +19,7 @@
 #[doc(hidden)]
 pub mod args;
 mod former;
+mod guarantee;
 mod main_job;
 mod mix;
 mod model;
@@ -124,7 +126,17 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
             }
             return Ok(true);
         }
-        Command::Check { what, json } => (model::check(&scopes::all_chosen(&what, "")?, report, !json), json),
+        Command::Check {
+            what,
+            guarantee,
+            json,
+        } => {
+            let names = guarantee.map_or(what, scopes::Guarantee::scope_names);
+            (
+                model::check(&scopes::all_chosen(&names, "")?, report, !json),
+                json,
+            )
+        }
         Command::Mutants { json } => (model::mutants(&scopes::all(), report), json),
         Command::Generate { scope, output } => (replay::generate(scope, &output)?, false),
         Command::Replay {

@@ -1,11 +1,11 @@
 //! The checks that need the model alone. `katakv-model` has more of them, and more options.
 
 use super::part::{Part, number};
+use katakv_model_lib::Scope;
 use katakv_model_lib::process::terminal::{ParallelProgress, Progress, say};
-use katakv_model_lib::{Scope, scopes};
 use katakv_model_mutants::{self as mutants, Mutant};
 use katakv_model_proof as proof;
-use katakv_model_search::check::{self, ScopeReport, SearchOptions, Verdict};
+use katakv_model_search::check::{ScopeReport, SearchOptions, Verdict};
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::matrix::Matrix;
 use katakv_model_search::own::Outcome;
@@ -74,7 +74,7 @@ fn summary(reports: &[ScopeReport]) -> String {
 }
 
 /// A search that has found nothing wrong before memory ran out says nothing about the protocol.
-fn unless_cut_off(mut part: Part, worst: Option<Verdict>, has_lacked_memory: bool) -> Part {
+pub fn unless_cut_off(mut part: Part, worst: Option<Verdict>, has_lacked_memory: bool) -> Part {
     if worst == Some(Verdict::NotExhausted) && has_lacked_memory {
         part.summary = format!("{}: too little memory. {}", PartResult::TROUBLE, part.summary);
     }
@@ -91,7 +91,7 @@ fn refinement(reports: &[ScopeReport]) -> String {
 }
 
 /// The scopes that fail, unless they are printed already; the verdict on each property; and the counterexamples.
-fn text(reports: &[ScopeReport], are_printed: bool) -> String {
+pub fn text(reports: &[ScopeReport], are_printed: bool) -> String {
     let failed = reports.iter().filter(|report| !are_printed && !report.passes());
     let failed: String = failed.map(|report| table::scope(report) + "\n").collect();
     let paths = reports
@@ -103,123 +103,7 @@ fn text(reports: &[ScopeReport], are_printed: bool) -> String {
     failed + &table::scopes_summary(reports) + &paths
 }
 
-/// One of the things that the project promises.
-pub struct Guarantee {
-    pub name: &'static str,
-    /// The guarantee in words for the verdict.
-    pub says: &'static str,
-    /// A scope with a failover, and a client that reads.
-    scope: &'static str,
-    /// What must occur there.
-    shows: &'static [&'static str],
-    /// The properties that say it. Each must be exercised.
-    properties: &'static [&'static str],
-    /// Its other half: what must happen in every fair run.
-    liveness: &'static str,
-}
-
-const FAILOVER: &str = "a later epoch's leader serves";
-const READ: &str = "the client reads after its write";
-
-pub const GUARANTEES: [Guarantee; 3] = [
-    Guarantee {
-        name: "replication",
-        says: "All replicas apply the same log. A write that asks for three copies is acknowledged only once \
-               three disks have it. Once the faults stop, a committed write reaches every running replica.",
-        scope: "client with client={writes=[All],reads=1},crashes=0",
-        shows: &[FAILOVER, READ, "acknowledged at all", "logs diverge"],
-        properties: &[
-            "log matching",
-            "state machine safety",
-            "quorum acknowledgements durable",
-        ],
-        liveness: "a committed write reaches every replica",
-    },
-    Guarantee {
-        name: "failover",
-        says: "An epoch has at most one leader, and a later leader has every committed write. Once the \
-               faults stop, a leader serves again, even if any one replica stays down.",
-        scope: "client with client={writes=[Quorum],reads=1}",
-        shows: &[
-            FAILOVER,
-            READ,
-            "a serving leader crashes",
-            "a quorum write outlives its leader",
-        ],
-        properties: &[
-            "election safety",
-            "leader completeness",
-            "quorum acknowledgements durable",
-        ],
-        liveness: "after a leader dies, another serves",
-    },
-    Guarantee {
-        name: "read-your-writes",
-        says: "A client reads its own write, whichever replica answers. If it had asked for one copy only, \
-               and a failover has dropped the write, it gets the error LOST and never an older value. Once \
-               the faults stop, every running replica answers.",
-        scope: "client with crashes=0",
-        shows: &[FAILOVER, READ, "the client gets LOST"],
-        properties: &[
-            "client reads its writes",
-            "read your writes",
-            "monotonic reads",
-            "no silent loss",
-        ],
-        liveness: "a session's read is answered",
-    },
-];
-
-impl Guarantee {
-    /// Checks it exhaustively: its safety on the Stateright actors, and its liveness with the limits of a server.
-    pub fn check(&self) -> Part {
-        let scope = Scope {
-            shows: self.shows,
-            ..scopes::find(self.scope).expect("it is a scope")
-        };
-        let options = SearchOptions {
-            actors: true,
-            ..SearchOptions::with_threads(threads())
-        };
-        let mut progress = Progress::new();
-        let report = check::run(scope, options, |stage| {
-            progress.show(|| format!("{}: {stage}", self.name));
-        });
-        progress.clear();
-        let reports = [report];
-        let [report] = &reports;
-        let holds = |name: &&str| PropertyVerdict::of(name, &reports) == PropertyVerdict::Holds;
-        let is_safe = report.verdict() == Verdict::Holds && self.properties.iter().all(holds);
-        let states = number(report.unique);
-        let safety = if is_safe {
-            format!("In the model, safety holds in all {states} states")
-        } else {
-            format!("Safety is NOT SHOWN after {states} states")
-        };
-        let script = scope.client.expect("it has a client");
-        let bounds = format!(
-            "epochs {}, crashes {}, writes {}, reads {}",
-            scope.epochs,
-            scope.crashes,
-            script.writes.len(),
-            script.reads
-        );
-        let live = [liveness(self.liveness)];
-        let [outcome] = &live;
-        let mut json = json::check_report(&reports);
-        json["eventually"] = outcomes::json(&live);
-        let part = Part {
-            text: text(&reports, false) + &outcomes::text(&live),
-            summary: format!("{safety} ({bounds}).\n{}", liveness_summary(outcome)),
-            holds: is_safe && outcome.verdict == Verdict::Holds,
-            json,
-        };
-        let worst = report.verdict().max(outcome.verdict);
-        unless_cut_off(part, Some(worst), watchdog::has_lacked_memory())
-    }
-}
-
-/// Checks the built-in liveness property that belongs to none of the [`GUARANTEES`].
+/// Checks the built-in liveness property that belongs to none of the three guarantees.
 pub fn moves_end() -> Part {
     let live = [liveness("a move ends")];
     let [outcome] = &live;
@@ -233,7 +117,7 @@ pub fn moves_end() -> Part {
 }
 
 /// Checks the built-in liveness property called `name`.
-fn liveness(name: &str) -> Outcome {
+pub fn liveness(name: &str) -> Outcome {
     let property = BuiltIn::find(name).expect("it is built in");
     let mut progress = Progress::new();
     let outcome = property.check(property.scope(), None, |so_far| {
@@ -243,7 +127,7 @@ fn liveness(name: &str) -> Outcome {
     outcome
 }
 
-fn liveness_summary(outcome: &Outcome) -> String {
+pub fn liveness_summary(outcome: &Outcome) -> String {
     let states = number(outcome.unique);
     match outcome.verdict {
         Verdict::Holds => format!(
@@ -300,44 +184,4 @@ pub fn mutants(scopes: &[Scope], report: &mut Report) -> Part {
 /// One for each core.
 pub fn threads() -> usize {
     std::thread::available_parallelism().map_or(1, |cores| cores.get())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_promise_has_two_halves_and_lack_of_memory_excuses_no_violation() {
-        let guarantee = Guarantee {
-            scope: "client with crashes=0,epochs=1",
-            shows: &[],
-            properties: &[],
-            ..GUARANTEES[2]
-        };
-        let mut part = guarantee.check();
-        assert!(
-            part.holds && part.summary.contains("\nLiveness holds "),
-            "{}",
-            part.text
-        );
-        let unexercised = Guarantee {
-            properties: &["linearizable"],
-            ..guarantee
-        };
-        let unexercised = unexercised.check();
-        assert!(!unexercised.holds);
-        assert!(
-            unexercised.summary.starts_with("Safety is NOT SHOWN"),
-            "{}",
-            unexercised.summary
-        );
-        for (worst, lacks, is_trouble) in [
-            (Verdict::Fails, true, false),
-            (Verdict::NotExhausted, false, false),
-            (Verdict::NotExhausted, true, true),
-        ] {
-            part = unless_cut_off(part, Some(worst), lacks);
-            assert_eq!(part.summary.starts_with(PartResult::TROUBLE), is_trouble);
-        }
-    }
 }

@@ -11,6 +11,7 @@ use crate::replay::shrink::shrink_on;
 use crate::replay::traces::{Suite, load_with_claims, save};
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
+use katakv_model_lib::scopes::Guarantee;
 use katakv_model_lib::{Scope, scopes};
 use katakv_model_search::watchdog;
 use katakv_model_show::report::{Edges, Report};
@@ -73,8 +74,13 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     let scopes = match &from_file {
         Some(traces) => counted_scopes(traces)?,
         None => {
-            let with = |scope| scopes::with(scope, &selection.with.join(","));
-            selection.scopes.into_iter().map(with).collect::<Result<_, _>>()?
+            let names = selection
+                .guarantee
+                .map_or(selection.scopes, Guarantee::scope_names);
+            let chosen = |name: String| scopes::chosen(&name, &selection.with.join(","));
+            scopes::without_guarantees(&names)
+                .map(chosen)
+                .collect::<Result<_, _>>()?
         }
     };
     let mut suites = Vec::new();
@@ -270,7 +276,13 @@ fn result(
     };
     let Coverage { traces, steps, .. } = coverage;
     let seconds = took.as_secs_f64();
-    text += &format!("{traces} traces, {steps} steps, all nodes compared after each, in {seconds:.1} s\n");
+    text += &format!(
+        "{traces} traces, {steps} steps, all nodes compared after each new one, in {seconds:.1} s\n"
+    );
+    if let requests @ 1.. = coverage.client_requests {
+        text +=
+            &format!("{requests} requests of the real client and router compared, with results and tokens\n");
+    }
     if let Some([median, p99]) = coverage.forty_steps_ms() {
         text += &format!("a trace of forty steps takes {median:.1} ms (median), {p99:.1} ms (p99)\n");
     }
@@ -298,6 +310,7 @@ fn result(
             })).collect::<Vec<_>>(),
             "traces": traces,
             "steps": steps,
+            "client_requests": coverage.client_requests,
             "seconds": seconds,
         }),
     }

@@ -1,9 +1,26 @@
-//! Replays traces on real nodes. After each step it compares the whole state with the model's, and which
-//! steps are possible next.
+//! The replay harness: real nodes and the model take the steps of a trace in lockstep.
+//!
+//! For each step, the harness gives the same input to the model's replica and to the real node, and compares:
+//!
+//! 1. The effects: the records, messages and replies, decoded from the bytes that the node has produced.
+//! 2. The whole state of every node, and its answers to session reads and other queries.
+//! 3. The steps that are possible next.
+//!
+//! If the trace has a client, the real client and router then take its part: see `client/mod.rs`.
+//!
+//! # Shared prefixes
+//!
+//! A real node cannot take a step back, so every trace starts from an empty partition. Traces that cover a graph
+//! are sorted, and each one mostly repeats the previous trace before it reaches a new transition. The nodes
+//! execute those steps again, and their effects are compared again. Comparisons 2 and 3 were already made
+//! after exactly this sequence of steps, so they resume at the last shared step. Traces also share their
+//! restarts: see `real/cluster/fork.rs`.
 
-use crate::replay::real::{Mismatch, RealCluster};
+use crate::replay::client;
+use crate::replay::model_run::ModelRun;
+use crate::replay::real::{Mismatch, RealCluster, fork, is_at_client};
+use katakv_model_lib::Action;
 use katakv_model_lib::process::panic_guard::guard_panic;
-use katakv_model_lib::{Action, System};
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_trace::Trace;
 use std::collections::{BTreeMap, HashMap};
@@ -18,6 +35,8 @@ use std::time::{Duration, Instant};
 pub struct Coverage {
     pub traces: usize,
     pub steps: usize,
+    /// How many requests of the real client were compared with the model's.
+    pub(crate) client_requests: usize,
     /// The steps of each trace, and how long it took.
     times: Vec<(usize, Duration)>,
     /// The edges that were taken: scope, digest of the state before, and action with canonical names.
@@ -48,9 +67,24 @@ impl Coverage {
         Some([last / 2, last * 99 / 100].map(|position| times[position].as_secs_f64() * 1e3))
     }
 
+    /// Counts the edges of the model's path, from the step at `first` on. The prelude has no edges.
+    fn add_edges(&mut self, scope: &str, model: &ModelRun, first: usize) {
+        for (taken, step) in model.path.iter().enumerate().skip(first.max(model.prelude.len())) {
+            let before = model.state_after(taken);
+            let names = before.canonical_renaming(model.system.scope.symmetry);
+            let edge = (
+                scope.to_owned(),
+                before.digest(),
+                step.action.renamed(names).to_string(),
+            );
+            self.taken.insert(edge, EdgeClass::of(&step.action));
+        }
+    }
+
     fn merge(mut self, other: Coverage) -> Coverage {
         self.traces += other.traces;
         self.steps += other.steps;
+        self.client_requests += other.client_requests;
         self.times.extend(other.times);
         self.taken.extend(other.taken);
         self
@@ -84,7 +118,11 @@ impl Display for Divergence {
 }
 
 /// How many traces in a row one worker replays. They are mostly of one scope, so it can keep its nodes.
-const TRACES_IN_A_ROW: usize = 64;
+const TRACES_IN_A_ROW: usize = 100;
+
+/// The real client takes part in about this many traces of a replay, spread evenly. Traces differ mostly in
+/// what the nodes do, so more would only repeat the same requests and replies.
+const CLIENT_TRACES_MAX: usize = 2_000;
 
 /// Replays `traces` on `workers` clusters of three real nodes below `data_dir`, a share on each. A share ends
 /// at its first divergence. Calls `progress` with the number of traces done.
@@ -100,7 +138,7 @@ pub fn replay(
     replay_on(None, traces, data_dir, workers, progress)
 }
 
-/// The same. With a `binary`, each node is a process of that program.
+/// As [`replay`]. With a `binary`, each node is a process of that program.
 pub fn replay_on(
     binary: Option<&Path>,
     traces: &[Trace],
@@ -108,14 +146,17 @@ pub fn replay_on(
     workers: usize,
     progress: impl Fn(usize) + Sync,
 ) -> Result<Coverage, Box<Divergence>> {
+    let traces_per_client = traces.len().div_ceil(CLIENT_TRACES_MAX);
     let done = AtomicUsize::new(0);
     let share = |worker: usize| -> Result<Coverage, Box<Divergence>> {
         let mut harness = Harness::new(data_dir.join(format!("worker-{worker}")));
         harness.binary = binary.map(Path::to_owned);
         let rows = traces.chunks(TRACES_IN_A_ROW).enumerate();
         for (row, traces) in rows.skip(worker).step_by(workers) {
-            for (number, trace) in (row * TRACES_IN_A_ROW..).zip(traces) {
-                harness.replay(number, trace)?;
+            for (place, trace) in traces.iter().enumerate() {
+                let number = row * TRACES_IN_A_ROW + place;
+                harness.runs_client = number.is_multiple_of(traces_per_client);
+                harness.replay_before(&traces[place + 1..], number, trace)?;
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1);
             }
         }
@@ -137,13 +178,13 @@ pub fn replay_on(
 pub struct Harness {
     data_dir: PathBuf,
     binary: Option<PathBuf>,
-    system: Option<(Trace, System)>,
+    model: Option<ModelRun>,
     cluster: Option<RealCluster>,
     coverage: Coverage,
     /// Whether the nodes make the mistake of the trace's mutant, too.
     has_mistakes: bool,
-    /// Reused from step to step.
-    enabled: Vec<Action>,
+    /// Whether the real client takes part, if the trace has a client.
+    runs_client: bool,
 }
 
 impl Harness {
@@ -151,15 +192,15 @@ impl Harness {
         Harness {
             data_dir,
             binary: None,
-            system: None,
+            model: None,
             cluster: None,
             coverage: Coverage::default(),
             has_mistakes: false,
-            enabled: Vec::new(),
+            runs_client: true,
         }
     }
 
-    /// The same, and the nodes make the mistake of each trace's mutant.
+    /// A harness whose nodes make the mistake of each trace's mutant.
     pub fn with_mistakes(data_dir: PathBuf) -> Harness {
         Harness {
             has_mistakes: true,
@@ -167,104 +208,158 @@ impl Harness {
         }
     }
 
-    /// Replays one trace. `number` is for the divergence.
+    /// Replays one trace. A divergence reports `number` as the trace's.
     pub fn replay(&mut self, number: usize, trace: &Trace) -> Result<(), Box<Divergence>> {
-        let started = Instant::now();
-        let diverged = |step, action: &dyn Display, mismatch| {
+        self.replay_before(&[], number, trace)
+    }
+
+    /// Replays `trace`. The caller must replay the `later` traces next, and in their order.
+    fn replay_before(
+        &mut self,
+        later: &[Trace],
+        number: usize,
+        trace: &Trace,
+    ) -> Result<(), Box<Divergence>> {
+        self.try_replay(trace, later).map_err(|(taken, mismatch)| {
+            // Nodes and model differ now, so the next trace gets new ones.
+            let prelude = self.model.take().map(|model| model.prelude).unwrap_or_default();
+            let action = prelude.iter().chain(&trace.steps).take(taken).last();
             Box::new(Divergence {
                 trace: number,
-                step,
-                action: action.to_string(),
+                step: taken.saturating_sub(prelude.len()),
+                action: action.map_or("before the first step".to_owned(), Action::to_string),
                 mismatch,
             })
-        };
-        let at_start = |mismatch| diverged(0, &"before the first step", mismatch);
-        self.prepare(trace).map_err(at_start)?;
-        let (Some((_, system)), Some(cluster)) = (&self.system, &mut self.cluster) else {
+        })
+    }
+
+    /// An error has the number of the step that diverges, counted from the first step of the prelude.
+    fn try_replay(&mut self, trace: &Trace, later: &[Trace]) -> Result<(), (usize, Mismatch)> {
+        let started = Instant::now();
+        let shared = self.prepare_model(trace).map_err(|mismatch| (0, mismatch))?;
+        let resumed = self
+            .prepare_nodes(trace, later)
+            .map_err(|mismatch| (0, mismatch))?;
+        let (Some(model), Some(cluster)) = (&self.model, &mut self.cluster) else {
             unreachable!("both were just prepared");
         };
-        let enabled = &mut self.enabled;
-        let prelude = system.prelude();
-        let mut state = system.empty();
-        enabled.clear();
-        system.enabled(&state, enabled);
-        cluster.assume(system, &state);
-        // Once a mistake has done its harm, real nodes refuse messages that the model would still deliver.
         let is_wrong = self.has_mistakes && trace.mutant.is_some();
-        let unless_wrong = |mismatch| if is_wrong { Ok(()) } else { Err(mismatch) };
-        cluster
-            .compare_enabled(enabled)
-            .or_else(unless_wrong)
-            .map_err(at_start)?;
-        for (taken, action) in prelude.iter().chain(&trace.steps).enumerate() {
-            let diverged = |mismatch| diverged((taken + 1).saturating_sub(prelude.len()), action, mismatch);
-            // A trace may come from anywhere, so the step need not be possible. The prelude may exceed the scope's budgets,
-            // but syncs and deliveries have none.
-            let has_budget = !matches!(action, Action::Sync { .. } | Action::Deliver { .. });
-            let is_enabled = (has_budget && taken < prelude.len()) || enabled.contains(action);
-            let transition = is_enabled.then(|| system.perform(&state, action)).flatten();
-            let transition = transition.ok_or_else(|| diverged(Mismatch::NotEnabled))?;
-            let performed = guard_panic(|| cluster.perform(system, action, &transition));
-            let performed = performed.unwrap_or(Err(Mismatch::Assertion));
-            let has_failed = matches!(performed, Err(Mismatch::Assertion | Mismatch::Node(_)));
-            if is_wrong && has_failed && transition.state.all().any(|replica| replica.refused()) {
-                // The model's replica fails here, too. That is what the mistake leads to.
-                self.cluster = None;
+        match step_nodes(cluster, model, resumed, shared, is_wrong) {
+            // The mutant's mistake makes the model's replica fail in this step, too.
+            Err((taken, Mismatch::Assertion | Mismatch::Node(_)))
+                if is_wrong && model.state_after(taken).all().any(|replica| replica.refused()) =>
+            {
+                self.model = None;
                 return Ok(());
             }
-            performed.map_err(diverged)?;
-            if taken >= prelude.len() {
-                let names = state.canonical_renaming(system.scope.symmetry);
-                let edge = (
-                    trace.scope.clone(),
-                    state.digest(),
-                    action.renamed(names).to_string(),
-                );
-                self.coverage.taken.insert(edge, EdgeClass::of(action));
-            }
-            state = transition.state;
-            enabled.clear();
-            system.enabled(&state, enabled);
-            cluster
-                .compare_enabled(enabled)
-                .or_else(unless_wrong)
-                .map_err(diverged)?;
+            result => result?,
         }
-        let steps = prelude.len() + trace.steps.len();
+        let steps = model.path.len();
+        if model.impossible_step(trace).is_some() {
+            return Err((steps + 1, Mismatch::NotEnabled));
+        }
+        // No mistake can be built into the real client.
+        if self.runs_client && !is_wrong {
+            self.coverage.client_requests += client::replay(model)?;
+        }
+        self.coverage.add_edges(&trace.scope, model, shared);
         self.coverage.times.push((steps, started.elapsed()));
         self.coverage.steps += steps;
         self.coverage.traces += 1;
         Ok(())
     }
 
-    /// Makes the trace's model, and three nodes with an unused partition, unless they are there.
-    fn prepare(&mut self, trace: &Trace) -> Result<(), Mismatch> {
-        // Traces of one scope may be from several releases, whose replicas start differently.
-        let is_same = |(other, system): &(Trace, System)| {
-            (&other.scope, &other.mutant) == (&trace.scope, &trace.mutant) && trace.replay(system).is_ok()
-        };
-        if !self.system.as_ref().is_some_and(is_same) {
-            self.system = Some((trace.clone(), trace.system()?));
-            self.cluster = None;
+    /// Lets the model follow `trace`. Returns how many steps the trace shares with the previous one.
+    fn prepare_model(&mut self, trace: &Trace) -> Result<usize, Mismatch> {
+        let mut shared = 0;
+        self.model.take_if(|model| !model.has_scope_and_mutant_of(trace));
+        if let Some(model) = &mut self.model {
+            shared = model.follow(trace);
         }
+        // Traces of one scope may be from several releases, whose models start replicas differently.
+        self.model.take_if(|model| model.impossible_step(trace).is_some());
+        if self.model.is_none() {
+            self.cluster = None;
+            shared = self.model.insert(ModelRun::new(trace)?).follow(trace);
+        }
+        Ok(shared)
+    }
+
+    /// Provides nodes with a partition for `trace`. Returns how many of its steps the partition has taken.
+    fn prepare_nodes(&mut self, trace: &Trace, later: &[Trace]) -> Result<usize, Mismatch> {
+        if let Some(resumed) = self.cluster.as_mut().and_then(RealCluster::resume) {
+            return Ok(resumed);
+        }
+        let followers = fork::followers(trace, later);
         if let Some(cluster) = &mut self.cluster
+            && followers == 0
             && cluster.next_partition()?
         {
-            return Ok(());
+            return Ok(0);
         }
-        // The old nodes close before their directory goes.
+        let model = self.model.as_ref().expect("the model is prepared first");
+        // The old nodes close before their directory is removed.
         self.cluster = None;
-        let (_, system) = self.system.as_ref().expect("it was just made");
-        let cluster = self.cluster.insert(RealCluster::of(
+        let mut cluster = RealCluster::of(
             self.binary.as_deref(),
             &self.data_dir.join("nodes"),
-            system,
-        )?);
+            &model.system,
+            followers,
+        )?;
         if self.has_mistakes {
-            cluster.build_in(system.rules);
+            cluster.build_in(model.system.rules);
         }
-        Ok(())
+        self.cluster = Some(cluster);
+        Ok(0)
     }
+}
+
+/// Takes the model's path on real nodes, which have already taken its first `resumed` steps. The first
+/// `shared` steps were compared in the previous trace.
+/// `is_wrong` says that both sides make a mutant's mistake.
+fn step_nodes(
+    cluster: &mut RealCluster,
+    model: &ModelRun,
+    resumed: usize,
+    shared: usize,
+    is_wrong: bool,
+) -> Result<(), (usize, Mismatch)> {
+    let compare_enabled = |cluster: &mut RealCluster, enabled| match cluster.compare_enabled(enabled) {
+        // Once a mistake has done its harm, real nodes refuse messages that the model would still deliver.
+        Err(_) if is_wrong => Ok(()),
+        result => result,
+    };
+    let start = model.state_after(resumed);
+    let at_start = if resumed > 0 {
+        guard_panic(|| cluster.compare_states(&model.system, start)).unwrap_or(Err(Mismatch::Assertion))
+    } else {
+        cluster.assume(&model.system, start);
+        compare_enabled(cluster, &model.empty.1)
+    };
+    at_start.map_err(|mismatch| (resumed, mismatch))?;
+
+    let last_restart = model.path.iter().rposition(|step| fork::is_restart(&step.action));
+    let last_shared = model.path[..shared]
+        .iter()
+        .rposition(|step| !is_at_client(&step.action));
+    for (taken, step) in model.path.iter().enumerate().skip(resumed) {
+        // A restart is never a mere repetition: recovery also reads what earlier traces have left on the disk.
+        let is_restart = fork::is_restart(&step.action);
+        let result = guard_panic(|| {
+            if Some(taken) < last_shared && !is_restart {
+                return cluster.repeat(&model.system, &step.action, &step.transition);
+            }
+            cluster.perform(&model.system, &step.action, &step.transition)?;
+            compare_enabled(cluster, &step.enabled)
+        });
+        result
+            .unwrap_or(Err(Mismatch::Assertion))
+            .map_err(|mismatch| (taken + 1, mismatch))?;
+        if Some(taken) == last_restart {
+            cluster.fork(taken + 1);
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -3,13 +3,17 @@
 //! | file | what it does |
 //! |---|---|
 //! | `traces` | turns paths that cover every edge of a scope into traces, and traces into files |
+//! | `model_run` | the model's side: the transitions of a trace |
+//! | `client` | the real client and router, on a network that belongs to the harness |
 //! | `real` | real nodes whose disk, network and clock belong to the harness |
 //! | `harness` | replays traces, and compares the whole state after each step |
 //! | `shrink` | finds the shortest trace that still diverges |
 //! | `divergence_page` | draws it, with the states of model and node side by side |
 
+mod client;
 pub mod divergence_page;
 pub mod harness;
+mod model_run;
 pub mod real;
 pub mod shrink;
 pub mod traces;

@@ -3,7 +3,7 @@
 use crate::replay::shrink;
 use anyhow::{Context, anyhow, ensure};
 use katakv_core::Sound;
-use katakv_model_lib::{Scope, System, scopes};
+use katakv_model_lib::{Scope, ScopeSet, System, scopes};
 use katakv_model_search::check;
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_search::graph::Graph;
@@ -34,7 +34,7 @@ impl Suite {
         }
         let trace = |steps| Trace::new(scope.name, None, steps);
         Ok(Suite {
-            traces: graph.cover().into_iter().map(trace).collect(),
+            traces: graph.sorted_cover().into_iter().map(trace).collect(),
             states: graph.edges.len(),
             edges,
         })
@@ -54,6 +54,13 @@ impl Suite {
 const STATES_MAX: usize = 3_000_000;
 
 fn ensure_fits(mut scope: Scope) -> anyhow::Result<()> {
+    // The small built-in scopes are known to fit. Other bounds change a scope's name.
+    if scopes::of(ScopeSet::Standard)
+        .iter()
+        .any(|small| small.name == scope.name)
+    {
+        return Ok(());
+    }
     scope.stop.states_max = STATES_MAX;
     let states = check::exhaust(System::new(scope, &Sound), 1, |_| {}).unique;
     ensure!(

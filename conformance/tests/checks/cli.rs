@@ -23,6 +23,25 @@ fn path(dir: &Path) -> &str {
 }
 
 #[test]
+fn the_replay_of_a_guarantee_takes_every_edge_of_its_scopes_and_runs_the_client() {
+    for name in ["replication", "--guarantee=replication"] {
+        let (code, out, err) = run(&["replay", name, "--with", "epochs=1", "--json"]);
+        assert_eq!(code, 0, "{out}{err}");
+        let found: serde_json::Value = serde_json::from_str(&out).unwrap();
+        let scopes = found["scopes"].as_array().unwrap();
+        assert_eq!(scopes.len(), 2, "{out}");
+        assert!(
+            scopes.iter().all(|scope| scope["replayed"] == scope["in_model"]),
+            "{out}"
+        );
+        assert!(
+            found["client_requests"].as_u64() > found["traces"].as_u64(),
+            "{out}"
+        );
+    }
+}
+
+#[test]
 fn three_processes_fail_over() {
     let data_dir = tempfile::tempdir().unwrap();
     let (code, out, err) = run(&["failover", "--kills", "2", "--data", path(data_dir.path())]);

@@ -187,7 +187,7 @@ fn changes_only_answers(trace: &Trace) -> bool {
         let states = trace.replay(&trace.system().ok()?).ok()?;
         Some(Vec::from_iter(states.into_iter().map(|state| state.replicas)))
     };
-    // The client and the router are the model's.
+    // A test below has the mutants of the client.
     scope(&trace.scope).client.is_some() || replicas(&sound) == replicas(trace)
 }
 
@@ -236,6 +236,47 @@ fn real_nodes_with_a_mistake_follow_its_counterexample() {
         assert!(followed.contains(&mutant), "{mutant}");
     }
     assert!(followed.len() >= 73, "{followed:?}");
+}
+
+/// The replicas are sound in these traces, so only the comparison with the real client finds the difference.
+#[test]
+fn the_real_client_diverges_from_every_mutant_of_the_client() {
+    for (mutant, model, real) in [
+        ("fallback-drops-token", "sends get k", "sends get k, seen e1:2"),
+        ("lost-resets-session", "sends get k", "sends get k, seen e2:3"),
+        (
+            "later-leader-is-trusted",
+            "returns no value, as of e2:2",
+            "sends get k, seen e1:2",
+        ),
+        (
+            "write-hides-a-loss",
+            "has the token e2:3",
+            "has the token e2:3, and e1:2 in doubt",
+        ),
+    ] {
+        let trace = trace_source::find(mutant, None, 0).unwrap();
+        let divergence = replay(&[trace], data_dir().path(), 1, |_| {})
+            .err()
+            .expect(mutant);
+        let sides = divergence.mismatch.sides().unwrap();
+        assert!(sides[0] == model && sides[1].starts_with(real), "{divergence}");
+    }
+}
+
+/// The harness saves comparisons on the steps that a trace shares with the one before it, and on no others.
+#[test]
+fn a_difference_is_found_after_a_shared_prefix_of_any_length() {
+    let mut trace = trace_source::find("tiny", Some("acknowledged at leader"), 0).unwrap();
+    trace.mutant = Some("no-token-check".into());
+    let data_dir = data_dir();
+    let mut harness = Harness::new(data_dir.path().to_owned());
+    for shared in 0..trace.steps.len() {
+        let mut prefix = trace.clone();
+        prefix.steps.truncate(shared);
+        harness.replay(0, &prefix).unwrap();
+        assert_eq!(harness.replay(1, &trace).unwrap_err().step, trace.steps.len());
+    }
 }
 
 /// This mutant takes the same steps as the sound protocol, and answers a session too early.

@@ -5,7 +5,7 @@
 //! in every renaming of a state. Along a path, replicas keep their names.
 
 use katakv_model_lib::{Action, Renaming, State, System, Transition};
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 /// In breadth-first order from the initial state, which is state 0.
 pub struct Graph {
@@ -42,10 +42,10 @@ impl Graph {
         let (initial, symmetry) = (system.initial(), system.scope.symmetry);
         let initial_names = initial.canonical_renaming(symmetry);
         let mut known = HashMap::from([(initial.digest(), 0)]);
-        let mut states = vec![initial];
+        let mut frontier = VecDeque::from([initial]);
         let (mut edges, mut parents) = (Vec::new(), vec![None]);
         let mut enabled = Vec::new();
-        while let Some(state) = states.get(edges.len()).cloned() {
+        while let Some(state) = frontier.pop_front() {
             let from = edges.len();
             let names = state.canonical_renaming(symmetry);
             let mut of_state = Vec::new();
@@ -59,8 +59,8 @@ impl Graph {
                 let next = &transition.state;
                 let to = *known.entry(next.digest()).or_insert_with(|| {
                     parents.push(Some((from, of_state.len())));
-                    states.push(next.clone());
-                    states.len() - 1
+                    frontier.push_back(next.clone());
+                    parents.len() - 1
                 });
                 let renamings = next.canonical_renamings(symmetry);
                 of_state.push(Edge {
@@ -69,6 +69,7 @@ impl Graph {
                     renamings: renamings.map(|next| next.after(names.inverse())).collect(),
                 });
             }
+            of_state.shrink_to_fit();
             edges.push(of_state);
         }
         Graph {
@@ -85,6 +86,21 @@ impl Graph {
     /// for as long as there is one nearby. A scope's budgets only shrink, so deep edges are found on the way
     /// forward.
     pub fn cover(&self) -> Vec<Vec<Action>> {
+        self.covering_paths()
+            .iter()
+            .map(|path| self.steps(path))
+            .collect()
+    }
+
+    /// The paths of [`Graph::cover`], sorted so that neighbours share the longest possible prefix.
+    #[doc(hidden)]
+    pub fn sorted_cover(&self) -> Vec<Vec<Action>> {
+        let mut paths = self.covering_paths();
+        paths.sort_unstable();
+        paths.into_iter().map(|path| self.steps(&path)).collect()
+    }
+
+    fn covering_paths(&self) -> Vec<Vec<EdgeRef>> {
         let mut cover = Cover {
             edges: &self.edges,
             covered: vec![0; self.edges.len()],
@@ -103,7 +119,7 @@ impl Graph {
                         break;
                     }
                 }
-                paths.push(self.steps(&path));
+                paths.push(path);
             }
         }
         paths
@@ -122,7 +138,7 @@ impl Graph {
 
     /// The actions of a path, with the names that the replicas have in the initial state.
     fn steps(&self, path: &[EdgeRef]) -> Vec<Action> {
-        let (mut names, mut steps) = (self.initial_names, Vec::new());
+        let (mut names, mut steps) = (self.initial_names, Vec::with_capacity(path.len()));
         for (state, edge) in path {
             let Edge {
                 action, renamings, ..

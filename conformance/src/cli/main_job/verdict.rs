@@ -1,6 +1,7 @@
 //! The text of the main job. Its reader knows Raft, and has not read the manual.
 
 use super::{MATRIX, NO_PROOF};
+use katakv_model_lib::scopes::Guarantee;
 use katakv_model_show::diagram::wrap;
 use katakv_model_show::report::PartResult;
 use std::time::Duration;
@@ -46,9 +47,12 @@ pub fn conclusion(parts: &[PartResult], is_long: bool, has_proof: bool) -> Strin
     let mut rest = String::new();
     if sampled().any(|part| part.name != MATRIX) {
         if !is_long {
-            rest += "  cargo run --release -- --long       all of it but the largest scopes\n";
+            rest += "  cargo run --release -- --long       all of it but the following\n";
         }
         rest += "  cargo run --release -- check full   the largest scopes\n";
+    }
+    if sampled().any(|part| Guarantee::named(part.name).is_ok()) {
+        rest += "  cargo run --release -- replay --guarantee NAME   every transition of one guarantee\n";
     }
     if sampled().any(|part| part.name == MATRIX) {
         rest += "  cargo run --release -- matrix       all bugs in the real code\n";

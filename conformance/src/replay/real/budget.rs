@@ -5,6 +5,7 @@ use super::node::place;
 use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Regroup, Sound, Timer};
 use katakv_model_lib::{Action, DynRules, MemNode, Scope, Start};
 
+#[derive(Clone)]
 pub struct Budget {
     scope: Scope,
     /// The scope with what is left of each bound.

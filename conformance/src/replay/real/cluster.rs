@@ -1,5 +1,7 @@
 //! Three real nodes, and the newcomers of a scope with moves, stepped in lockstep with the model and compared with it.
 
+pub mod fork;
+
 use super::enabled_steps::EnabledSteps;
 use super::mismatch::Mismatch;
 use super::mistake::answer_as;
@@ -31,19 +33,23 @@ pub struct RealCluster {
     enabled_steps: EnabledSteps,
     /// A node has lost its disk, and with it all partitions.
     has_lost_disk: bool,
+    /// How many traces share the first trace's steps up to its last crash.
+    followers: u8,
+    fork: Option<fork::Fork>,
 }
 
 impl RealCluster {
     /// Three nodes with empty directories below `data_dir`. What is there is removed.
     pub fn new(data_dir: &Path, scope: Scope) -> Result<RealCluster, NodeError> {
-        RealCluster::of(None, data_dir, &System::new(scope, &Sound))
+        RealCluster::of(None, data_dir, &System::new(scope, &Sound), 0)
     }
 
-    /// The same, for the model `system`. With a `binary`, each node is a process of it.
+    /// New nodes for the model `system`. With a `binary`, each node is a process of it.
     pub(crate) fn of(
         binary: Option<&Path>,
         data_dir: &Path,
         system: &System,
+        followers: u8,
     ) -> Result<RealCluster, NodeError> {
         let scope = system.scope;
         if data_dir.exists() {
@@ -55,10 +61,16 @@ impl RealCluster {
             nodes: nodes.collect::<Result<_, _>>()?,
             unstarted: ids().map(|id| system.unstarted(id)).collect(),
             partition: Partition(0),
-            network: SimulatedNetwork::new(scope.network)?,
+            network: SimulatedNetwork::new(scope.network),
             enabled_steps: EnabledSteps::new(scope),
             has_lost_disk: false,
+            followers,
+            fork: None,
         };
+        cluster
+            .nodes
+            .iter_mut()
+            .for_each(|node| node.followers = followers);
         cluster.begin()?;
         Ok(cluster)
     }
@@ -86,7 +98,8 @@ impl RealCluster {
         self.network.clear();
         self.enabled_steps.reset();
         self.partition.0 += 1;
-        let is_unused = !self.has_lost_disk && self.partition.0 < katakv_core::PARTITIONS;
+        let is_unused =
+            !self.has_lost_disk && self.followers == 0 && self.partition.0 < katakv_core::PARTITIONS;
         if is_unused {
             self.begin()?;
         }
@@ -101,11 +114,43 @@ impl RealCluster {
         action: &Action,
         expected: &Transition,
     ) -> Result<(), Mismatch> {
-        let (id, partition) = (action.node(), self.partition);
-        if id == katakv_model_lib::CLIENT || matches!(action, Action::ClientRequest { .. }) {
-            // The client and its router are the model's. What the nodes answer them is compared.
+        if is_at_client(action) {
             return Ok(());
         }
+        self.execute(system, action, expected)?;
+        self.compare_states(system, &expected.state)
+    }
+
+    /// Compares the whole state of every node with the model's `state`, and the nodes' answers to queries.
+    pub(crate) fn compare_states(&mut self, system: &System, state: &State) -> Result<(), Mismatch> {
+        self.assume(system, state);
+        for node in &mut self.nodes {
+            compare(node, self.partition, state, node.replica().id())?;
+        }
+        self.query_all_replicas(system, state)
+    }
+
+    /// Takes a step that [`RealCluster::perform`] has already taken after the same steps, in an earlier trace.
+    /// Compares only its effects.
+    pub(crate) fn repeat(
+        &mut self,
+        system: &System,
+        action: &Action,
+        expected: &Transition,
+    ) -> Result<(), Mismatch> {
+        if is_at_client(action) {
+            return Ok(());
+        }
+        self.execute(system, action, expected)?;
+        let id = action.node();
+        self.nodes[place(id)].assume(expected.state.replica(id).node());
+        self.enabled_steps.drop_stale(&self.nodes, &mut self.network);
+        Ok(())
+    }
+
+    /// Takes a step on its node, and compares the effects.
+    fn execute(&mut self, system: &System, action: &Action, expected: &Transition) -> Result<(), Mismatch> {
+        let (id, partition) = (action.node(), self.partition);
         let mut effects = match action {
             Action::Crash { keep, store, .. } => {
                 self.nodes[place(id)].crash(partition, usize::from(*keep), *store)?;
@@ -156,12 +201,7 @@ impl RealCluster {
             .drop_refused(mistake.map_or(&Sound, |mistake| mistake.rules()));
         self.enabled_steps
             .step_taken(action, self.nodes[place(id)].replica(), &effects);
-        self.assume(system, &expected.state);
-        same_effects(id, &expected.effects[..], &effects[..])?;
-        for node in &mut self.nodes {
-            compare(node, partition, &expected.state, node.replica().id())?;
-        }
-        self.query_all_replicas(system, &expected.state)
+        same_effects(id, &expected.effects[..], &effects[..])
     }
 
     /// A node has restarted, and connects to its peers. Returns the effects.
@@ -269,6 +309,11 @@ impl RealCluster {
         let snapshot = Snapshot { epoch_history, state };
         Ok(Message::Snapshot { epoch, snapshot })
     }
+}
+
+/// Whether `action` is a step of a client or its router, in which no node takes part.
+pub fn is_at_client(action: &Action) -> bool {
+    action.node() == katakv_model_lib::CLIENT || matches!(action, Action::ClientRequest { .. })
 }
 
 fn same_effects(node: NodeId, model: &[Effect], real: &[Effect]) -> Result<(), Mismatch> {

@@ -28,6 +28,7 @@ use katakv_core::{
 };
 use katakv_model_lib::{Action, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, System};
 
+#[derive(Clone)]
 pub struct EnabledSteps {
     budget: Budget,
     /// The entries whose ids clients have received.
@@ -90,6 +91,14 @@ impl EnabledSteps {
         }
     }
 
+    /// Drops the messages that the model drops, because their receivers would ignore them for good.
+    pub fn drop_stale(&self, nodes: &[RealNode], network: &mut SimulatedNetwork) {
+        network.drop_stale(|Envelope { to, message, .. }| {
+            let to = &nodes[place(*to)];
+            self.budget.drops(message, to.replica(), to.records.durable().1)
+        });
+    }
+
     /// Compares what `nodes` would accept next with what the model enables.
     pub fn compare(
         &mut self,
@@ -98,10 +107,7 @@ impl EnabledSteps {
         network: &mut SimulatedNetwork,
         enabled: &[Action],
     ) -> Result<(), Mismatch> {
-        network.drop_stale(|Envelope { to, message, .. }| {
-            let to = &nodes[place(*to)];
-            self.budget.drops(message, to.replica(), to.records.durable().1)
-        });
+        self.drop_stale(nodes, network);
         let mut real_steps = std::mem::take(&mut self.real_steps);
         real_steps.clear();
         self.add_steps(nodes, partition, &mut real_steps);
@@ -229,7 +235,7 @@ impl EnabledSteps {
                 steps.extend(versions.map(|expects| Action::Transact { node, level, expects }));
             }
         }
-        if left.reads > 0 {
+        if left.reads > 0 && !left.has_writing_client() {
             steps.push(Action::Read { node });
         }
     }

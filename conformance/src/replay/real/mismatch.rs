@@ -4,6 +4,7 @@ use super::node::NodeError;
 use katakv_codec::DecodeError;
 use katakv_common::wire::frame::FrameError;
 use katakv_core::NodeId;
+use katakv_model_lib::{CLIENT, SECOND_CLIENT};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Mismatch {
@@ -29,13 +30,13 @@ pub enum Mismatch {
     Record(#[from] DecodeError),
     #[error("an assertion of a real node fails")]
     Assertion,
-    #[error("{node} has other effects\n  model: {model}\n  node:  {real}")]
+    #[error("{} has other effects\n  model: {model}\n  node:  {real}", name(*.node))]
     Effects {
         node: NodeId,
         model: String,
         real: String,
     },
-    #[error("{node} has another state\n  model: {model}\n  node:  {real}")]
+    #[error("{} has another state\n  model: {model}\n  node:  {real}", name(*.node))]
     State {
         node: NodeId,
         model: String,
@@ -43,6 +44,14 @@ pub enum Mismatch {
     },
     #[error("other steps are possible next\n  only in the model: {model}\n  only on the nodes: {real}")]
     Steps { model: String, real: String },
+}
+
+fn name(node: NodeId) -> String {
+    match node {
+        CLIENT => "the client".to_owned(),
+        SECOND_CLIENT => "the second client".to_owned(),
+        replica => replica.to_string(),
+    }
 }
 
 impl Mismatch {

@@ -4,6 +4,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `cluster` | three nodes, stepped and compared with the model |
+//! | `cluster/fork` | how several traces share one restart |
 //! | `node` | one node: its input, its crashes, its state in the model's terms |
 //! | `program` | its code: in this process, or in one of its own |
 //! | `mistake` | a mutant's mistake in that code |
@@ -28,5 +29,6 @@ mod records;
 mod snapshots;
 
 pub use cluster::RealCluster;
+pub(super) use cluster::{fork, is_at_client};
 pub use mismatch::Mismatch;
 pub(crate) use program::Process;

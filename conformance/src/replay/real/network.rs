@@ -5,15 +5,16 @@ use katakv_common::wire::frame::{self, FrameError};
 use katakv_core::{Incarnation, Incarnations, Message, NodeId, Partition, Rules};
 use katakv_model_lib::NetworkKind;
 use std::collections::BTreeMap;
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
 
 /// Everything that was sent and may still arrive.
+#[derive(Clone)]
 pub struct SimulatedNetwork {
     kind: NetworkKind,
     envelopes: Vec<Envelope>,
     /// What each node knows of starts, as in the server. The number of a start is also that of its connections.
     starts: BTreeMap<NodeId, Incarnations>,
-    /// Frames are read asynchronously, as in production.
-    runtime: tokio::runtime::Runtime,
 }
 
 /// A message as the receiver decodes it from the sender's bytes.
@@ -36,13 +37,19 @@ impl Envelope {
 }
 
 impl SimulatedNetwork {
-    pub fn new(kind: NetworkKind) -> std::io::Result<SimulatedNetwork> {
-        Ok(SimulatedNetwork {
+    pub fn new(kind: NetworkKind) -> SimulatedNetwork {
+        SimulatedNetwork {
             kind,
             envelopes: Vec::new(),
             starts: BTreeMap::new(),
-            runtime: tokio::runtime::Builder::new_current_thread().build()?,
-        })
+        }
+    }
+
+    /// Makes the messages in flight those of `partition`, whose replicas have had the same inputs.
+    pub fn readdress(&mut self, partition: Partition) {
+        self.envelopes
+            .iter_mut()
+            .for_each(|envelope| envelope.partition = partition);
     }
 
     pub fn clear(&mut self) {
@@ -64,7 +71,7 @@ impl SimulatedNetwork {
         mut bytes: &[u8],
     ) -> Result<(), FrameError> {
         let mut frames = Vec::new();
-        while let Some(frame) = self.runtime.block_on(frame::read::<NodeFrame>(&mut bytes))? {
+        while let Some(frame) = read_frame(&mut bytes)? {
             frames.push(frame);
         }
         let (partition, message) = match &frames[..] {
@@ -151,6 +158,14 @@ impl SimulatedNetwork {
     }
 }
 
+/// Reads a frame with the server's asynchronous reader.
+fn read_frame(bytes: &mut &[u8]) -> Result<Option<NodeFrame>, FrameError> {
+    match pin!(frame::read(bytes)).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(frame) => frame,
+        Poll::Pending => unreachable!("reading from memory never waits"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -171,7 +186,7 @@ mod tests {
 
     /// n0 has sent these votes: the receiver and the epoch of each.
     fn network(kind: NetworkKind, votes: &[(u8, u64)]) -> SimulatedNetwork {
-        let mut network = SimulatedNetwork::new(kind).unwrap();
+        let mut network = SimulatedNetwork::new(kind);
         for (to, epoch) in votes.iter().copied() {
             let ends = [NodeId(0), NodeId(to)];
             network

@@ -38,7 +38,9 @@ pub struct RealNode {
     open: Option<Program>,
     /// The mutant whose mistake it makes, as far as that is in a step of the protocol.
     pub mistake: Option<&'static DynRules>,
-    /// Those of the current partition.
+    /// The partitions 1 to this number get each input of partition 0, too: see `cluster/fork.rs`.
+    pub followers: u8,
+    /// The records of the current partition.
     pub records: Records,
     /// The replica as it was last read.
     replica: Option<MemNode>,
@@ -76,6 +78,7 @@ impl RealNode {
             binary: binary.map(Path::to_owned),
             open: None,
             mistake: None,
+            followers: 0,
             records: Records::default(),
             replica: None,
             segments: BTreeMap::new(),
@@ -109,9 +112,17 @@ impl RealNode {
                 self.flushed.insert(partition, flushed);
             }
             Input::Timeout(fired) => {
-                self.timers[usize::from(partition.0)].take_if(|armed| armed == fired);
+                for number in partition.0..=partition.0 + self.followers {
+                    self.timers[usize::from(number)].take_if(|armed| armed == fired);
+                }
             }
             _ => {}
+        }
+        // The followers come first, so that the log ends with a record that `records` knows.
+        for follower in (1..=self.followers).map(Partition) {
+            let mut done = self.program().handle(follower, input.clone())?;
+            done.retain(|done| matches!(done, Done::Armed { .. }));
+            self.note(&done);
         }
         let mistake = match self.mistake {
             Some(rules) => Some(with_mistake(rules, self.read(partition)?.clone())),
@@ -328,6 +339,12 @@ impl RealNode {
             node = node.to_mem(node.store().clone(), |snapshot| self.inline(partition, snapshot));
         }
         Ok(self.replica.insert(node))
+    }
+
+    /// Stands in for [`RealNode::read`] where an earlier trace has found the replica equal to `known`. Only the
+    /// harness's bookkeeping uses this copy: every comparison reads the node again.
+    pub fn assume(&mut self, known: &MemNode) {
+        self.replica = Some(known.clone());
     }
 
     /// The replica as it was last read.

@@ -5,7 +5,7 @@ use katakv_storage::wal::Appended;
 use std::collections::VecDeque;
 
 /// The records of a partition since the trace began, or since the disk was lost.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Records {
     /// Oldest first. Each with the epoch that it stores, if it stores one.
     unsynced: VecDeque<(Appended, Option<Epoch>)>,

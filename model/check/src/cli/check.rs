@@ -11,6 +11,7 @@ use katakv_model::search::shard::Shard;
 use katakv_model::search::{coverage, recoverability};
 use katakv_model::show::{json, junit, table};
 use katakv_model::{Scope, ScopeSet};
+use katakv_model_lib::scopes::Guarantee;
 use katakv_model_search::check_own::{self, OwnReport};
 use katakv_model_search::own::{Outcome, Own};
 use katakv_model_show::{live_check, outcomes};
@@ -23,6 +24,8 @@ use std::process::ExitCode;
 #[command(after_help = "\
 Examples:
   katakv-model check                                  the quick scopes
+  katakv-model check read-your-writes                 one guarantee; `replication` is another
+  katakv-model check --guarantee failover             the third; without the flag, `failover` is one scope
   katakv-model check standard                         what CI checks: some minutes
   katakv-model check tiny votes --coverage            two scopes, and which branches, messages and faults they cover
   katakv-model check tiny --with writes=2,crashes=1   other bounds
@@ -54,6 +57,9 @@ pub(crate) struct Args {
     /// or the scope of the trace of --from].
     #[arg(value_name = "SET|SCOPE")]
     what: Vec<String>,
+    /// Check the scopes of a guarantee, as Stateright actors: replication, failover or read-your-writes.
+    #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with_all = ["what"])]
+    guarantee: Option<&'static Guarantee>,
     #[command(flatten)]
     with: With,
     /// Leave out this set or scope. May be repeated.
@@ -119,9 +125,15 @@ impl Args {
         ))
     }
 
+    fn names_guarantee(&self) -> bool {
+        let is_guarantee = |name: &String| Guarantee::in_place_of_scope(name).is_some();
+        self.guarantee.is_some() || self.what.iter().any(is_guarantee)
+    }
+
     /// The scopes to search, before `--from` raises their budgets.
     fn scopes(&self, prefix: &Prefix) -> Result<Vec<Scope>, ExitCode> {
-        let default = [prefix.scope_name().unwrap_or("quick").to_owned()];
+        let default = vec![prefix.scope_name().unwrap_or("quick").to_owned()];
+        let default = self.guarantee.map_or(default, Guarantee::scope_names);
         let mut scopes = self.with.scopes(if self.what.is_empty() {
             &default
         } else {
@@ -155,7 +167,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let liveness = args.liveness.properties(&scopes)?;
     let options = SearchOptions {
         threads: usize::from(args.threads),
-        actors: args.actors,
+        actors: args.actors || args.names_guarantee(),
         seed: args.seed,
         from: args
             .shard

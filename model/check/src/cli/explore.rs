@@ -8,6 +8,7 @@ use clap::ArgGroup;
 use katakv_model::process::terminal::{ParallelProgress, say};
 use katakv_model::search::{expression::Cel, shortest};
 use katakv_model::{ScopeSet, System, Trace};
+use katakv_model_lib::scopes::Guarantee;
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::mutant_search;
 use katakv_model_search::own::Own;
@@ -29,6 +30,7 @@ command reads.
 Examples:
   katakv-model explore                                the start page, with all mutants and witnesses
   katakv-model explore tiny                           from the beginning; every possible action is a link
+  katakv-model explore --guarantee failover           a guarantee, with its properties listed
   katakv-model explore tiny --actors                  the same with Stateright's actors, network and timers
   katakv-model explore --mutant vote-not-persisted    a mutant, at the end of its counterexample
   katakv-model explore tiny --always 'n1.epoch == 0'  with a property of your own
@@ -39,12 +41,15 @@ Exit codes:
   2    wrong usage, or no such trace
   3    the file needs more than --seconds or --memory-mib
   130  ended with Ctrl-C, which is the normal way to end it")]
-#[command(group = ArgGroup::new("opened").multiple(true).args(["scope", "mutant", "trace"]))]
+#[command(group = ArgGroup::new("opened").multiple(true).args(["scope", "guarantee", "mutant", "trace"]))]
 #[command(group = ArgGroup::new("about").multiple(true).requires("opened")
     .args(["with", "actors", "states", "always", "only", "show"]))]
 pub(crate) struct Args {
     /// The scope: a name, or a TOML file. Without a scope, a mutant or a trace, the start page opens.
     scope: Option<String>,
+    /// Explore a guarantee's actors, with a server's settings: replication, failover or read-your-writes.
+    #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with_all = ["scope", "trace"])]
+    guarantee: Option<&'static Guarantee>,
     #[command(flatten)]
     with: With,
     /// Run under this wrong protocol, and open at the end of its shortest counterexample. Without a scope,
@@ -74,8 +79,19 @@ pub(crate) struct Args {
     limits: Limits,
 }
 
+impl Args {
+    fn guarantee(&self) -> Option<&'static Guarantee> {
+        self.guarantee
+            .or_else(|| Guarantee::in_place_of_scope(self.scope.as_deref()?))
+    }
+
+    fn scope_name(&self) -> Option<&str> {
+        self.guarantee().map(|it| it.scopes[0]).or(self.scope.as_deref())
+    }
+}
+
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
-    if args.scope.is_none() && args.mutant.is_none() && args.trace.is_none() {
+    if args.scope_name().is_none() && args.mutant.is_none() && args.trace.is_none() {
         args.limits.limit_process();
         interrupt::ends_with("the Explorer is stopped");
         let server = Server {
@@ -91,7 +107,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let (path, about) = target(args)?;
     interrupt::ends_with("the Explorer is stopped");
     let own = args.own.own(&[path.explainer.system().scope])?;
-    serve(path, own, &about, args.actors, args.port, args.states)?;
+    let actors = args.actors || args.guarantee().is_some();
+    serve(path, own, &about, actors, args.port, args.states)?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -146,7 +163,7 @@ fn target(args: &Args) -> Result<(Path, String), ExitCode> {
         return Ok((path, format!("It shows the end of a trace of {steps} steps.")));
     }
     let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
-    let named = args.scope.as_deref().or(mutant.map(|mutant| mutant.scope));
+    let named = args.scope_name().or(mutant.map(|mutant| mutant.scope));
     let scope = args.limits.on(args
         .with
         .scope(named.expect("without them the start page opens"))?);

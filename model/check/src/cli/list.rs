@@ -8,6 +8,11 @@ use katakv_model::{Scope, ScopeSet, properties, scopes};
 use std::process::ExitCode;
 
 pub(crate) fn scopes() -> ExitCode {
+    say("guarantees: `check`, `liveness`, `explore` and `replay` take them as --guarantee NAME\n");
+    for guarantee in &katakv_model_lib::scopes::GUARANTEES {
+        let scopes = format!("scopes: {}", guarantee.scopes.join(", "));
+        item(guarantee.name, &[guarantee.says, &scopes]);
+    }
     for set in ScopeSet::ALL {
         say(format_args!("{set}: {}\n", set.description()));
         for scope in scopes::all().into_iter().filter(|scope| scope.set == set) {

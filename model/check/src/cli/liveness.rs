@@ -7,6 +7,7 @@ use super::{USAGE, code, error, interrupt, no_such};
 use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::show::json::verdict_text;
+use katakv_model_lib::scopes::Guarantee;
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
 use katakv_model_search::own::Own;
 use katakv_model_show::outcomes;
@@ -22,6 +23,7 @@ A run in which a lost disk leaves no majority of voters is beyond the assumption
 
 Examples:
   katakv-model liveness                               all built-in properties, with the limits of a server
+  katakv-model liveness --guarantee failover          the property of one guarantee
   katakv-model liveness 'a move ends' --with undos=1  one of them, with other bounds
   katakv-model liveness --mutant waits-for-every-peer --explore
                                                       a counterexample in the Explorer
@@ -36,9 +38,12 @@ Exit codes:
   3    nothing was found, but not every run was seen, or a property was not exercised
   130  ended with Ctrl-C")]
 pub(crate) struct Args {
-    /// The properties to check; all of them by default. `properties` lists them.
+    /// The properties or guarantees to check; all of them by default. `properties` lists them.
     #[arg(value_name = "PROPERTY")]
     names: Vec<String>,
+    /// Check the liveness property of a guarantee: replication, failover or read-your-writes.
+    #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with_all = ["names"])]
+    guarantee: Option<&'static Guarantee>,
     #[command(flatten)]
     with: With,
     #[command(flatten)]
@@ -59,10 +64,18 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let known = BUILT_IN.each_ref().map(|known| known.name);
-    let find = |name: &String| BuiltIn::find(name).ok_or_else(|| no_such("liveness property", name, &known));
-    let chosen = match args.names.is_empty() {
-        true => Vec::from_iter(&BUILT_IN),
-        false => args.names.iter().map(find).collect::<Result<_, _>>()?,
+    let find = |name: &str| {
+        let name = Guarantee::named(name).map_or(name, |guarantee| guarantee.liveness);
+        BuiltIn::find(name).ok_or_else(|| no_such("liveness property", name, &known))
+    };
+    let chosen = match args.guarantee {
+        Some(guarantee) => vec![find(guarantee.liveness)?],
+        None if args.names.is_empty() => Vec::from_iter(&BUILT_IN),
+        None => args
+            .names
+            .iter()
+            .map(|name| find(name))
+            .collect::<Result<_, _>>()?,
     };
     let prefix = Prefix::new(args.from.as_deref(), args.mutant.as_deref(), &args.limits)?;
     let scope_of = |property: &&BuiltIn| {

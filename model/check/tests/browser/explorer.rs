@@ -71,6 +71,28 @@ fn the_explorers_address_shows_the_counterexample() {
     assert_eq!(elsewhere, json!([]));
 }
 
+#[test]
+fn a_guarantee_lists_its_properties_and_marks_the_violated_one() {
+    let Some(browser) = Browser::start() else { return };
+    let explorer = Explorer::start(&["read-your-writes", "--mutant", "fallback-drops-token"]);
+    let lists = |text: &str| {
+        let left = "document.querySelector('.main-flex-left').textContent.replace(/\\s+/g, ' ')";
+        browser.wait_for(&format!("{left}.includes('{text}')"));
+    };
+    // The start page's server searches by itself, and the other one with Stateright's checker.
+    let start = Explorer::start(&[]);
+    let (_, path) = explorer.address.split_once('#').expect("the address has a path");
+    for address in [explorer.address.clone(), format!("{}#{path}", start.address)] {
+        browser.open(&address);
+        lists("Violated here: Always client reads its writes");
+        lists("Not searched: Always no silent loss");
+        browser.value("document.querySelector('.path-list a').click()");
+        lists("Not searched: Always client reads its writes");
+    }
+    browser.value("document.querySelector('button').click()");
+    lists("Counterexample found: Always client reads its writes");
+}
+
 /// Stateright itself says "Done" and "Safety holds" then.
 #[test]
 fn a_search_that_was_cut_off_says_so() {

@@ -62,6 +62,10 @@ impl<'a> Run<'a> {
     /// Whether the step does what `phrase` says. `None` for a phrase of an unknown kind.
     pub fn does(&self, phrase: &str) -> Option<bool> {
         let quoted = Vec::from_iter(phrase.split(['“', '”']).skip(1).step_by(2));
+        if let (Action::ClientRequest { .. }, [request]) = (self.action, &quoted[..]) {
+            let mut in_flight = self.after.network.envelopes();
+            return Some(in_flight.any(|sent| sent.msg.to_string() == *request));
+        }
         let (Some(old), Some(new)) = (
             self.before.find(self.action.node()),
             self.after.find(self.action.node()),

@@ -26,6 +26,41 @@ fn check_prints_a_table() {
 }
 
 #[test]
+fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
+    let searched = |args: &[&str]| {
+        let json = run(
+            &[&["check", "--json", "--with", "epochs=1,crashes=0"], args].concat(),
+            0,
+        );
+        let found: serde_json::Value = serde_json::from_str(&json).expect("it is JSON");
+        let names = found["scopes"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|it| it["scope"].as_str().unwrap());
+        Vec::from_iter(names.map(|name| name.split(' ').next().unwrap().to_owned()))
+    };
+    assert_eq!(
+        searched(&["replication"]),
+        ["replication-server", "replication-unordered"]
+    );
+    assert_eq!(
+        searched(&["--guarantee", "failover"]),
+        ["production", "failover-unordered"]
+    );
+    assert_eq!(searched(&["failover"]), ["failover"]);
+    for name in ["read-your-writes", "--guarantee=read-your-writes"] {
+        let text = run(&["liveness", name, "--with", "epochs=1"], 0);
+        assert!(
+            text.contains("a session's read is answered") && !text.contains("a move ends"),
+            "{text}"
+        );
+    }
+    assert!(run(&["check", "replicaton"], 2).contains("replication"));
+    assert!(run(&["explore", "--guarantee", "tiny"], 2).contains("read-your-writes"));
+}
+
+#[test]
 fn check_prints_json() {
     let found: serde_json::Value =
         serde_json::from_str(&run(&["check", "tiny", "--json"], 0)).expect("it is JSON");

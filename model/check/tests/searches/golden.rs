@@ -39,7 +39,7 @@ fn no_file_is_missing_or_left_over() {
     );
 }
 
-/// `tests/mutants.rs` searches for counterexamples of this length, so these are the shortest ones.
+/// `mutants.rs` searches for counterexamples of this length, so these are the shortest ones.
 #[test]
 fn every_mutants_trace_ends_with_the_first_violation() {
     for mutant in mutants::ALL {

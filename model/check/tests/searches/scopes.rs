@@ -1,6 +1,6 @@
 //! The scopes: the pinned counts of small ones, where they begin, and what each must show.
 
-use katakv_core::{AckLevel, NodeId, Sound};
+use katakv_core::{AckLevel, Limits, NodeId, Sound};
 use katakv_model::properties::witnesses;
 use katakv_model::search::check::{self, Progress, ScopeReport, SearchOptions, Stage, Verdict};
 use katakv_model::search::recoverability::Recoverability;
@@ -8,6 +8,7 @@ use katakv_model::search::shortest;
 use katakv_model::{
     Action, NetworkKind, Scope, ScopeSet, Start, State, StoreAfterCrash, System, mutants, properties, scopes,
 };
+use katakv_model_lib::scopes::GUARANTEES;
 
 fn find(name: &str) -> Scope {
     scopes::find(name).expect("it is a scope")
@@ -25,7 +26,7 @@ fn small_scopes_have_the_states_that_they_had() {
         (find("takeover"), 14_782),
         (figure_8, 92_720),
         (find("quorum-disks"), 32_781),
-        (find("reader"), 58_729),
+        (find("reader"), 85_336),
         (find("rebuild-damage"), 10_715),
         (find("rebuild-snapshot"), 24_194),
         (find("restored"), 26_980),
@@ -278,4 +279,23 @@ fn a_restarted_replica_may_ask_again_what_it_had_promised() {
     let (answered, _) = take(&asked, |action| action.to_string().starts_with("n0 → n1"));
     let (_, text) = take(&answered, is_timeout);
     assert!(text.ends_with("asks again what it had promised"), "{text}");
+}
+
+#[test]
+fn the_settings_of_a_server_meet_each_guarantee_a_lost_disk_and_a_move() {
+    let mut of_server = scopes::of(ScopeSet::Full);
+    of_server.retain(|scope| scope.limits == Limits::of_server());
+    assert!(of_server.iter().any(|scope| scope.losses.0 > 0));
+    assert!(of_server.iter().any(|scope| scope.moves > 0));
+    for guarantee in &GUARANTEES {
+        let [server, unordered] = [0, 1].map(|place| find(guarantee.scopes[place]));
+        assert_eq!(server.limits, Limits::of_server(), "{}", server.name);
+        assert_eq!(unordered.network, NetworkKind::Unordered, "{}", unordered.name);
+        for witness in [
+            "a later epoch's leader serves",
+            "the client reads after its write",
+        ] {
+            assert!(server.shows.contains(&witness) && unordered.shows.contains(&witness));
+        }
+    }
 }

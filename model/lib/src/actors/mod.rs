@@ -1,4 +1,5 @@
-//! The system as Stateright actors.
+//! The system as Stateright actors. Read `model/check/examples/three_guarantees.rs` first: it is the same
+//! idea without faults, scopes and caches.
 //!
 //! Three replicas, the clients and a router are the actors of one [`ActorModel`], with Stateright's network
 //! and timers. [`Actors`] is a thin [`Model`] around it:
@@ -12,7 +13,7 @@
 //!
 //! [`System`] is the same model with a network and timers of its own, and searches about twice as fast. Both
 //! call the same code for what a process does, which actions a scope allows, and what the ledger records.
-//! `tests/actors.rs` checks that they reach the same set of states.
+//! `model/check/tests/searches/actors.rs` checks that they reach the same set of states.
 //!
 //! | file | what it holds |
 //! |---|---|
@@ -53,9 +54,9 @@ pub type ProcessStates = ActorModelState<Process, Arc<Ledger>>;
 /// A state of the actors.
 #[derive(Clone, PartialEq)]
 pub struct ActorsState {
-    /// As Stateright has it.
+    /// The state as Stateright keeps it.
     pub actors: ProcessStates,
-    /// As properties and witnesses see it.
+    /// The same state as properties and witnesses see it.
     pub view: State,
 }
 
@@ -152,7 +153,7 @@ impl Actors {
         }
     }
 
-    /// Which actor it is.
+    /// The second client's id among the actors.
     fn second_client(&self) -> NodeId {
         node(self.system.address(SECOND_CLIENT))
     }

@@ -1,5 +1,10 @@
-//! What each actor does. What replicas, clients and routers really do is written in `world/`; here it is
-//! given to Stateright.
+//! The actors' handlers. They only pass events on, and hand the resulting messages to Stateright:
+//!
+//! | actor | its logic | the production code that it calls |
+//! |---|---|---|
+//! | replica | `world/replica.rs`, behind the cache in `System::step` | [`katakv_core::step`] |
+//! | client | `world/client.rs` | [`katakv_core::session`] |
+//! | router | `world/router.rs` | [`katakv_core::Directory`] |
 
 use super::network::sender;
 use crate::system::System;
@@ -133,6 +138,7 @@ impl Actor for Process {
 }
 
 impl Process {
+    /// Lets a replica take the step for `event`.
     fn happen(&self, state: &mut Cow<'_, ProcessState>, event: &Event, out: &mut Out<Self>) {
         let ProcessState::Replica(last) = &**state else {
             unreachable!("this happens to replicas only")
@@ -141,6 +147,7 @@ impl Process {
         self.take_step(state, step, out);
     }
 
+    /// Makes `step` the replica's state, sends its messages, and sets its timer.
     fn take_step(&self, state: &mut Cow<'_, ProcessState>, step: Arc<ReplicaStep>, out: &mut Out<Self>) {
         for envelope in &step.sent {
             out.send(self.0.address(envelope.to), envelope.msg.clone());
@@ -165,7 +172,7 @@ impl System {
         }
     }
 
-    /// The other way round. The router is at the client's side.
+    /// The inverse of [`System::address`]. The router counts as the client.
     pub(super) fn at_address(&self, address: Id) -> NodeId {
         match node(address) {
             ROUTER if self.scope.router.is_some() => CLIENT,

@@ -15,7 +15,7 @@ fn why(_: &System, state: &State) -> Option<String> {
     } else {
         format!(
             "the client has seen {}, and then got a reply from an older state",
-            client.seen
+            client.newest_told()
         )
     })
 }

@@ -2,8 +2,10 @@
 
 mod bounds;
 mod file;
+mod guarantees;
 
 pub use bounds::ScopeError;
+pub use guarantees::{GUARANTEES, Guarantee};
 
 use crate::process::suggest;
 use crate::world::scope::Scope;
@@ -17,7 +19,8 @@ macro_rules! files {
 
 /// A scope comes after the one that it extends.
 const FILES: &[(&str, &str)] = &files! {
-    "tiny" "takeover" "epochs" "votes" "succession" "client" "client-writes" "reader" "two-clients" "push" "failover"
+    "tiny" "takeover" "epochs" "votes" "succession" "client" "client-writes" "reader" "two-clients"
+    "client-newest" "push" "failover"
     "pipeline" "duplicating" "overtaken" "heartbeats" "catchup" "main" "three-epochs" "bounded" "storm"
     "streams" "pre-vote" "quorum" "quorum-disks" "compaction" "compaction-crash" "snapshot" "transactions"
     "versions" "fate" "reads" "read-rounds" "read-maintenance" "read-crash" "transfer"
@@ -32,7 +35,8 @@ const FILES: &[(&str, &str)] = &files! {
     "move" "move-joint" "move-failover" "move-undone" "move-leader" "move-back" "move-crash" "move-unsynced"
     "move-rebuild" "move-restored" "moved-failover" "moved-init" "moved-away"
     "move-reads" "move-expiry" "move-production" "move-writes" "move-retried" "move-snapshot" "move-cancelled" "move-rivals"
-    "production" "two-failovers" "production-storm" "forgetting-storm"
+    "production" "two-failovers" "production-storm" "forgetting-storm" "rebuild-production"
+    "replication-server" "replication-unordered" "failover-unordered" "session-server" "session-unordered"
 };
 
 static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {
@@ -98,13 +102,23 @@ pub fn find(name: &str) -> Option<Scope> {
     by_name(name).ok()
 }
 
-/// The same, or why there is no such scope.
+/// As [`find`], with the reason if there is no such scope. A guarantee stands for its first scope.
 pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
     let (root, bounds) = match name.to_ascii_lowercase().find(bounds::WITH) {
         Some(at) => (&name[..at], &name[at + bounds::WITH.len()..]),
         None => (name, ""),
     };
-    let unknown = || ScopeError(suggest::unknown("scope", root, &names(), "`katakv-model scopes`"));
+    let unknown = || {
+        let mut known = names();
+        known.extend(
+            GUARANTEES
+                .iter()
+                .map(|it| it.name)
+                .filter(|name| !is_built_in(name)),
+        );
+        ScopeError(suggest::unknown("scope", root, &known, "`katakv-model scopes`"))
+    };
+    let root = Guarantee::in_place_of_scope(root).map_or(root, |guarantee| guarantee.scopes[0]);
     with(among(&ALL, root.trim()).ok_or_else(unknown)?, bounds)
 }
 
@@ -134,7 +148,8 @@ fn root(scope: &Scope) -> Scope {
 /// The scope that a user has named, or written into a file, with other `bounds` if there are any.
 pub fn chosen(name_or_file: &str, bounds: &str) -> Result<Scope, ScopeError> {
     let path = Path::new(name_or_file);
-    let is_file = !is_built_in(name_or_file) && (path.exists() || name_or_file.ends_with(".toml"));
+    let is_name = is_built_in(name_or_file) || Guarantee::in_place_of_scope(name_or_file).is_some();
+    let is_file = !is_name && (path.exists() || name_or_file.ends_with(".toml"));
     if !is_file {
         return with(by_name(name_or_file)?, bounds);
     }
@@ -142,10 +157,17 @@ pub fn chosen(name_or_file: &str, bounds: &str) -> Result<Scope, ScopeError> {
     with(bounds::renamed(scope, &root(&scope)), bounds)
 }
 
-/// The same for several, which may also be sets. Those that are built in come first.
+/// The same for several, which may also be sets or guarantees. Those that are built in come first.
 pub fn all_chosen(names: &[String], bounds: &str) -> Result<Vec<Scope>, ScopeError> {
-    let (built_in, own): (Vec<String>, _) = names.iter().cloned().partition(|name| is_built_in(name));
+    let (built_in, own): (Vec<String>, _) = without_guarantees(names).partition(|name| is_built_in(name));
     let built_in = named(&built_in).expect("they are built in").into_iter();
     let own = own.iter().map(|name| chosen(name, bounds));
     built_in.map(|scope| with(scope, bounds)).chain(own).collect()
+}
+
+/// `names`, with the names of its scopes in place of each guarantee.
+pub fn without_guarantees(names: &[String]) -> impl Iterator<Item = String> {
+    names.iter().flat_map(|name| {
+        Guarantee::in_place_of_scope(name).map_or_else(|| vec![name.clone()], Guarantee::scope_names)
+    })
 }

@@ -14,7 +14,8 @@ pub(crate) mod property_cache;
 pub mod step;
 pub(crate) mod step_cache;
 
-use crate::world::client::{CLIENT, Client, FIRST_READ, SECOND_CLIENT, SECOND_CLIENTS_READS};
+use crate::world::client::{CLIENT, Client, FIRST_READ, SECOND_CLIENT, SECOND_CLIENTS_READS, Workload};
+use crate::world::history::READERS;
 use crate::world::network::{Msg, NetworkKind};
 use crate::world::nodes::MEMBERS;
 use crate::world::replica::DynRules;
@@ -178,29 +179,40 @@ impl System {
 
     /// What a client sends, and to whom, at a [`ClientRequest`](action::Action::ClientRequest) with this node.
     pub(crate) fn client_sends(&self, client: &mut Client, node: NodeId) -> Vec<(NodeId, Msg)> {
-        let script = self.scope.client.as_ref().expect("a client has a script");
+        let workload = self.workload();
         match node {
             CLIENT => vec![(SECOND_CLIENT, client.hand_over())],
             SECOND_CLIENT => {
-                let read = Msg::Request(client.next_read(&self.key, SECOND_CLIENTS_READS));
+                let read = Msg::Request(client.next_session_read(&workload, SECOND_CLIENTS_READS));
                 let replicas = MEMBERS.into_iter().chain(self.scope.newcomers());
                 replicas.map(|replica| (replica, read.clone())).collect()
             }
             replica => {
-                let request = client.next_request(script, &self.key, |write| self.op(write, 0));
+                let request = client.next_request(&workload, |write| self.op(write, 0));
                 vec![(replica, Msg::Request(request))]
             }
         }
     }
 
-    /// The client actor takes a reply.
-    pub(crate) fn give_reply(&self, client: &mut Client, request: RequestId, reply: &Reply) {
-        client.receive(
-            self.rules,
-            (request, reply),
-            &self.op(0, 0),
-            self.scope.router.is_some(),
-        );
+    /// The client actor takes a reply. If that ends an operation, returns what the application gets.
+    #[doc(hidden)]
+    pub fn give_reply(&self, client: &mut Client, request: RequestId, reply: &Reply) -> Option<Reply> {
+        client.receive(&self.workload(), request, reply, &self.op(0, 0))
+    }
+
+    /// What the client actors do. The scope must have a client.
+    pub(crate) fn workload(&self) -> Workload<'_> {
+        Workload {
+            rules: self.rules,
+            script: self.scope.client.expect("a client has a script"),
+            key: &self.key,
+            linearizable_reads: if self.scope.has_writing_client() {
+                self.scope.reads
+            } else {
+                0
+            },
+            has_router: self.scope.router.is_some(),
+        }
     }
 
     /// Whether a delivery without effect is left out. On an ordered network it makes room for the next
@@ -214,9 +226,11 @@ impl System {
     pub fn sender_of(&self, request: RequestId) -> Option<NodeId> {
         let script = self.scope.client.as_ref()?;
         let is_read = |first: u64| (first..=first + u64::from(script.reads)).contains(&request.0);
-        match request.0 < script.writes.len() as u64 || is_read(FIRST_READ) {
-            true => Some(CLIENT),
-            false => is_read(SECOND_CLIENTS_READS).then_some(SECOND_CLIENT),
+        let is_linearizable =
+            (READERS..READERS + u64::from(self.workload().linearizable_reads)).contains(&request.0);
+        if request.0 < script.writes.len() as u64 || is_linearizable || is_read(FIRST_READ) {
+            return Some(CLIENT);
         }
+        is_read(SECOND_CLIENTS_READS).then_some(SECOND_CLIENT)
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::system::System;
 use crate::system::action::Action;
-use crate::world::client::{CLIENT, SECOND_CLIENT};
+use crate::world::client::{CLIENT, RequestKind, SECOND_CLIENT};
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::ledger::Ledger;
 use crate::world::losses::Loss;
@@ -48,13 +48,13 @@ impl System {
                 actions.extend(no_ops.map(|input| Action::NoOp { node, input }));
             }
         }
-        if let (Some(first), Some(second), Some(script)) =
+        if let (Some(first), Some(_), Some(script)) =
             (&state.client, &state.second_client, &self.scope.client)
         {
             if first.handovers < self.scope.handovers && first.can_hand_over() {
                 actions.push(Action::ClientRequest { node: CLIENT });
             }
-            if second.can_send(script) && sent_reads(state) < script.reads {
+            if sent_reads(state) < script.reads {
                 actions.push(Action::ClientRequest { node: SECOND_CLIENT });
             }
         }
@@ -128,6 +128,7 @@ impl System {
         }
         if let Some(history) = &ledger.history
             && history.reads < self.scope.reads
+            && !self.scope.has_writing_client()
             && self.serves(replica)
         {
             actions.push(Action::Read { node });
@@ -193,18 +194,17 @@ impl System {
     }
 
     /// Whether the client's next request may go to this replica. A write goes where the router sends it;
-    /// without a router, to a leader.
+    /// without a router, to a leader. A session read goes to any replica.
     fn may_get_client_request(&self, state: &State, replica: &Replica) -> bool {
         let (Some(client), Some(script)) = (&state.client, &self.scope.client) else {
             return false;
         };
-        let (node, is_write) = (replica.node().id(), client.writes_next(script));
-        client.can_send(script)
-            && (is_write || sent_reads(state) < script.reads)
-            && match &state.router {
-                Some(router) => router.may_send(is_write, node),
-                None => !is_write || replica.node().serving(),
-            }
+        match (client.next_kind(&self.workload()), &state.router) {
+            (None, _) => false,
+            (Some(RequestKind::SessionRead), _) => sent_reads(state) < script.reads,
+            (Some(RequestKind::Write), Some(router)) => router.may_send(true, replica.node().id()),
+            (Some(RequestKind::Write | RequestKind::LinearizableRead), _) => replica.node().serving(),
+        }
     }
 }
 

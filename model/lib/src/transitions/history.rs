@@ -26,7 +26,9 @@ impl System {
         for write in (before.ledger.levels.len() as u8..writes).filter(changes_key) {
             history(next).write_begins(write, matches!(self.op(write, 0), Op::Delete { .. }));
         }
+        let sent = |state: &State| state.client.as_ref().map(|client| client.sent_linearizable_reads);
         match action {
+            Action::ClientRequest { .. } if sent(next) > sent(before) => history(next).read_begins(),
             Action::Read { .. } => history(next).read_begins(),
             Action::Expire { .. } => history(next).expiry_begins(before.ledger.expiries),
             _ => {}

@@ -146,6 +146,9 @@ impl System {
             next.network
                 .drop_where(|envelope| envelope.msg == *msg && envelope.to != *to);
         }
+        if let Action::ClientRequest { .. } = action {
+            drop_abandoned_reads(before, &mut next);
+        }
         let sent = step.map_or(&[][..], |step| &step.sent);
         if let Some(network) = self.network_across_starts(&before.network, action, taken, sent) {
             next.network = network;
@@ -182,6 +185,18 @@ impl Action {
             _ => None,
         }
     }
+}
+
+/// A client that falls back gives up its connection to the silent replica, and with it the request or the
+/// reply in flight. Neither could have an effect: a session read changes no replica.
+fn drop_abandoned_reads(before: &State, next: &mut State) {
+    let abandoned = (before.clients().zip(next.clients()))
+        .find_map(|(old, new)| old.awaited.filter(|_| new.awaited != old.awaited));
+    next.network.drop_where(|envelope| match &envelope.msg {
+        Msg::Request(request) => Some(request.id) == abandoned,
+        Msg::Reply(request, _) => Some(*request) == abandoned,
+        Msg::Peer(_) => false,
+    });
 }
 
 fn drop_dead_messages(rules: &DynRules, next: &mut State) {

@@ -1,29 +1,40 @@
-//! The client actor: it writes, then reads at any replica, and carries its session token.
+//! The client actor: an application with one session. It sends its writes, and then reads one key.
 //!
-//! It checks what a session promises from outside, by the replies alone. The token follows the rules of
-//! `specs/sessions.md`, implemented a second time: a write that is acknowledged in another epoch does not prove
-//! that an earlier one has survived. So the earlier position stays *in doubt* until a read under it is answered.
+//! The actor runs [`katakv_core::session`], as the real client does. The search supplies what the real client
+//! decides by timeouts and latencies:
 //!
-//! With `handovers` there is a second client, which only reads. It merges the tokens that the first one sends it into its own.
+//! - A session read may go to any replica.
+//! - After a refusal, the client falls back: it sends the same request again, to any replica.
+//! - The client may also fall back while it waits, because a slow replica looks like a dead one.
+//!
+//! After LOST, the application accepts the loss and continues. With `handovers` there is a second client,
+//! which only reads, and merges the first client's tokens into its own.
+//!
+//! `client/oracle.rs` judges the results, and never looks at the token.
 
+mod oracle;
+
+use crate::world::history::READERS;
 use crate::world::network::Msg;
 use crate::world::nodes::IDS;
 use crate::world::replica::DynRules;
+use katakv_core::session::{self, Next, Read, Token};
 use katakv_core::{
-    AckLevel, Bytes, EntryId, NodeId, Op, Outcome, REPLICAS, Reply, Request, RequestBody, RequestId,
+    AckLevel, Bytes, EntryId, LostRange, NodeId, Op, Outcome, REPLICAS, Reply, Request, RequestBody,
+    RequestId,
 };
 use serde::{Deserialize, Serialize};
 
 /// The client's name on the network. The replicas come before it.
 pub const CLIENT: NodeId = NodeId(REPLICAS as u8);
 
-/// The second client's name. It comes after all replicas.
+/// The second client's name, which comes after all replicas.
 pub const SECOND_CLIENT: NodeId = NodeId(IDS as u8);
 
-/// Reads are numbered from here, writes from zero.
+/// Session reads are numbered from here, linearizable reads from [`READERS`], and writes from zero.
 pub(crate) const FIRST_READ: u64 = 1_000;
 
-/// Those of the second client.
+/// The second client's reads are numbered from here.
 pub(crate) const SECOND_CLIENTS_READS: u64 = FIRST_READ + 100;
 
 /// A token travels as a reply that nobody has asked for.
@@ -36,87 +47,100 @@ pub struct Script {
     /// The levels of its writes. The first one writes the key that it reads, the others another key.
     #[serde(deserialize_with = "super::scope::leaked")]
     pub writes: &'static [AckLevel],
-    /// How many reads there are, those included that ask about a position in doubt, and those of a second client.
+    /// How many session read requests both clients send in all. A fallback counts as one, and so does the
+    /// check of a position in doubt.
     pub reads: u8,
 }
 
-/// The client's state: its token, and what it has seen.
+/// What a client needs to know of its system.
+pub(crate) struct Workload<'a> {
+    pub(crate) rules: &'a DynRules,
+    pub(crate) script: Script,
+    /// The key that the client reads.
+    pub(crate) key: &'a Bytes,
+    /// How many reads ask the leader first, as a `GET` at the Redis port does.
+    pub(crate) linearizable_reads: u8,
+    pub(crate) has_router: bool,
+}
+
+/// The kind of a client's next request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RequestKind {
+    Write,
+    LinearizableRead,
+    SessionRead,
+}
+
+/// The client's state: its session, the operation in progress, and the oracle's findings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Client {
-    /// Its session token: the newest entry that it has seen.
+    /// The newest position of its session token.
     pub seen: EntryId,
-    /// The rest of the token: an entry of an earlier epoch that it has written. It may be lost.
+    /// The rest of the token: a position of an earlier epoch, which may be lost.
     pub in_doubt: Option<EntryId>,
     /// Its first write was acknowledged, or a token has told it of that write.
     pub wrote: bool,
-    /// It was told that an entry it had seen is lost.
+    /// The client was told that an entry it had seen is lost.
     pub saw_lost: bool,
     /// A reply missed its acknowledged write.
     pub stale: bool,
     /// A reply was older than one before.
     pub non_monotonic: bool,
-    /// It has read the value that is written.
+    /// The client has read the value that is written.
     pub has_read: bool,
-    /// How many session reads got a value.
+    /// How many reads have returned a value.
     pub answered: u8,
     sent_writes: u8,
     #[doc(hidden)]
     pub sent_reads: u8,
-    /// The request whose reply it waits for.
-    awaited: Option<RequestId>,
-    /// How often it has sent its token.
+    pub(crate) sent_linearizable_reads: u8,
+    /// How often the client has sent its token.
     #[doc(hidden)]
     pub handovers: u8,
+    /// The request whose reply the client waits for.
+    #[doc(hidden)]
+    pub awaited: Option<RequestId>,
+    reading: Option<Reading>,
+    /// The loss that the last read has reported. The application accepts it before the next request.
+    lost: Option<LostRange>,
+    told: oracle::Told,
+}
+
+/// A read in progress.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Reading {
+    read: Read,
+    /// The request that has had no final reply yet. A fallback sends it again.
+    request: Option<Box<RequestBody>>,
+    /// The leader's reply, if the read has asked the leader first.
+    leader_reply: Option<Box<Reply>>,
 }
 
 impl Client {
-    /// Whether its next request is a write. It first finds out what became of a position in doubt.
-    pub(crate) fn writes_next(&self, script: &Script) -> bool {
-        self.in_doubt.is_none() && self.sent_writes() < script.writes.len()
+    /// The session token.
+    #[doc(hidden)]
+    pub fn token(&self) -> Token {
+        Token::new(self.seen, self.in_doubt)
     }
 
-    /// How many of its writes it has sent.
+    fn set_token(&mut self, token: Token) {
+        self.seen = token.newest;
+        self.in_doubt = token.in_doubt;
+    }
+
+    /// The token that the next request uses: without the entries that were reported as lost.
+    fn next_token(&self, rules: &DynRules) -> Token {
+        let mut token = self.token();
+        if let Some(lost) = &self.lost {
+            rules.forget(&mut token, lost);
+        }
+        token
+    }
+
+    /// How many of its writes the client has sent.
     #[doc(hidden)]
     pub fn sent_writes(&self) -> usize {
         self.sent_writes.into()
-    }
-
-    pub(crate) fn can_send(&self, script: &Script) -> bool {
-        self.awaited.is_none() && !self.saw_lost && self.sent_reads < script.reads
-    }
-
-    /// Whether its token has one position. It first finds out what became of one in doubt.
-    pub(crate) fn can_hand_over(&self) -> bool {
-        self.seen != EntryId::ZERO && self.in_doubt.is_none()
-    }
-
-    /// Its token, for the second client. It says whether the key is written, so the receiver knows what it must read.
-    pub(crate) fn hand_over(&mut self) -> Msg {
-        self.handovers += 1;
-        let at = self.seen;
-        let reply = match self.wrote || self.has_read {
-            true => Reply::Written {
-                at,
-                copies: 1,
-                outcome: Outcome::Done,
-            },
-            false => Reply::Value {
-                value: None,
-                version: None,
-                at,
-                expires_ms: None,
-            },
-        };
-        Msg::Reply(TOKEN, reply)
-    }
-
-    /// Adds a position to its token that may not be committed.
-    fn merge(&mut self, rules: &DynRules, at: EntryId) {
-        let (lower, higher) = (self.seen.min(at), self.seen.max(at));
-        if lower != EntryId::ZERO && rules.leaves_in_doubt(lower, higher) {
-            self.in_doubt = Some(lower);
-        }
-        self.seen = higher;
     }
 
     /// Whether its write is acknowledged and it has not read yet.
@@ -124,79 +148,207 @@ impl Client {
         self.wrote && self.sent_reads == 0
     }
 
-    /// Its next request: the write that `op` names by its number, or a read of `key`.
-    pub(crate) fn next_request(&mut self, script: &Script, key: &Bytes, op: impl Fn(u8) -> Op) -> Request {
-        if !self.writes_next(script) {
-            return self.next_read(key, FIRST_READ);
+    /// What the client sends next, or `None` if it has to wait or is done.
+    pub(crate) fn next_kind(&self, workload: &Workload<'_>) -> Option<RequestKind> {
+        let awaits_leader = self.awaited.is_some_and(|request| request.0 < FIRST_READ);
+        if awaits_leader || self.sent_reads >= workload.script.reads {
+            return None;
         }
-        let write = self.sent_writes;
-        self.sent_writes += 1;
-        let (op, level) = (op(write), script.writes[usize::from(write)]);
-        Request {
-            id: *self.awaited.insert(RequestId(write.into())),
-            body: RequestBody::Write { op, level },
+        let has_writes_left = self.sent_writes() < workload.script.writes.len();
+        let may_ask_leader = self.sent_linearizable_reads < workload.linearizable_reads;
+        // A position in doubt is resolved before the next write.
+        Some(
+            if has_writes_left && self.next_token(workload.rules).in_doubt.is_none() {
+                RequestKind::Write
+            } else if !has_writes_left && may_ask_leader && self.reading.is_none() {
+                RequestKind::LinearizableRead
+            } else {
+                RequestKind::SessionRead
+            },
+        )
+    }
+
+    /// Makes the first client's next request. `op` gives the operation of a write, by the write's number.
+    pub(crate) fn next_request(&mut self, workload: &Workload<'_>, op: impl Fn(u8) -> Op) -> Request {
+        match self.next_kind(workload) {
+            Some(RequestKind::Write) => {
+                self.accept_loss(workload.rules);
+                self.reading = None;
+                let write = self.sent_writes;
+                self.sent_writes += 1;
+                let level = workload.script.writes[usize::from(write)];
+                self.send(write.into(), RequestBody::Write { op: op(write), level })
+            }
+            Some(RequestKind::LinearizableRead) => {
+                let id = READERS + u64::from(self.sent_linearizable_reads);
+                self.sent_linearizable_reads += 1;
+                self.send_read(workload, id, Read::leader_first())
+            }
+            Some(RequestKind::SessionRead) | None => self.next_session_read(workload, FIRST_READ),
         }
     }
 
-    /// Its next read of `key`. They are numbered from `first`.
-    pub(crate) fn next_read(&mut self, key: &Bytes, first: u64) -> Request {
+    /// Makes the next session read request. These requests are numbered from `first_id`.
+    pub(crate) fn next_session_read(&mut self, workload: &Workload<'_>, first_id: u64) -> Request {
         self.sent_reads += 1;
-        let (key, seen) = (key.clone(), self.in_doubt.unwrap_or(self.seen));
-        Request {
-            id: *self.awaited.insert(RequestId(first + u64::from(self.sent_reads))),
-            body: RequestBody::Read { key, seen },
+        self.send_read(workload, first_id + u64::from(self.sent_reads), Read::session())
+    }
+
+    /// Sends the next request of the read in progress. If there is none, begins `read`.
+    fn send_read(&mut self, workload: &Workload<'_>, id: u64, read: Read) -> Request {
+        self.accept_loss(workload.rules);
+        let token = self.token();
+        let reading = self.reading.get_or_insert(Reading {
+            read,
+            request: None,
+            leader_reply: None,
+        });
+        let body = match reading.request.take() {
+            Some(unanswered) => workload.rules.fall_back(*unanswered),
+            None => reading.read.request(&token, workload.key.clone()),
+        };
+        reading.request = Some(Box::new(body.clone()));
+        self.send(id, body)
+    }
+
+    fn send(&mut self, id: u64, body: RequestBody) -> Request {
+        let id = *self.awaited.insert(RequestId(id));
+        Request { id, body }
+    }
+
+    /// The application continues without the entries that were reported as lost, if there are any.
+    fn accept_loss(&mut self, rules: &DynRules) {
+        self.set_token(self.next_token(rules));
+        if let Some(lost) = self.lost.take() {
+            self.told.excuse(&lost);
         }
     }
 
-    /// Takes a reply. The key is written only once, by `write`. If the client's own write is
-    /// acknowledged, every value that it reads must be that one. Once it has read that value, every later
-    /// read must return it too. Only a key with a TTL may be gone again.
-    ///
-    /// A router (`has_router`) sends a write again that a replica has refused. Like a real client, it drops a reply to a
-    /// request that is answered already.
+    /// Takes the reply to the request `id`. If the reply ends an operation, returns the result that the
+    /// application gets. `write` is the only write of the key, for the oracle.
     pub(crate) fn receive(
         &mut self,
-        rules: &DynRules,
-        (to, reply): (RequestId, &Reply),
+        workload: &Workload<'_>,
+        id: RequestId,
+        reply: &Reply,
         write: &Op,
-        has_router: bool,
-    ) {
-        if let (TOKEN, Reply::Written { at, .. } | Reply::Value { at, .. }) = (to, reply) {
-            self.wrote |= matches!(reply, Reply::Written { .. });
-            // A read that is under way knows nothing of the token.
-            self.awaited = None;
-            return self.merge(rules, *at);
+    ) -> Option<Reply> {
+        if id == TOKEN {
+            self.receive_token(workload.rules, reply);
+            return None;
         }
-        if self.awaited.take_if(|awaited| *awaited == to).is_none() {
-            return;
+        // Like a real client, the actor ignores a duplicate reply.
+        self.awaited.take_if(|awaited| *awaited == id)?;
+        if let Some(reading) = self.reading.take() {
+            return self.receive_read(workload.rules, reading, reply, write);
         }
         match reply {
             Reply::Written { at, .. } => {
-                self.wrote |= to.0 == 0;
-                self.merge(rules, *at);
+                let mut token = self.token();
+                token.record_write(*at);
+                self.keep_doubt(workload.rules, token);
+                self.observe_write(*at, id.0 == 0);
             }
-            // The position in doubt is committed. This was only the question about it.
-            Reply::Value { .. } if self.in_doubt.is_some() => self.in_doubt = None,
-            Reply::Value { value, at, .. } => {
-                let is_written = match write {
-                    Op::Put { value: written, .. } | Op::PutWithTtl { value: written, .. } => {
-                        value.as_ref() == Some(written)
-                    }
-                    // A network that repeats an increment makes another sum.
-                    _ => value.is_some(),
-                };
-                let has_expired = write.since_ms().is_some() && value.is_none() && *at >= self.seen;
-                let lacks_it = !is_written && !has_expired;
-                self.stale |= self.wrote && lacks_it;
-                self.non_monotonic |= *at < self.seen || (self.has_read && lacks_it);
-                self.has_read |= is_written;
-                self.answered += 1;
-                self.seen = self.seen.max(*at);
-            }
-            Reply::Lost(_) => self.saw_lost = true,
-            Reply::Refused(_) if has_router && to.0 < FIRST_READ => self.sent_writes -= 1,
-            // The others say nothing about data.
+            // A router sends a refused write again.
+            Reply::Refused(_) if workload.has_router => self.sent_writes -= 1,
+            // The write has failed, or its outcome is unknown. The application continues without it.
             _ => {}
+        }
+        Some(reply.clone())
+    }
+
+    fn receive_read(
+        &mut self,
+        rules: &DynRules,
+        mut reading: Reading,
+        reply: &Reply,
+        write: &Op,
+    ) -> Option<Reply> {
+        let request = reading.request.as_deref().expect("a request is awaited");
+        let is_from_leader = request.needs_leader();
+        if !session::is_final(request, reply) {
+            // The client discards a value that is older than its request. Only a wrong replica sends one, and
+            // the client's caution must not hide that bug from the oracle.
+            self.observe_read(reply, write);
+            // Only a session read falls back. The model does not search for the leader.
+            if is_from_leader {
+                return Some(reply.clone());
+            }
+            self.reading = Some(reading);
+            return None;
+        }
+        reading.request = None;
+        let mut token = self.token();
+        let next = rules.receive(&mut reading.read, &mut token, reply);
+        self.set_token(token);
+        let result = match next {
+            Next::Request => {
+                if is_from_leader {
+                    reading.leader_reply = Some(Box::new(reply.clone()));
+                }
+                self.reading = Some(reading);
+                return None;
+            }
+            Next::Return => reply.clone(),
+            Next::ReturnFirst => *reading.leader_reply?,
+            Next::Lost(range) => {
+                self.saw_lost = true;
+                self.lost = Some(range);
+                Reply::Lost(range)
+            }
+            // The read fails, and the application gets no value.
+            _ => return None,
+        };
+        self.observe_read(&result, write);
+        Some(result)
+    }
+
+    /// Stores `token`. A mutant drops its position in doubt.
+    fn keep_doubt(&mut self, rules: &DynRules, mut token: Token) {
+        token.in_doubt = token
+            .in_doubt
+            .filter(|lower| rules.leaves_in_doubt(*lower, token.newest));
+        self.set_token(token);
+    }
+
+    /// Whether the token is one position, which is all that [`Client::hand_over`] can send.
+    pub(crate) fn can_hand_over(&self) -> bool {
+        self.seen != EntryId::ZERO && self.in_doubt.is_none()
+    }
+
+    /// The token, as a message to the second client. The kind of the message tells the receiver's oracle
+    /// whether the key is written.
+    pub(crate) fn hand_over(&mut self) -> Msg {
+        self.handovers += 1;
+        let at = self.seen;
+        let reply = if self.expects_value() {
+            Reply::Written {
+                at,
+                copies: 1,
+                outcome: Outcome::Done,
+            }
+        } else {
+            Reply::Value {
+                value: None,
+                version: None,
+                at,
+                expires_ms: None,
+            }
+        };
+        Msg::Reply(TOKEN, reply)
+    }
+
+    /// Merges the first client's token. A read in progress is cancelled, since it carries the old token.
+    fn receive_token(&mut self, rules: &DynRules, message: &Reply) {
+        let (Reply::Written { at, .. } | Reply::Value { at, .. }) = message else {
+            return;
+        };
+        self.awaited = None;
+        self.reading = None;
+        // If the merge fails, the application gets an error, and expects nothing of the other session.
+        if let Some(merged) = self.token().merge(&Token::new(*at, None)) {
+            self.keep_doubt(rules, merged);
+            self.observe_write(*at, matches!(message, Reply::Written { .. }));
         }
     }
 }
@@ -209,25 +361,33 @@ mod tests {
     /// A duplicating network delivers a reply again and again.
     #[test]
     fn a_reply_counts_once_and_only_for_its_request() {
-        let (mut client, key) = (Client::default(), Bytes::from("k"));
-        let script = Script {
-            writes: &[],
-            reads: 2,
+        let key = Bytes::from("k");
+        let workload = Workload {
+            rules: &Sound,
+            script: Script {
+                writes: &[],
+                reads: 2,
+            },
+            key: &key,
+            linearizable_reads: 0,
+            has_router: false,
         };
-        let read = |client: &mut Client| client.next_request(&script, &key, |_| unreachable!()).id;
-        let (value, version, at) = (None, None, EntryId::ZERO);
         let reply = Reply::Value {
-            value,
-            version,
-            at,
+            value: None,
+            version: None,
+            at: EntryId::ZERO,
             expires_ms: None,
         };
-        let (first, write) = (read(&mut client), Op::Delete { key: key.clone() });
-        (0..2).for_each(|_| client.receive(&Sound, (first, &reply), &write, false));
+        let write = Op::Delete { key: key.clone() };
+        let mut client = Client::default();
+        let first = client.next_session_read(&workload, FIRST_READ).id;
+        for _ in 0..2 {
+            client.receive(&workload, first, &reply, &write);
+        }
         assert_eq!(client.answered, 1);
-        read(&mut client);
+        client.next_session_read(&workload, FIRST_READ);
         let waiting = client.clone();
-        client.receive(&Sound, (first, &reply), &write, false);
+        client.receive(&workload, first, &reply, &write);
         assert_eq!(client, waiting);
     }
 }

@@ -4,9 +4,10 @@
 //! as it is, and changes what is around it: what a replica is given, what it sends and persists, how its disk
 //! behaves, or how it answers a question.
 
+use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
-    AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, MemLog, MemStore, Node, NodeId,
-    Recovery, Reply, Rules, SessionRead, SnapshotData, Sound, step,
+    AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, MemStore, Node,
+    NodeId, Recovery, Reply, RequestBody, Rules, SessionRead, SnapshotData, Sound, step,
 };
 
 /// A replica with log and store in memory.
@@ -87,7 +88,22 @@ pub trait Protocol: Send + Sync {
     /// Whether a client that was told of a write at `higher` still has to find out what became of its earlier
     /// position `lower`. Within an epoch there is one log, so the higher position includes the lower one.
     fn leaves_in_doubt(&self, lower: EntryId, higher: EntryId) -> bool {
-        lower.epoch != higher.epoch
+        !Token::new(lower, None).is_included_in(higher)
+    }
+
+    /// The request that the next replica gets, after one replica has refused `request` or stayed silent.
+    fn fall_back(&self, request: RequestBody) -> RequestBody {
+        request
+    }
+
+    /// As [`Read::receive`].
+    fn receive(&self, read: &mut Read, token: &mut Token, reply: &Reply) -> Next {
+        read.receive(token, reply)
+    }
+
+    /// As [`Token::forget`].
+    fn forget(&self, token: &mut Token, lost: &LostRange) {
+        token.forget(lost);
     }
 
     /// As [`Directory::hear`].

@@ -56,7 +56,7 @@ pub struct Scope {
     /// The levels at which writes come.
     #[serde(deserialize_with = "leaked")]
     pub levels: &'static [AckLevel],
-    /// Linearizable reads.
+    /// Linearizable reads. If the client actor writes, it also sends these, before its session reads.
     pub reads: u8,
     /// Crashes, each with its restart.
     pub crashes: u8,
@@ -284,6 +284,12 @@ impl Scope {
     pub fn newcomers(&self) -> impl Iterator<Item = NodeId> + use<> {
         let count = if self.moves > 0 { self.nodes - 3 } else { 0 };
         (NEWCOMER.0..NEWCOMER.0 + count).map(NodeId)
+    }
+
+    /// Whether the client actor writes. Then no other client writes, or sends linearizable reads.
+    #[doc(hidden)]
+    pub fn has_writing_client(&self) -> bool {
+        self.client.is_some_and(|script| !script.writes.is_empty())
     }
 
     /// The bounds: every field that differs from [`Scope::BASE`].

@@ -2,6 +2,7 @@
 
 use super::scope::{Scope, Stage, Start};
 use crate::world::losses::Loss;
+use crate::world::network::NetworkKind;
 
 impl Scope {
     /// Whether disks go back or are replaced unnoticed, and replicas do not ask what they had promised. No server runs like that.
@@ -32,8 +33,8 @@ impl Scope {
                 "a `client` needs a write to read",
             ),
             (
-                self.reads == 0 || script.0 == 0,
-                "a `client` that writes is the only reader: for linearizable `reads`, say writes=1,client={writes=[],reads=1}",
+                self.reads == 0 || script.0 == 0 || self.network != NetworkKind::Duplicating,
+                "a `client` that writes cannot send linearizable `reads` on a duplicating network: say writes=1,client={writes=[],reads=1}",
             ),
             (
                 is_registered || (self.retries == 0 && self.registrations == 0 && !self.counts),

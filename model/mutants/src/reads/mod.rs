@@ -1,5 +1,6 @@
 //! Session reads, linearizable reads and stale reads.
 
+pub(super) mod client;
 pub(super) mod lag_ignores_uncommitted;
 pub(super) mod no_owner_check;
 pub(super) mod no_token_check;

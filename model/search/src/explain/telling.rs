@@ -144,6 +144,19 @@ impl Trial<'_> {
         // A message that a replica refuses because of a restart is dropped at once.
         let is_refused = |late: &&Envelope| right.0.network.envelopes().all(|kept| kept != *late);
         match wrong.0.network.envelopes().find(is_refused) {
+            Some(Envelope {
+                msg: request @ Msg::Request(_),
+                ..
+            }) if matches!(action, Action::ClientRequest { .. }) => {
+                let is_sound = |sent: &&Envelope| wrong.0.network.envelopes().all(|other| other != *sent);
+                let told = right.0.network.envelopes().find(is_sound).map(|sound| {
+                    format!(
+                        "the client sends “{request}”. {SOUND} instead sends “{}”.",
+                        sound.msg
+                    )
+                });
+                ("the client".to_owned(), told)
+            }
             Some(late) if wrong.1 == right.1 && told.is_none() => {
                 let (to, late) = (late.to, without_ids(&late.to_string()));
                 let told =

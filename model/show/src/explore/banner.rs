@@ -6,7 +6,7 @@
 //! search is: Stateright writes "Done" and "Safety holds" even if the search was cut off.
 
 use super::address::{Setting, World, percent_encoded};
-use super::state_panel;
+use super::{listed, state_panel};
 use crate::diagram::{self, Grid, Sight, TraceSteps, escape};
 use katakv_model_lib::{Action, System, properties};
 use katakv_model_mutants as mutants;
@@ -237,7 +237,11 @@ impl Banner {
             next: &next,
         };
         let button = if mistakes.is_empty() { "" } else { FUTURES_BUTTON };
-        let verdict = verdict + button + &paragraphs("mistake", in_sight.iter().copied()) + &more;
+        let verdict = verdict
+            + button
+            + &paragraphs("mistake", in_sight.iter().copied())
+            + &more
+            + &self.property_list(&explained);
         let sight = Sight {
             now: actions.len(),
             next: &next,
@@ -250,6 +254,19 @@ impl Banner {
             fair,
             &sight,
         ))
+    }
+
+    /// Data for the list in `page/search.js`: the properties to name, and those that the shown state violates.
+    fn property_list(&self, shown: &Explained) -> String {
+        let [opened, shown] = [&self.opened, shown].map(|path| &path.states[path.claimed.trace.steps.len()]);
+        let list = serde_json::json!({
+            "named": listed::properties_of(self.system(), opened),
+            "violated": properties::names(properties::violated(self.system(), shown)),
+        });
+        format!(
+            "<data class=\"properties\" value=\"{}\"></data>",
+            escape(&list.to_string())
+        )
     }
 
     /// The markup of both futures: of the whole path, or else of its first steps up to `now`.

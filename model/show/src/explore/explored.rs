@@ -2,35 +2,19 @@
 
 use super::address::possible;
 use super::banner::Banner;
+use super::listed::{NAMED_MAX, properties_of};
 use crate::diagram::Sight;
 use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::process::panic_guard::guard_panic;
-use katakv_model_lib::properties::witnesses;
-use katakv_model_lib::{Action, State, System, properties};
+use katakv_model_lib::{Action, properties};
 use stateright::{Model, Path, Property};
 use std::sync::atomic::Ordering;
-
-/// How many properties the Explorer lists by name. For each possible action and each property it replays the paths of
-/// everything that its search has found, so all of them would be slow.
-const NAMED_MAX: usize = 6;
 
 pub(super) struct Explored<M> {
     model: M,
     /// The properties that Stateright lists by name.
     named: Vec<&'static str>,
     banner: Option<Banner>,
-}
-
-/// The properties that the end of the trace violates, and then those whose witnesses the scope shows.
-fn properties_of(system: &System, last: &State) -> Vec<&'static str> {
-    let mut names = properties::names(properties::violated(system, last));
-    for witness in witnesses::all().filter(|witness| system.scope.shows.contains(&witness.name)) {
-        if !names.contains(&witness.of) {
-            names.push(witness.of);
-        }
-    }
-    names.truncate(NAMED_MAX);
-    names
 }
 
 impl<M: SystemModel> Explored<M> {

@@ -8,6 +8,7 @@
 //! | `address` | the model and the path that an address names |
 //! | `start` | the start page, and the traces that it offers |
 //! | `banner`, `state_panel`, `view.html` | how a state is shown |
+//! | `listed` | which properties are listed by name |
 //! | `search` | "Find from here" |
 //! | `server`, `explored` | the server in front of Stateright's, and the model that Stateright's gets |
 //! | `http` | requests of bounded size |
@@ -19,6 +20,7 @@ mod banner;
 mod explored;
 #[cfg(not(target_family = "wasm"))]
 mod http;
+mod listed;
 mod search;
 #[cfg(not(target_family = "wasm"))]
 pub mod server;

@@ -31,7 +31,9 @@ pub(super) const WITNESSES: &[Witness] = &[
         "client reads its writes",
         |step| {
             let in_doubt = |state: &State| is_client(state, |client| client.in_doubt.is_some());
-            in_doubt(step.before) && !in_doubt(&step.transition.state)
+            matches!(step.action, Action::Deliver { .. })
+                && in_doubt(step.before)
+                && !in_doubt(&step.transition.state)
         },
     ),
     Witness::in_state("a position in doubt is lost", "no silent loss", |_, state| {
@@ -40,6 +42,33 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state("the client gets LOST", "no silent loss", |_, state| {
         is_client(state, |client| client.saw_lost)
     }),
+    Witness::in_step(
+        "the client reads a value after LOST",
+        "client reads its writes",
+        |step| {
+            client_does(step, |before, after| {
+                before.saw_lost && after.answered > before.answered
+            })
+        },
+    ),
+    Witness::in_step(
+        "the client falls back from a silent replica",
+        "client reads its writes",
+        |step| {
+            client_does(step, |before, after| {
+                before.awaited.is_some() && after.sent_reads > before.sent_reads
+            })
+        },
+    ),
+    Witness::in_state(
+        "the leader's answer alone ends the client's read",
+        "client reads its writes",
+        |_, state| {
+            is_client(state, |client| {
+                client.wrote && client.answered > 0 && client.sent_reads == 0
+            })
+        },
+    ),
     Witness::in_step(
         "a write is refused by a full queue",
         "refusals change nothing",
@@ -80,6 +109,13 @@ pub(super) const WITNESSES: &[Witness] = &[
 
 fn is_client(state: &State, is_so: impl Fn(&Client) -> bool) -> bool {
     state.client.as_deref().is_some_and(is_so)
+}
+
+/// Whether `is_so` holds of the client before and after the step.
+fn client_does(step: &Step<'_>, is_so: impl Fn(&Client, &Client) -> bool) -> bool {
+    is_client(step.before, |before| {
+        is_client(&step.transition.state, |after| is_so(before, after))
+    })
 }
 
 /// Whether a serving leader gets a request that it cannot accept.

@@ -3,6 +3,9 @@
 const NOT_BEGUN = "“Run to completion” has not begun.";
 const FOUND = "The search has found a counterexample: its link is among the properties.";
 
+const OTHERS = "every other property";
+const OWN = "your own properties";
+
 /** How often progress is shown. Drawing takes processor time from the search. */
 const PROGRESS_MS = 500;
 
@@ -11,6 +14,9 @@ let searching = new AbortController();
 
 /** How far "Run to completion" is, as a sentence. */
 let completion = NOT_BEGUN;
+
+/** @type {{json: StatusJson, progress: "Not begun" | "Running" | "Cut off" | "Done"} | undefined} */
+let lastStatus;
 
 const grouped = (/** @type {number} */ count) => count.toLocaleString("en");
 const restriction = () => (here.setting.only ? `, only on paths where ${here.setting.only.join(" and ")}` : "");
@@ -75,6 +81,45 @@ async function findFrom(text, from, renews = false) {
 function showCompletion() {
   const line = document.querySelector(".banner .search");
   if (line) line.textContent = completion;
+  showProperties();
+}
+
+/**
+ * What the markup of a state says about properties: which to list by name, and which the state violates.
+ * @param {ParentNode} view
+ * @returns {{named: string[], violated: string[]}}
+ */
+function propertiesIn(view) {
+  const data = view.querySelector("data.properties")?.getAttribute("value");
+  const { named = [], violated = [] } = JSON.parse(data ?? "{}");
+  const isOwnViolated = here.setting.always && view.querySelectorAll(".banner .broken").length > violated.length;
+  return { named, violated: isOwnViolated ? [...violated, OWN] : violated };
+}
+
+/** Lists the properties, each with what the search has found, unless the shown state violates it. */
+function showProperties() {
+  if (!lastStatus) return;
+  const { json, progress } = lastStatus;
+  const { named, violated } = propertiesIn(element("#view"));
+  // Stateright's checker reports each property that it has. Our own search reports only the violated ones.
+  const names = isStaterights() ? [] : [...named, ...violated, ...(here.setting.always ? [OWN] : []), OTHERS];
+  const paths = new Map(json.properties.map(([, name, path]) => [name, path]));
+  const listed = [...new Set([...paths.keys(), ...names])];
+  const status = new Status({ ...json, properties: listed.map((name) => ["Always", name, paths.get(name) ?? null]) });
+  const isFound = json.properties.some(([, , path]) => path);
+  const marks = { "Not begun": "Not searched", Running: "Searching", "Cut off": "Nothing found so far", Done: "Safety holds" };
+  // A search does not go beyond every violation.
+  const mark = marks[isFound && progress === "Done" ? "Cut off" : progress];
+  const broken = violated.map((name) => (listed.includes(name) ? name : OTHERS));
+  // A finding of `test --promises` does not name its property, so none is called "Not searched" beside it.
+  const isUnnamed = !served.answers && progress === "Not begun" && document.querySelector(".banner .broken");
+  for (const property of status.properties) {
+    if (property.discoveryPath) property.summary = "Counterexample found: ";
+    else if (broken.includes(property.name)) property.summary = "Violated here: ";
+    else property.summary = isUnnamed ? "" : `${mark}: `;
+  }
+  status.progress = progress;
+  app.status(status);
 }
 
 /**
@@ -84,16 +129,7 @@ function showCompletion() {
  * @param {string} text
  */
 function showStatus(json, progress, text) {
-  const status = new Status(json);
-  const isFound = json.properties.some(([, , path]) => path);
-  const marks = { "Not begun": "Not searched", Running: "Searching", "Cut off": "Nothing found so far", Done: "Safety holds" };
-  // A search does not go beyond every violation.
-  const mark = marks[isFound && progress === "Done" ? "Cut off" : progress];
-  for (const property of status.properties) {
-    property.summary = `${property.discoveryPath ? "Counterexample found" : mark}: `;
-  }
-  status.progress = progress;
-  app.status(status);
+  lastStatus = { json, progress };
   completion = text;
   showCompletion();
 }
@@ -134,7 +170,7 @@ function ownStatus(result) {
     state_count: NaN,
     unique_state_count: result?.unique ?? 0,
     max_depth: NaN,
-    properties: [["Always", "every property", result?.address ? new Address(result.address).path.join("/") : null]],
+    properties: [],
   };
 }
 
@@ -154,6 +190,11 @@ async function searchScope() {
   const result = await search({ text: "", renews: false }, here.at(0).branch());
   if (!result) return resetStatus();
   const status = ownStatus(result);
+  if (result.address) {
+    const found = new Address(result.address);
+    const { violated } = propertiesIn(new DOMParser().parseFromString(await markupOf(found), "text/html"));
+    status.properties = (violated.length ? violated : [OTHERS]).map((name) => ["Always", name, found.path.join("/")]);
+  }
   if (result.end === "found") showStatus(status, "Done", FOUND);
   else if (result.end === "exhausted") showStatus(status, "Done", allHold(result.unique));
   else showStatus(status, "Cut off", `The search was ${result.end} after ${grouped(result.unique)} states, nothing found so far.`);

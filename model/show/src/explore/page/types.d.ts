@@ -43,7 +43,7 @@ interface StatusJson {
 declare class Status {
   constructor(json: StatusJson);
   progress: string;
-  properties: { summary: string; discoveryPath: string | null }[];
+  properties: { name: string; summary: string; discoveryPath: string | null }[];
 }
 
 declare const Step: { _NEXT_STEPS: object };

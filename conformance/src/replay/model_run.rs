@@ -1,0 +1,94 @@
+//! The model's side of a replay: the transitions that real nodes have to match.
+
+use katakv_model_lib::{Action, State, System, Transition};
+use katakv_model_trace::{ReplayError, Trace};
+
+/// A model, and the path that it has taken last.
+pub(super) struct ModelRun {
+    pub system: System,
+    scope: String,
+    mutant: Option<String>,
+    /// The steps from empty disks to the scope's first state. Every path begins with them.
+    pub prelude: Vec<Action>,
+    /// The state with empty disks, and the actions that are possible in it.
+    pub empty: (State, Vec<Action>),
+    pub path: Vec<ModelStep>,
+}
+
+pub(super) struct ModelStep {
+    pub action: Action,
+    pub transition: Transition,
+    /// The actions that are possible after this step.
+    pub enabled: Vec<Action>,
+}
+
+impl ModelRun {
+    /// The model of `trace`, before its first step.
+    pub fn new(trace: &Trace) -> Result<ModelRun, ReplayError> {
+        let system = trace.system()?;
+        let empty = system.empty();
+        let enabled = enabled(&system, &empty);
+        Ok(ModelRun {
+            scope: trace.scope.clone(),
+            mutant: trace.mutant.clone(),
+            prelude: system.prelude(),
+            empty: (empty, enabled),
+            path: Vec::new(),
+            system,
+        })
+    }
+
+    pub fn has_scope_and_mutant_of(&self, trace: &Trace) -> bool {
+        self.scope == trace.scope && self.mutant == trace.mutant
+    }
+
+    /// Takes the steps of `trace`, up to the first impossible one. Returns how many steps the new path shares
+    /// with the previous path. Those are not computed again.
+    pub fn follow(&mut self, trace: &Trace) -> usize {
+        let actions = || self.prelude.iter().chain(&trace.steps);
+        let pairs = actions().zip(&self.path);
+        let shared = pairs.take_while(|(action, step)| **action == step.action).count();
+        self.path.truncate(shared);
+        for action in actions().skip(shared) {
+            let Some(transition) = self.attempt(action) else {
+                break;
+            };
+            self.path.push(ModelStep {
+                action: action.clone(),
+                enabled: enabled(&self.system, &transition.state),
+                transition,
+            });
+        }
+        shared
+    }
+
+    /// The step of `trace` at which [`ModelRun::follow`] has stopped. A trace may come from anywhere.
+    pub fn impossible_step<'a>(&'a self, trace: &'a Trace) -> Option<&'a Action> {
+        self.prelude.iter().chain(&trace.steps).nth(self.path.len())
+    }
+
+    /// The state after the first `steps` of the path.
+    pub fn state_after(&self, steps: usize) -> &State {
+        self.path[..steps]
+            .last()
+            .map_or(&self.empty.0, |step| &step.transition.state)
+    }
+
+    /// The transition by `action` from the end of the path, if the model allows it.
+    fn attempt(&self, action: &Action) -> Option<Transition> {
+        // The prelude may exceed the scope's budgets. Syncs and deliveries have no budget.
+        let has_budget = !matches!(action, Action::Sync { .. } | Action::Deliver { .. });
+        let is_exempt = has_budget && self.path.len() < self.prelude.len();
+        let enabled = self.path.last().map_or(&self.empty.1, |step| &step.enabled);
+        if !is_exempt && !enabled.contains(action) {
+            return None;
+        }
+        self.system.perform(self.state_after(self.path.len()), action)
+    }
+}
+
+fn enabled(system: &System, state: &State) -> Vec<Action> {
+    let mut actions = Vec::new();
+    system.enabled(state, &mut actions);
+    actions
+}

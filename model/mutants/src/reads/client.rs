@@ -1,0 +1,65 @@
+//! Mistakes in the client's half of a session. Every replica behaves correctly.
+
+use crate::protocol::Protocol;
+use crate::{Killer, Mutant};
+use katakv_core::session::{Next, Read, Token};
+use katakv_core::{EntryId, LostRange, Reply, RequestBody};
+
+struct FallbackDropsToken;
+
+pub(crate) const FALLBACK_DROPS_TOKEN: Mutant = Mutant {
+    name: "fallback-drops-token",
+    description: "a read that falls back to the next replica no longer carries the session's position",
+    source: "retry paths that build their request again",
+    scope: "session-server",
+    rules: &FallbackDropsToken,
+    killed_by: Killer::Properties(&["client reads its writes"]),
+};
+
+impl Protocol for FallbackDropsToken {
+    fn fall_back(&self, mut request: RequestBody) -> RequestBody {
+        if let RequestBody::Read { seen, .. } = &mut request {
+            *seen = EntryId::ZERO;
+        }
+        request
+    }
+}
+
+struct LostResetsSession;
+
+pub(crate) const LOST_RESETS_SESSION: Mutant = Mutant {
+    name: "lost-resets-session",
+    description: "after LOST, a client forgets its surviving writes together with the lost ones",
+    source: "error handlers that open a new session",
+    scope: "client-writes",
+    rules: &LostResetsSession,
+    killed_by: Killer::Properties(&["monotonic reads", "client reads its writes"]),
+};
+
+impl Protocol for LostResetsSession {
+    fn forget(&self, token: &mut Token, _: &LostRange) {
+        *token = Token::default();
+    }
+}
+
+struct LaterLeaderIsTrusted;
+
+pub(crate) const LATER_LEADER_IS_TRUSTED: Mutant = Mutant {
+    name: "later-leader-is-trusted",
+    description: "a client assumes that a linearizable read in a later epoch includes its own write",
+    source: "in Raft it does, because only committed writes are acknowledged",
+    scope: "client-newest",
+    rules: &LaterLeaderIsTrusted,
+    killed_by: Killer::Properties(&["client reads its writes"]),
+};
+
+impl Protocol for LaterLeaderIsTrusted {
+    fn receive(&self, read: &mut Read, token: &mut Token, reply: &Reply) -> Next {
+        if let Reply::Value { at, .. } = reply
+            && *read == Read::leader_first()
+        {
+            token.record_read(*at);
+        }
+        read.receive(token, reply)
+    }
+}
