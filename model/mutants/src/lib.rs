@@ -119,6 +119,7 @@ pub const ALL: &[Mutant] = &[
     snapshots::snapshot_before_sync::MUTANT,
     snapshots::snapshot_without_client_table::MUTANT,
     snapshots::snapshot_without_deadlines::MUTANT,
+    snapshots::lost_snapshot_is_empty::MUTANT,
     rebuilds::learner_votes::MUTANT,
     rebuilds::learner_campaigns::MUTANT,
     rebuilds::learner_acknowledges::MUTANT,
