@@ -47,14 +47,20 @@ const TIME_ERROR: Duration = Duration::from_millis(100);
 /// # Errors
 /// Only if the machine has no room for the event logs.
 pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
-    let mut plan = Plan::new(seed, left_out);
     let record = DataDir::in_memory(None)?;
-    let ended = if seed.is_planned() {
-        Cluster::run(&plan, record.path())
-    } else {
-        super::years::run(&mut plan, left_out, record.path())
-    };
+    let (plan, ended) = simulate(seed, left_out, record.path());
     examine(plan, ended, record.path())
+}
+
+/// Runs the cluster of a seed. Its nodes write their event logs to `record`.
+fn simulate(seed: &Seed, left_out: &LeftOut, record: &Path) -> (Plan, Ended) {
+    let mut plan = Plan::new(seed, left_out);
+    let ended = if seed.is_planned() {
+        Cluster::run(&plan, record)
+    } else {
+        super::years::run(&mut plan, left_out, record)
+    };
+    (plan, ended)
 }
 
 /// Checks what is left of a run: what clients were answered, and what nodes have recorded.
@@ -173,6 +179,9 @@ impl Run {
         }
     }
 }
+
+#[cfg(test)]
+mod branches;
 
 #[cfg(test)]
 mod tests {
