@@ -48,7 +48,7 @@ pub(crate) const LATER_LEADER_IS_TRUSTED: Mutant = Mutant {
     name: "later-leader-is-trusted",
     description: "a client assumes that a linearizable read in a later epoch includes its own write",
     source: "in Raft it does, because only committed writes are acknowledged",
-    scope: "client-newest",
+    scope: "client-newest with client={reads=1,writes=[Leader]}",
     rules: &LaterLeaderIsTrusted,
     killed_by: Killer::Properties(&["client reads its writes"]),
 };
