@@ -139,6 +139,14 @@ impl Args {
         } else {
             &self.what
         })?;
+        if self.names_guarantee() {
+            if let Some(scope) = prefix.scope_name() {
+                let problem =
+                    format!("a trace belongs to one scope. Leave out the guarantee, to search `{scope}`");
+                return Err(error(USAGE, problem));
+            }
+            scopes = scopes.into_iter().map(Guarantee::with_failover).collect();
+        }
         let except = self.with.scopes(&self.except)?;
         scopes.retain(|scope| except.iter().all(|other| other.name != scope.name));
         if scopes.is_empty() {

@@ -86,7 +86,15 @@ impl Args {
     }
 
     fn scope_name(&self) -> Option<&str> {
-        self.guarantee().map(|it| it.scopes[0]).or(self.scope.as_deref())
+        let Some(guarantee) = self.guarantee() else {
+            return self.scope.as_deref();
+        };
+        // A mutant may be caught in only one of the scopes.
+        let mutant = self.mutant.as_deref().and_then(katakv_model::mutants::find);
+        let catching = mutant.and_then(|mutant| mutant.scope.split(' ').next());
+        catching
+            .filter(|scope| guarantee.scopes.contains(scope))
+            .or(Some(guarantee.scopes[0]))
     }
 }
 

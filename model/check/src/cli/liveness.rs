@@ -7,7 +7,7 @@ use super::{USAGE, code, error, interrupt, no_such};
 use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::show::json::verdict_text;
-use katakv_model_lib::scopes::Guarantee;
+use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
 use katakv_model_search::own::Own;
 use katakv_model_show::outcomes;
@@ -63,7 +63,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
-    let known = BUILT_IN.each_ref().map(|known| known.name);
+    let mut known = Vec::from_iter(BUILT_IN.iter().map(|known| known.name));
+    known.extend(GUARANTEES.iter().map(|guarantee| guarantee.name));
     let find = |name: &str| {
         let name = Guarantee::named(name).map_or(name, |guarantee| guarantee.liveness);
         BuiltIn::find(name).ok_or_else(|| no_such("liveness property", name, &known))

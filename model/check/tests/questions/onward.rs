@@ -206,3 +206,19 @@ fn several_paths_differ_in_more_than_names_and_order() {
     );
     assert!(few.starts_with("Found 1 of 3 paths"), "{few}");
 }
+
+#[test]
+fn a_search_goes_on_after_a_liveness_counterexample() {
+    let cycle = run(
+        &[
+            "check",
+            "base",
+            "--whenever",
+            "last.kind == 'timeout'",
+            "--eventually",
+            "n2.serves",
+        ],
+        1,
+    );
+    whole(&from(&cycle, &["find", "n2.epoch == 2"], 0), &cycle);
+}

@@ -30,7 +30,8 @@ fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
     let searched = |args: &[&str]| {
         let json = run(
             &[&["check", "--json", "--with", "epochs=1,crashes=0"], args].concat(),
-            0,
+            // A guarantee needs a failover, and one epoch has none.
+            i32::from(args != ["failover"]),
         );
         let found: serde_json::Value = serde_json::from_str(&json).expect("it is JSON");
         let names = found["scopes"]
@@ -58,6 +59,17 @@ fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
     }
     assert!(run(&["check", "replicaton"], 2).contains("replication"));
     assert!(run(&["explore", "--guarantee", "tiny"], 2).contains("read-your-writes"));
+}
+
+#[test]
+fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
+    assert!(run(&["find", "read-your-writes", "crashes > 0"], 2).contains("two-clients"));
+    assert!(run(&["check", "replication", "--from", "vote-not-persisted"], 2).contains("one scope"));
+    let without_failover = run(&["check", "replication", "--with", "epochs=1"], 1);
+    assert!(
+        without_failover.contains("a later epoch's leader serves"),
+        "{without_failover}"
+    );
 }
 
 #[test]

@@ -96,6 +96,18 @@ impl Guarantee {
         GUARANTEES.iter().find(|it| it.scopes.contains(&root))
     }
 
+    /// Other bounds drop the witnesses of a scope. But without a failover a search says little about any
+    /// guarantee, so this requires that witness again.
+    pub fn with_failover(scope: Scope) -> Scope {
+        if !scope.shows.is_empty() {
+            return scope;
+        }
+        Scope {
+            shows: &["a later epoch's leader serves"],
+            ..scope
+        }
+    }
+
     /// The names of its scopes, as [`all_chosen`](super::all_chosen) takes them.
     pub fn scope_names(&self) -> Vec<String> {
         self.scopes.iter().map(ToString::to_string).collect()

@@ -102,7 +102,7 @@ pub fn find(name: &str) -> Option<Scope> {
     by_name(name).ok()
 }
 
-/// As [`find`], with the reason if there is no such scope. A guarantee stands for its first scope.
+/// As [`find`], with the reason if there is no such scope.
 pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
     let (root, bounds) = match name.to_ascii_lowercase().find(bounds::WITH) {
         Some(at) => (&name[..at], &name[at + bounds::WITH.len()..]),
@@ -118,7 +118,13 @@ pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
         );
         ScopeError(suggest::unknown("scope", root, &known, "`katakv-model scopes`"))
     };
-    let root = Guarantee::in_place_of_scope(root).map_or(root, |guarantee| guarantee.scopes[0]);
+    // An answer for one of its scopes would pass for an answer about the whole guarantee.
+    if let Some(Guarantee { name, scopes, .. }) = Guarantee::in_place_of_scope(root) {
+        let scopes = scopes.join(", ");
+        return Err(ScopeError(format!(
+            "{name} is a guarantee, and one scope is needed here. Choose one of: {scopes}"
+        )));
+    }
     with(among(&ALL, root.trim()).ok_or_else(unknown)?, bounds)
 }
 

@@ -9,6 +9,9 @@ use katakv_model_lib::process::text::joined;
 use katakv_model_lib::{Action, DynRules, Scope, State, System, scopes};
 use katakv_model_trace::{Claimed, Trace};
 
+/// The budget of timeouts in the trace of a liveness counterexample. No scope may have more.
+const UNBOUNDED: u8 = 100;
+
 /// The scope of a trace, with the budgets that its search was given.
 ///
 /// # Errors
@@ -40,7 +43,7 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     for ((key, bound, at_first), (.., at_end)) in bounds(&scope, first).into_iter().zip(bounds(&scope, end)) {
         // The writes of a client actor are in its script.
         let is_scripted = key == "writes" && scope.client.is_some_and(|script| !script.writes.is_empty());
-        if at_end > at_first && !is_scripted {
+        if at_end > at_first && !is_scripted && bound != UNBOUNDED {
             raised.push(format!(
                 "{key}={}",
                 u16::from(bound) + u16::from(at_end - at_first)
