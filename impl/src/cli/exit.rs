@@ -66,7 +66,7 @@ impl CliError {
 }
 
 const AFTER_LOST: &str = "Only their leader had acknowledged these entries, and a failover truncated them. \
-The session is unchanged. To go on without them, run the command again with --forget-lost.";
+The session still names them. To go on without them, run the command again with --forget-lost.";
 
 impl From<Error> for CliError {
     fn from(error: Error) -> CliError {

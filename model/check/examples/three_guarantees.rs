@@ -1,7 +1,8 @@
 //! KataKV's three guarantees in one plain Stateright [`ActorModel`].
 //!
 //! Three replicas run [`katakv_core::step`], and a client runs [`katakv_core::session`]. The server and the
-//! real client call the same functions. This file adds only the wiring and the properties.
+//! real client call the same functions. This file adds only the wiring and the properties. An *epoch*
+//! is Raft's term, and `Sound` selects the protocol without any deliberate bug.
 //!
 //! ```text
 //! cargo run --example three_guarantees -- check          every property holds

@@ -10,18 +10,26 @@ use std::time::Instant;
 use std::{process, thread};
 
 static PROCESS_MIB_MAX: OnceLock<u64> = OnceLock::new();
+static SEARCH_SECONDS_MAX: OnceLock<u64> = OnceLock::new();
 
 /// Sets the user's limit for searches that get no flags, such as those of the Explorer.
 pub fn limit_process(mib: u64) {
     PROCESS_MIB_MAX.get_or_init(|| mib);
 }
 
-/// `stop` with no more memory than [`limit_process`] allows, or else three quarters of what is free.
+/// Sets the user's time limit for each of those searches.
+pub fn limit_searches(seconds: u64) {
+    SEARCH_SECONDS_MAX.get_or_init(|| seconds);
+}
+
+/// `stop` with no more memory than [`limit_process`] allows, or else three quarters of what is free, and with
+/// the time of [`limit_searches`].
 pub fn within_free_memory(stop: Stop) -> Stop {
     let limit = PROCESS_MIB_MAX.get().copied();
     let room = limit.unwrap_or_else(|| share(memory::free_mib(), 3, 4));
     Stop {
         memory_mib_max: stop.memory_mib_max.min(room),
+        seconds_max: SEARCH_SECONDS_MAX.get().copied().unwrap_or(stop.seconds_max),
         ..stop
     }
 }

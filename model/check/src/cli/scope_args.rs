@@ -37,15 +37,15 @@ pub(super) struct Limits {
 }
 
 impl Limits {
-    /// Applies `--memory-mib` to the searches of the Explorer, too.
+    /// Applies both limits to the searches of the Explorer, too.
     pub(super) fn limit_process(&self) {
         self.memory_mib.into_iter().for_each(watchdog::limit_process);
+        self.seconds.into_iter().for_each(watchdog::limit_searches);
     }
 
     pub(super) fn on(&self, scope: Scope) -> Scope {
         self.limit_process();
         let mut stop = watchdog::within_free_memory(scope.stop);
-        stop.seconds_max = self.seconds.unwrap_or(stop.seconds_max);
         stop.memory_mib_max = self.memory_mib.unwrap_or(stop.memory_mib_max);
         Scope { stop, ..scope }
     }

@@ -7,8 +7,8 @@ use crate::{Bytes, EntryId, LostRange, Reply, RequestBody};
 /// A read in progress. A read sends up to three requests, one after the other:
 ///
 /// 1. A linearizable read at the leader, if the read was made by [`Read::leader_first`].
-/// 2. A session read under the position in doubt, if the token has one. Its value is discarded.
-/// 3. A session read under the newest position.
+/// 2. A session read that carries the position in doubt, if the token has one. Its value is discarded.
+/// 3. A session read that carries the newest position.
 ///
 /// The caller sends [`Read::request`] to one replica after another until a reply is
 /// [final](super::is_final), and passes that reply to [`Read::receive`].

@@ -10,7 +10,7 @@ use crate::{EntryId, Index, LostRange};
 /// Across epochs, neither position includes the other. Suppose that only the leader has the acknowledged
 /// write `e1:5`. A failover truncates it, and the next write is acknowledged at `e2:6`. If the token simply
 /// moved to `e2:6`, nobody would report the loss. So `e1:5` stays in the token, *in doubt*, until a read
-/// under that position is answered:
+/// that carries this position is answered:
 ///
 /// - With a value: `e1:5` is committed, so every later leader has it (leader completeness, Raft §5.4.3).
 ///   Then `e2:6` includes `e1:5`, and the token drops the older position.
@@ -49,7 +49,8 @@ impl Token {
     }
 
     /// Records that a write was acknowledged at `at`. The token has room for one position in doubt, so the
-    /// caller must resolve that position before it sends the write. Otherwise the newer one is kept.
+    /// caller must resolve that position before it sends the write. Otherwise the token keeps the newer
+    /// of two positions in doubt, and a loss of the older one goes unreported.
     pub fn record_write(&mut self, at: EntryId) {
         // The write may be the lower position: a deposed leader still acknowledges at level `leader`.
         let lower = self.newest.min(at);
@@ -91,6 +92,7 @@ impl Token {
         if lost.contains(self.newest) {
             // Go back only to the epoch's last surviving entry: the session may have written that one, too.
             self.newest = match lost.first.previous() {
+                // No entry of that epoch has survived.
                 Index::ZERO => self.in_doubt.take().unwrap_or_default(),
                 survivor => EntryId::new(lost.epoch, survivor),
             };
