@@ -409,7 +409,10 @@ fn scope(name: &str) -> Result<Scope, ScopeError> {
 }
 
 fn scope_name(name: &str) -> Result<String, ScopeError> {
-    scope(name).map(|_| name.to_owned())
+    if Guarantee::in_place_of_scope(name).is_none() {
+        scope(name)?;
+    }
+    Ok(name.to_owned())
 }
 
 fn set_or_scope(name: &str) -> Result<String, ScopeError> {

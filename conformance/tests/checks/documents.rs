@@ -5,6 +5,7 @@ use katakv::server::{CHECKPOINT_BYTES, DISK_RESERVE_BYTES, TTL_KEYS_MAX, Timing}
 use katakv_core::{Limits, WRITES_IN_FLIGHT_MAX};
 use katakv_model::show::table::grouped;
 use katakv_model::{ScopeSet, mutants, properties, scopes};
+use katakv_model_lib::scopes::Guarantee;
 use katakv_model_search::mix::{FEATURES, Features};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -118,8 +119,12 @@ fn commands_and_their_options_exist() {
 #[test]
 fn scopes_mutants_and_files_exist() {
     let sets = ScopeSet::ALL.map(ScopeSet::name);
-    let is_known =
-        |name: &str| sets.contains(&name) || scopes::find(name).is_some() || mutants::find(name).is_some();
+    let is_known = |name: &str| {
+        sets.contains(&name)
+            || Guarantee::named(name).is_ok()
+            || scopes::find(name).is_some()
+            || mutants::find(name).is_some()
+    };
     let is_name = |word: &&String| {
         word.bytes()
             .all(|letter| letter.is_ascii_lowercase() || letter == b'-')

@@ -13,7 +13,12 @@ fn run(args: &[&str], code: i32) -> String {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
     assert_eq!(output.status.code(), Some(code), "{args:?}: {stdout}{stderr}");
-    if code == 0 { stdout } else { stderr }
+    // A verdict goes to stdout, even a bad one.
+    if code == 0 || stderr.is_empty() {
+        stdout
+    } else {
+        stderr
+    }
 }
 
 #[test]
