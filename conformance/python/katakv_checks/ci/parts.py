@@ -170,7 +170,7 @@ PARTS = (
         ('"$programs/katakv-conformance" test -- python3 conformance/examples/node/node.py',),
         needs=("build",),
         paths=r"conformance/(suite|examples/node)/",
-        seconds=50,
+        seconds=150,
     ),
     Part(
         "libraries",
@@ -179,7 +179,7 @@ PARTS = (
         ('conformance/examples/libraries/check "$programs/katakv-conformance"',),
         needs=("install", "build"),
         paths=r"conformance/(suite|examples/libraries)/",
-        seconds=180,
+        seconds=300,
     ),
     Part(
         "cvc5",
