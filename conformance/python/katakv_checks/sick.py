@@ -167,6 +167,9 @@ def table_is_damaged(ward: Ward) -> str:
     ward.stop(0)
     for table in tables.iterdir():
         table.write_bytes(table.read_bytes().replace(mark, mark.upper()))
+    # A start would verify a table that is newer than its manifest. Damage by the disk itself changes no time.
+    for manifest in tables.parent.glob("v*"):
+        os.utime(manifest, (time.time() + DAY,) * 2)
     ward.start_all()
     ward.ask("backup", ward.folder / "backup", code=None)
     until("n0 ends", lambda: ward.processes[0].poll() is not None)
