@@ -39,14 +39,19 @@ pub fn has_lacked_memory() -> bool {
     HAS_LACKED_MEMORY.load(Ordering::Relaxed)
 }
 
+/// Whether work that began at `started` has used up the time or the memory of `stop`.
+pub fn is_exceeded(stop: &Stop, started: Instant) -> bool {
+    started.elapsed().as_secs() >= stop.seconds_max || is_out_of_memory(memory::resident_mib(), stop)
+}
+
 /// Runs `work`. If it exceeds the time or the memory of `stop`, this says so of `what`, and ends the process with `code`.
 pub fn within<T>(stop: Stop, what: &str, code: u8, work: impl FnOnce() -> T) -> T {
     let (started, (working, done)) = (Instant::now(), mpsc::channel::<()>());
     thread::scope(|threads| {
         threads.spawn(move || {
             while done.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
-                let (seconds, mib) = (stop.seconds_max, memory_mib_max(&stop));
-                if started.elapsed().as_secs() >= seconds || is_out_of_memory(memory::resident_mib(), &stop) {
+                if is_exceeded(&stop, started) {
+                    let (seconds, mib) = (stop.seconds_max, memory_mib_max(&stop));
                     note(format_args!(
                         "error: {what} needs more than {seconds} s or {mib} MiB. Allow more, or split it"
                     ));

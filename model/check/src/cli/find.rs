@@ -12,9 +12,11 @@ use katakv_model::{System, Trace};
 use katakv_model_lib::process::memory;
 use katakv_model_search::distinct::Paths;
 use katakv_model_search::find::Goal;
+use katakv_model_search::watchdog;
 use katakv_model_trace::{Claimed, Question::Find};
 use serde_json::json;
 use std::process::ExitCode;
+use std::time::Instant;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -116,12 +118,15 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         claimed.claim.budgets.clone_from(&budgets);
         args.then.show.explain(claimed)
     };
-    // The memory that the search has freed is still resident, and the paths may use it.
-    let mib_max = scope.stop.memory_mib_max.max(memory::resident_mib());
+    // Explaining the paths has the same limits as the search. The memory that the search has freed is still
+    // resident, and the paths may use it.
+    let mut stop = scope.stop;
+    stop.memory_mib_max = stop.memory_mib_max.max(memory::resident_mib());
+    let started = Instant::now();
     let mut paths = Vec::new();
     for steps in &found.paths {
         paths.push(explain(steps)?);
-        if memory::resident_mib() > mib_max {
+        if watchdog::is_exceeded(&stop, started) {
             break;
         }
     }
@@ -173,7 +178,9 @@ fn told(found: &Paths, paths: &[Path], wanted: usize, restriction: &str) -> Stri
     let mut text = match &found.end {
         _ if count == wanted => String::new(),
         _ if count < found.paths.len() => {
-            format!("Only {count} of {wanted} paths fit into memory: raise --memory-mib.\n")
+            format!(
+                "Only {count} of {wanted} paths were explained within the limits: raise --seconds or --memory-mib.\n"
+            )
         }
         Answer::NotExhausted(so_far) if so_far.queue.is_some() => {
             format!(

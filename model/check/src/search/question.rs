@@ -1,14 +1,13 @@
 //! A user's own question: where is this true? The question is the name of a witness, the name of a property
 //! that is to be violated, or an expression in [CEL](https://cel.dev) over a state and its last step.
 
-use super::expression::Expression;
+use super::expression::{Cel, Expression};
 use katakv_model_lib::{DynRules, Scope, System};
 use katakv_model_search::distinct::{self, Paths};
 use katakv_model_search::find::Goal;
-use katakv_model_search::own::Own;
+use katakv_model_search::own::{Language, Own};
 use katakv_model_search::{check::Progress, find};
 use katakv_model_trace::Trace;
-use std::sync::Arc;
 use std::time::Duration;
 
 #[doc(inline)]
@@ -80,9 +79,11 @@ impl Question {
         progress: impl FnMut(&Progress),
     ) -> Result<(Paths, Scope), QuestionError> {
         if let Asks::Expression { text, wanted } = &self.asks {
-            let mut property = Expression::new(text, &[system.scope], &[]).map_err(QuestionError)?;
-            property.is_negated = *wanted;
-            own.always.push(Arc::new(property));
+            // The search ends where the property is false.
+            let read = if *wanted { Cel::negation } else { Cel::condition };
+            let scopes = [system.scope];
+            own.always
+                .push(read(&Cel(&scopes), text, &[]).map_err(QuestionError)?);
         }
         let time = Duration::from_secs(system.scope.stop.seconds_max);
         let goal = match self.asks {

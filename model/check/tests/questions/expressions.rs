@@ -1,11 +1,12 @@
 //! Expressions: a slip is refused, and every search evaluates the rest.
 
+use crate::reference::explorer;
 use crate::{in_file, read, run, scope};
 use katakv_core::Sound;
 use katakv_model::search::expression::Expression;
 use katakv_model::search::question::{Answer, Question};
 use katakv_model_search::own::Condition;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The rows of a table whose cells are divided by ` ¦ `.
 pub fn rows<const N: usize>(table: &str) -> impl Iterator<Item = [&str; N]> {
@@ -282,4 +283,22 @@ fn limits_hold_inside_an_expression_and_while_a_file_is_read() {
             run(&["diagram", &file.to_string_lossy(), "-o", "never.svg", limit], 3);
         }
     });
+}
+
+#[test]
+fn the_explorer_searches_for_an_expression_as_it_was_typed() {
+    let find = |text| {
+        let request =
+            json!({"ask": "find", "text": text, "renews": false, "setting": {"scope": "base"}, "path": [0]});
+        explorer(request)
+    };
+    let error = find("n0.log[0].epoch == 1")["error"].to_string();
+    assert!(error.contains("`n0.log[0].epoch == 1`"), "{error}");
+    assert_eq!(find("n0.epoch == 1 // a campaign")["answer"]["steps"], 1);
+}
+
+#[test]
+fn a_name_in_place_of_an_expression_leads_to_find() {
+    let error = run(&["check", "base", "--always", "election safety"], 2);
+    assert!(error.contains("find SCOPE 'election safety'"), "{error}");
 }

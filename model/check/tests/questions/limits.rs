@@ -1,13 +1,84 @@
-//! Oversized input gets a clear refusal, and the limit of memory holds for the whole process.
+//! Oversized input gets a clear refusal, and the limits of time and memory hold for the whole process.
 
 use crate::reference::explorer;
 use crate::{read, run};
 use katakv_model::Trace;
 use katakv_model::show::explore;
-use serde_json::json;
-use std::io::{self, Write};
+use serde_json::{Value, json};
+use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
+use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
+use std::time::Duration;
+
+/// A `katakv-model explore` process, which is killed on drop.
+struct Served {
+    process: Child,
+    address: String,
+}
+
+impl Served {
+    fn start(args: &[&str]) -> io::Result<Served> {
+        let mut process = Command::new(env!("CARGO_BIN_EXE_katakv-model"))
+            .args(["explore", "--port=0"])
+            .args(args)
+            .stdout(Stdio::piped())
+            .spawn()?;
+        let mut line = String::new();
+        BufReader::new(process.stdout.as_mut().expect("stdout is piped")).read_line(&mut line)?;
+        let address = line.split('/').nth(2).expect("the line has a URL").to_owned();
+        Ok(Served { process, address })
+    }
+
+    /// Sends a request such as `GET /.status`, and returns the last JSON object of the response.
+    fn request(&self, request: &str, body: &str) -> io::Result<Value> {
+        let mut stream = TcpStream::connect(&self.address)?;
+        let headers = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
+        write!(stream, "{request} HTTP/1.1\r\n{headers}\r\n\r\n{body}")?;
+        let response = io::read_to_string(stream)?;
+        let last = response.lines().rfind(|line| line.starts_with('{'));
+        Ok(serde_json::from_str(last.unwrap_or("null"))?)
+    }
+}
+
+impl Drop for Served {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+#[test]
+fn both_searches_of_the_explorer_stop_at_each_limit() -> io::Result<()> {
+    let scope = "tiny with writes=2";
+    for limit in ["--seconds=0", "--memory-mib=1"] {
+        let served = Served::start(&[scope, "--states=5000", limit])?;
+        served.request("POST /.runtocompletion", "")?;
+        while served.request("GET /.status", "")?["done"] == false {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        let status = served.request("GET /.status", "")?;
+        assert!(status["state_count"].as_u64() < Some(5000), "{limit}: {status}");
+        let last = status["properties"]
+            .as_array()
+            .and_then(|all| all.last())
+            .unwrap();
+        assert!(last[1] == "the search can go on" && last[2].is_string(), "{last}");
+
+        let find =
+            json!({"ask": "find", "text": "", "renews": false, "setting": {"scope": scope}, "path": [0]});
+        let found = Served::start(&[limit])?.request("POST /.ask", &find.to_string())?;
+        assert_eq!(found["answer"]["end"], "cut off", "{limit}: {found}");
+    }
+    Ok(())
+}
+
+#[test]
+fn explaining_the_paths_stops_at_the_time_limit() {
+    let printed = run(&["find", "tiny", "n0.epoch > 0", "--count=2", "--seconds=0"], 0);
+    assert!(printed.starts_with("Only 1 of 2 paths"), "{printed}");
+    assert_eq!(read(printed).unwrap().len(), 1);
+}
 
 #[test]
 fn many_paths_fit_into_little_memory() {

@@ -114,6 +114,10 @@ impl Language for Drawings {
         Ok(Arc::new(Drawn(text.to_owned())))
     }
 
+    fn negation(&self, text: &str, _: &[&str]) -> Result<Arc<dyn Condition>, String> {
+        Err(format!("{text} is not drawn"))
+    }
+
     fn value(&self, text: &str) -> Result<Shown, String> {
         Err(format!("{text} is not drawn"))
     }

@@ -104,6 +104,9 @@ pub trait Language {
     /// If `text` is words and no expression, the error suggests one of `names`.
     fn condition(&self, text: &str, names: &[&str]) -> Result<Arc<dyn Condition>, String>;
 
+    /// The condition that is true where `text` is false. Errors quote `text` as it was typed.
+    fn negation(&self, text: &str, names: &[&str]) -> Result<Arc<dyn Condition>, String>;
+
     /// An expression of any type.
     fn value(&self, text: &str) -> Result<Shown, String>;
 }

@@ -6,15 +6,53 @@ use super::listed::{NAMED_MAX, properties_of};
 use crate::diagram::Sight;
 use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::process::panic_guard::guard_panic;
-use katakv_model_lib::{Action, properties};
+use katakv_model_lib::{Action, Stop, properties};
+use katakv_model_search::watchdog;
 use stateright::{Model, Path, Property};
-use std::sync::atomic::Ordering;
+use std::panic;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Instant;
+
+/// Reading the process's memory costs as much as many states, so the limits are checked only this often.
+const STATES_PER_POLL: usize = 256;
+
+/// The time and the memory that Stateright's search may use. Stateright itself only limits the states.
+struct Budget {
+    stop: Stop,
+    /// When the search visited its first state, which is when the user asked for it.
+    started: OnceLock<Instant>,
+    visited: AtomicUsize,
+    is_spent: AtomicBool,
+}
+
+impl Budget {
+    fn new(stop: Stop) -> Budget {
+        Budget {
+            stop: watchdog::within_free_memory(stop),
+            started: OnceLock::new(),
+            visited: AtomicUsize::new(0),
+            is_spent: AtomicBool::new(false),
+        }
+    }
+
+    /// Counts a visited state. Returns whether the search may continue.
+    fn visit(&self) -> bool {
+        let started = *self.started.get_or_init(Instant::now);
+        let visited = self.visited.fetch_add(1, Ordering::Relaxed);
+        if visited.is_multiple_of(STATES_PER_POLL) && watchdog::is_exceeded(&self.stop, started) {
+            self.is_spent.store(true, Ordering::Relaxed);
+        }
+        !self.is_spent.load(Ordering::Relaxed)
+    }
+}
 
 pub(super) struct Explored<M> {
     model: M,
     /// The properties that Stateright lists by name.
     named: Vec<&'static str>,
     banner: Option<Banner>,
+    budget: Budget,
 }
 
 impl<M: SystemModel> Explored<M> {
@@ -23,6 +61,7 @@ impl<M: SystemModel> Explored<M> {
             .as_ref()
             .and_then(|it| Some(properties_of(it.system(), it.opened.states.last()?)));
         Explored {
+            budget: Budget::new(model.system().scope.stop),
             model,
             named: named.unwrap_or_default(),
             banner,
@@ -34,14 +73,15 @@ impl<M: SystemModel> Explored<M> {
         properties::names(violated.unwrap_or_default())
     }
 
-    /// Stateright takes a search whose thread has died for a complete one. So panics are caught everywhere, and this property fails.
+    /// Stateright reports a search as done however it has ended. So this property fails wherever the search is
+    /// incomplete: the model has panicked, a state was dropped, or the budget is spent.
     fn can_go_on(&self, state: &M::State) -> bool {
         let system = self.model.system();
         let goes_on = guard_panic(|| {
             properties::violated(system, M::view(state));
             self.model.next_states(state)
         });
-        goes_on.is_some() && !system.observed.has_gaps.load(Ordering::Relaxed)
+        self.budget.visit() && goes_on.is_some() && !system.observed.has_gaps.load(Ordering::Relaxed)
     }
 
     /// Whether the property holds that is listed at this place.
@@ -69,6 +109,15 @@ impl<M: SystemModel> Model for Explored<M> {
 
     fn next_state(&self, state: &M::State, action: Action) -> Option<M::State> {
         guard_panic(|| self.model.next_state(state, action))?
+    }
+
+    /// Stateright's search cannot be cancelled, so this ends the search's thread by unwinding it, which also
+    /// frees the queue. Only that thread gets here, after it has recorded the failure of `can_go_on`.
+    fn within_boundary(&self, _: &M::State) -> bool {
+        if self.budget.is_spent.load(Ordering::Relaxed) {
+            panic::resume_unwind(Box::new("the search's budget is spent"));
+        }
+        true
     }
 
     fn format_action(&self, action: &Action) -> String {

@@ -49,10 +49,7 @@ impl Wanted {
             Goal::asked(text)?
         };
         if matches!(goal, Goal::Flagged) {
-            // An error should quote the text as it was typed.
-            world.language.condition(text, &Goal::names())?;
-            own.always
-                .push(world.language.condition(&format!("!({text})"), &[])?);
+            own.always.push(world.language.negation(text, &Goal::names())?);
             claimed.claim.shown.retain(|shown| shown != text);
             claimed.claim.shown.push(text.to_owned());
         } else if goal.needs_refinement() {

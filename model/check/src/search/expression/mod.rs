@@ -20,6 +20,7 @@ use cel::{Context, IdedExpr, Value};
 use katakv_model_lib::process::{interrupt, panic_guard::guard_panic, suggest};
 use katakv_model_lib::world::digest::{digest, mix};
 use katakv_model_lib::{Action, Scope, State, scopes};
+use katakv_model_search::find::Goal;
 use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -56,6 +57,12 @@ impl Language for Cel<'_> {
         Ok(Arc::new(Expression::new(text, self.0, names)?))
     }
 
+    fn negation(&self, text: &str, names: &[&str]) -> Result<Arc<dyn Condition>, String> {
+        let mut expression = Expression::new(text, self.0, names)?;
+        expression.is_negated = true;
+        Ok(Arc::new(expression))
+    }
+
     fn value(&self, text: &str) -> Result<Shown, String> {
         let expression = Expression::of_kind(text, self.0, &[], Kind::Any)?;
         Ok(Arc::new(move |moment| {
@@ -76,7 +83,7 @@ pub struct Expression {
     sight: Sight,
     /// Whether it may see more of the last step than its kind.
     sees_whole_step: bool,
-    pub(super) is_negated: bool,
+    is_negated: bool,
     /// The text of each part that can be skipped, and whether an evaluation has reached it.
     probes: Vec<(String, AtomicBool)>,
     /// Tells the [`RESULTS`] of this expression from those of all others.
@@ -94,6 +101,12 @@ impl Expression {
         if text.len() > BYTES_MAX || loops(text) > LOOPS_MAX || text.matches(',').count() > COMMAS_MAX {
             return Err(format!(
                 "an expression has at most {BYTES_MAX} bytes, {LOOPS_MAX} loops and {COMMAS_MAX} commas"
+            ));
+        }
+        if Goal::named(text).is_some() {
+            return Err(format!(
+                "“{text}” is a built-in name, not an expression. Every check includes the built-in properties. \
+                 To search for this one alone, use “Find from here” or `katakv-model find SCOPE '{text}'`"
             ));
         }
         on_large_stack(|| Expression::parse(text, scopes, names, kind))
