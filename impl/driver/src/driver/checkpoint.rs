@@ -28,7 +28,7 @@ impl Driver {
     /// Begins a compaction: requests a sync of the store.
     pub fn begin_compaction(&self) -> Compaction {
         Compaction {
-            applied: self.nodes.values().map(|node| node.applied().index).collect(),
+            applied: self.nodes.iter().map(|(_, node)| node.applied().index).collect(),
             ticket: self.stores.request_sync(),
             replicas_changed: self.replicas_changed,
         }
@@ -43,9 +43,9 @@ impl Driver {
         retained_bytes: usize,
         needed: impl Fn(Partition) -> Option<Index>,
     ) -> Option<Vec<(Partition, Index)>> {
-        let up_to = |((partition, node), applied): ((&Partition, &Replica), &Index)| {
+        let up_to = |((partition, node), applied): ((Partition, &Replica), &Index)| {
             let to = node.log().compaction_point(retained_bytes).min(*applied);
-            (*partition, needed(*partition).map_or(to, |needed| needed.min(to)))
+            (partition, needed(partition).map_or(to, |needed| needed.min(to)))
         };
         let replicas = self.nodes.iter().zip(&compaction.applied);
         let replicas = replicas.filter(|_| compaction.replicas_changed == self.replicas_changed);

@@ -73,6 +73,7 @@ pub(crate) mod open;
 pub mod origin;
 pub(crate) mod output;
 pub mod replica_log;
+mod replicas;
 mod stopped;
 #[doc(hidden)]
 pub mod survey;
@@ -97,6 +98,7 @@ use katakv_core::{
 use katakv_platform::Mechanism;
 use katakv_storage::store::{PartitionStore, Stores};
 use replica_log::ReplicaLog;
+use replicas::Replicas;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -107,7 +109,7 @@ pub type Replica = Node<ReplicaLog, PartitionStore>;
 #[derive(Debug)]
 pub struct Driver {
     config: DriverConfig,
-    nodes: BTreeMap<Partition, Replica>,
+    nodes: Replicas,
     /// The empty stores of the partitions that have never been on this node.
     unused: BTreeMap<Partition, PartitionStore>,
     /// How often a replica was added, or has removed its data. A compaction that has begun before knows nothing of that.
@@ -149,7 +151,7 @@ impl Driver {
         outputs: &mut Vec<Output>,
         step: impl FnOnce(&mut Replica, Input, &mut Vec<Effect>),
     ) -> Result<(), HandleError> {
-        let node = self.nodes.get_mut(&partition).expect(OWN);
+        let node = self.nodes.get_mut(partition).expect(OWN);
         if let Input::Receive { from, message } = &input {
             if let Message::Snapshot { snapshot, .. } = message
                 && let SnapshotData::Stored(name) = snapshot.state
@@ -195,7 +197,7 @@ impl Driver {
     /// disk, it discards none: after a crash the record of any of them may be the last one in the log.
     fn discard_snapshots(&mut self, partition: Partition) {
         let received = &mut self.received[usize::from(partition.0)];
-        let node = &self.nodes[&partition];
+        let node = self.nodes.get(partition).expect(OWN);
         if received.is_empty() || node.staged().is_some() {
             return;
         }
@@ -214,7 +216,7 @@ impl Driver {
     /// The replica of `partition`, which this driver must have.
     #[inline]
     pub fn node(&self, partition: Partition) -> &Replica {
-        self.nodes.get(&partition).expect(OWN)
+        self.nodes.get(partition).expect(OWN)
     }
 
     /// Its node.
@@ -225,7 +227,7 @@ impl Driver {
     /// Whether it has a replica of `partition`.
     #[inline]
     pub fn has(&self, partition: Partition) -> bool {
-        self.nodes.contains_key(&partition)
+        self.nodes.get(partition).is_some()
     }
 
     /// Turns the effects of the partition's last step into outputs.
@@ -244,24 +246,21 @@ impl Driver {
         };
         self.put_out(partition, outputs);
         self.replicas_changed += 1;
-        self.nodes.insert(partition, node).is_none()
+        self.nodes.insert(partition, node);
+        true
     }
 
     /// The partitions of its replicas, in order.
     #[inline]
     pub fn partitions(&self) -> impl Iterator<Item = Partition> + use<> {
-        let mut is_held = [false; PARTITIONS as usize];
-        for partition in self.nodes.keys() {
-            is_held[usize::from(partition.0)] = true;
-        }
-        Partition::all().filter(move |partition| is_held[usize::from(partition.0)])
+        self.nodes.partitions()
     }
 
     /// Splits it into `count` drivers, so that each can run on a thread of its own. `worker` says which of
     /// them gets a partition. They share the stores.
     pub fn split(self, count: usize, worker: impl Fn(Partition) -> usize) -> Vec<Driver> {
         let part = |_| Driver {
-            nodes: BTreeMap::new(),
+            nodes: Replicas::default(),
             unused: BTreeMap::new(),
             stores: Arc::clone(&self.stores),
             received: self.received.clone(),
@@ -269,7 +268,7 @@ impl Driver {
             ..self
         };
         let mut drivers: Vec<Driver> = (0..count).map(part).collect();
-        for (partition, node) in self.nodes {
+        for (partition, node) in self.nodes.into_iter() {
             drivers[worker(partition)].nodes.insert(partition, node);
         }
         for (partition, store) in self.unused {
@@ -296,8 +295,8 @@ impl Driver {
     /// The status of each of its replicas, in the order of the partitions. It has no clock: how long they have
     /// known their leaders is for the caller to add.
     pub fn status(&self) -> Vec<PartitionStatus> {
-        let of = |(partition, node): (&Partition, &Replica)| PartitionStatus {
-            partition: *partition,
+        let of = |(partition, node): (Partition, &Replica)| PartitionStatus {
+            partition,
             epoch: node.epoch(),
             leader: node.leader(),
             leader_for_ms: 0,

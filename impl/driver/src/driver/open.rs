@@ -1,7 +1,7 @@
 //! Recovers a node's replicas from its data directory. `stopped.rs` validates the log and the store first,
 //! and only then does this change any file.
 
-use super::{Driver, OpenError, Output, StoppedNode, survey, version_file};
+use super::{Driver, OpenError, Output, Replicas, StoppedNode, survey, version_file};
 use katakv_common::placement::Placement;
 use katakv_common::wire::ClusterId;
 use katakv_common::wire::limits::check_limits;
@@ -102,7 +102,7 @@ impl Driver {
         // synced. The repair also syncs the log, which must happen before the store installs a snapshot.
         let (wal, report) = stopped.scanned.repair()?;
 
-        let mut nodes = BTreeMap::new();
+        let mut nodes = Replicas::default();
         let mut unused = BTreeMap::new();
         let mut effects = Vec::new();
         for ((partition, recovery), store) in Partition::all().zip(stopped.log.recoveries).zip(partitions) {
@@ -123,7 +123,7 @@ impl Driver {
         // the data of each partition. Any other one is left from an interrupted transfer or removal.
         stores.clean(|partition, generation| {
             let store = nodes
-                .get(&partition)
+                .get(partition)
                 .map_or_else(|| &unused[&partition], |node| node.store());
             store.generation() == generation
         })?;

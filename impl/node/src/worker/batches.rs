@@ -37,6 +37,18 @@ impl Batches {
         queue.push_back(request);
     }
 
+    pub(crate) fn is_empty(&self, partition: Partition) -> bool {
+        let Queues {
+            linearizable_reads,
+            scans,
+            other_reads,
+            others,
+        } = &self.0[usize::from(partition.0)];
+        [linearizable_reads, scans, other_reads, others]
+            .into_iter()
+            .all(VecDeque::is_empty)
+    }
+
     /// The partition's next batch; `None` if no requests are left but linearizable reads above
     /// `linearizable_reads_max` and scans above `scans_max`.
     pub(crate) fn pop(
@@ -93,6 +105,7 @@ mod tests {
         assert_eq!(sizes(BATCH_REQUESTS_MAX as u64 + 2, 0), [BATCH_REQUESTS_MAX, 2]);
         assert_eq!(sizes(3, VALUE_BYTES_MAX), [1, 1, 1]);
         assert_eq!(batches.pop(Partition(4), 0, 0), None);
+        assert!(batches.is_empty(Partition(3)));
     }
 
     #[test]

@@ -57,9 +57,10 @@ impl Requests {
         self.pending.get(&id).map(|pending| pending.partition)
     }
 
-    /// The driver's partitions in the order in which they are served.
+    /// The driver's partitions that have requests, in the order in which they are served.
     pub(super) fn in_turn(&self, driver: &Driver) -> Vec<Partition> {
-        let mut partitions: Vec<Partition> = driver.partitions().collect();
+        let has_requests = |partition: &Partition| !self.batches.is_empty(*partition);
+        let mut partitions: Vec<Partition> = driver.partitions().filter(has_requests).collect();
         let first = partitions.partition_point(|partition| *partition < self.first);
         partitions.rotate_left(first);
         partitions
