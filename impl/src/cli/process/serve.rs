@@ -107,9 +107,10 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
         )));
     }
     // This comes before any use of the addresses, which an added node has only in its file `layout`.
-    if let Err(lost @ OpenError::MissingPart { .. }) = Driver::check_directory(&config.data) {
-        return result(Err(lost.into()), &rebuild);
-    }
+    let checked = match Driver::check_directory(&config.data) {
+        Err(lost @ OpenError::MissingPart { .. }) => return result(Err(lost.into()), &rebuild),
+        checked => checked.map_err(ServeError::from),
+    };
     if config.nodes.addresses.is_empty() {
         args.node_args
             .find_nodes(&mut config, file.as_ref(), &args.security.credentials)?;
@@ -140,7 +141,12 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     let join = args.node_args.join.addresses(file.as_ref());
     block_on(config.workers.get().min(PARTITIONS.into()), async {
         let stop = shutdown::requested(args.exit_with_parent)?;
-        let served = match check_directory(&config, args.moved).await {
+        let accepted = if args.moved {
+            accept_moved(&config).await
+        } else {
+            checked
+        };
+        let served = match accepted {
             Ok(()) => server::serve_joining(config, redis, join, stop).await,
             Err(error) => Err(error),
         };
@@ -148,10 +154,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     })
 }
 
-async fn check_directory(config: &ServerConfig, moved: bool) -> Result<(), ServeError> {
-    if !moved {
-        return Ok(Driver::check_directory(&config.data)?);
-    }
+async fn accept_moved(config: &ServerConfig) -> Result<(), ServeError> {
     // If the node still runs at its address, it is the copy that is wrong, and it must stay one.
     Listener::bind_all(config.listen()?).await?;
     Ok(Driver::accept_moved(&config.data)?)
