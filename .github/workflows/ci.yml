@@ -18,7 +18,7 @@ jobs:
     container: rust:1-bookworm
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The releases are built from the history.
           fetch-depth: 0
@@ -28,7 +28,7 @@ jobs:
           SINCE: ${{ github.event.pull_request.base.sha || github.event.before }}
         run: |
           if [ -n "$SINCE" ]; then .ci/run --since "$SINCE"; else .ci/run --all; fi
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: logs-and-report
