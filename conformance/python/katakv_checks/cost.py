@@ -1,0 +1,127 @@
+"""Counts the instructions and system calls of one put and of one get. It checks nothing: see specs/performance.md.
+
+Usage: run -m katakv_checks.cost KATAKV... Each KATAKV is a release build, of any version from 0.3.0 on.
+It needs valgrind, and perf with the right to trace system calls, which root has.
+The profiles stay in target/cost, for callgrind_annotate.
+"""
+
+import json
+import shlex
+import shutil
+import sys
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+from katakv_checks.cluster import NODES, Cluster, check, run
+
+PROFILES = Path(__file__).parents[3] / "target" / "cost"
+#: Callgrind slows a node down. With slower timers, no election starts, and heartbeats keep their small share.
+SLOW_TIMERS = ["--heartbeat-ms", 500, "--election-min-ms", 3000, "--election-max-ms", 5000]
+SHORT_SECONDS, LONG_SECONDS = 1, 4
+LOADS = {
+    "put, 1 client": ["--clients", 1],
+    "put, 64 clients": ["--clients", 64],
+    "get, 1 client": ["--clients", 1, "--reads", 100, "--keys", 100],
+    "get, 64 clients": ["--clients", 64, "--reads", 100, "--keys", 100],
+}
+
+#: Runs a load for some seconds. Returns the number of operations, and a count over the three nodes and the client.
+Meter = Callable[[str, int], tuple[int, int]]
+
+
+def bench(cluster: Cluster, command: list[object], load: str, seconds: int) -> int:
+    """Runs a load with `command`, which ends in a katakv program. Returns the number of operations."""
+    options = [*LOADS[load], "--seconds", seconds, "--warm-up", 0, "--timeout-ms", 60_000, "--json"]
+    [report] = json.loads(run(*command, "bench", *cluster.by_nodes, *options).stdout)
+    check(report["failed"] == 0, "every operation has succeeded")
+    return int(report["puts"]["count"] + report["gets"]["count"])
+
+
+def start(cluster: Cluster, katakv: Path, *options: object) -> list[str]:
+    """Starts the nodes, and spreads the leaders as the balancer would in time. Returns the process ids."""
+    for node in NODES:
+        cluster.start(node, "--workers", 1, *options, katakv=katakv)
+    cluster.settle()
+    for partition in range(len(cluster.status()["partitions"])):
+        cluster.ask("transfer-leadership", f"p{partition}", "--to", partition % len(NODES), "--timeout-ms", 60_000)
+    return [str(process.pid) for process in cluster.processes.values()]
+
+
+def instructions(cluster: Cluster) -> Meter:
+    """Counts instructions in user space with callgrind, since virtual machines often lack hardware counters."""
+    counted = cluster.folder / "katakv"
+    options = ["--quiet", "--tool=callgrind", f"--callgrind-out-file={cluster.folder}/%p.profile", str(cluster.katakv)]
+    counted.write_text(f'#!/bin/sh\nexec valgrind {shlex.join(options)} "$@"\n')
+    counted.chmod(0o755)
+    nodes = start(cluster, counted, *SLOW_TIMERS)
+
+    def dump(kept: Path) -> list[str]:
+        """Returns the profiles since the last dump, and keeps them in the folder `kept`."""
+        shutil.rmtree(kept, ignore_errors=True)
+        kept.mkdir(parents=True)
+        for node in nodes:
+            run("vgdb", f"--pid={node}", "dump")
+        for profile in cluster.folder.glob("*.profile*"):
+            # A running process has an empty file for its last profile.
+            if profile.stat().st_size > 0:
+                shutil.move(profile, kept)
+        return [profile.read_text() for profile in kept.iterdir()]
+
+    def meter(load: str, seconds: int) -> tuple[int, int]:
+        kept = PROFILES / version(cluster.katakv) / load
+        dump(kept)
+        operations = bench(cluster, [counted], load, seconds)
+        profiles = dump(kept)
+        check(len(profiles) == len(nodes) + 1, "each node and the client have written one profile")
+        return operations, sum(int(profile.rpartition("totals:")[2]) for profile in profiles)
+
+    return meter
+
+
+def system_calls(cluster: Cluster) -> Meter:
+    """Counts system calls at full speed. Under callgrind, each look at the clock would be one."""
+    nodes = start(cluster, cluster.katakv)
+    of_nodes, of_client = cluster.folder / "nodes.csv", cluster.folder / "client.csv"
+    perf = ["perf", "stat", "--event=raw_syscalls:sys_enter", "--field-separator=,", "--output"]
+
+    def meter(load: str, seconds: int) -> tuple[int, int]:
+        command = [*perf, of_nodes, "--pid", ",".join(nodes), "--", *perf, of_client, "--", cluster.katakv]
+        operations = bench(cluster, command, load, seconds)
+        rows = [file.read_text().splitlines()[-1] for file in (of_nodes, of_client)]
+        return operations, sum(int(row.split(",")[0]) for row in rows)
+
+    return meter
+
+
+def per_operation(meter: Meter, load: str) -> float:
+    """The difference between a long and a short run leaves out what both have in common, such as connecting."""
+    few, small = meter(load, SHORT_SECONDS)
+    many, large = meter(load, LONG_SECONDS)
+    check(many > few, "the long run has more operations than the short one")
+    return (large - small) / (many - few)
+
+
+def version(katakv: Path) -> str:
+    return run(katakv, "--version").stdout.split()[1]
+
+
+def main(programs: list[Path]) -> None:
+    print(f"| each | version | {' | '.join(LOADS)} |\n|---|---|{'--:|' * len(LOADS)}")
+    for name, set_up, digits in [("instructions", instructions, 0), ("system calls", system_calls, 1)]:
+        for katakv in programs:
+            print(f"| {name} | {version(katakv)} |", end="", flush=True)
+            with tempfile.TemporaryDirectory() as place, Cluster(Path(place), katakv) as cluster:
+                meter = set_up(cluster)
+                for load in LOADS:
+                    print(f" {per_operation(meter, load):,.{digits}f} |", end="", flush=True)
+            print()
+
+
+if __name__ == "__main__":
+    given = [Path(word).resolve() for word in sys.argv[1:]]
+    if not given or not all(program.is_file() for program in given):
+        sys.exit(__doc__)
+    if missing := [name for name in ("valgrind", "perf") if not shutil.which(name)]:
+        sys.exit(f"not found: {', '.join(missing)}. On Debian: apt-get install valgrind linux-perf")
+    main(given)
