@@ -8,6 +8,8 @@ use katakv_test_support::cli::{Cli, katakv, words};
 use katakv_test_support::nodes::{Nodes, Process};
 use serde_json::json;
 use std::process::Stdio;
+use tokio::io::{AsyncReadExt, copy};
+use tokio::net::{TcpListener, TcpStream};
 
 /// Initializes and starts a node that has been added.
 async fn start(nodes: &Nodes, id: u8) -> Process {
@@ -229,16 +231,36 @@ async fn interrupt(nodes: &Nodes, command: &str, has_begun: impl AsyncFn() -> bo
     assert_eq!(output.status.code(), None, "{command}: {output:?}");
 }
 
+/// Forwards connections to `node`, and cuts each one after `bytes_max` bytes in that direction.
+async fn forward_at_most(bytes_max: u64, listener: TcpListener, node: String) {
+    while let Ok((mut client, _)) = listener.accept().await {
+        let Ok(mut server) = TcpStream::connect(&node).await else {
+            continue;
+        };
+        tokio::spawn(async move {
+            let (from_client, mut to_client) = client.split();
+            let (mut from_server, mut to_server) = server.split();
+            let mut from_client = from_client.take(bytes_max);
+            tokio::select! {
+                _ = copy(&mut from_client, &mut to_server) => {}
+                _ = copy(&mut from_server, &mut to_client) => {}
+            }
+        });
+    }
+}
+
+/// One value of p6 is too large to reach n3. So a move of p6 stays unfinished, however long the test takes.
 #[tokio::test]
 async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
     let (nodes, new) = (settled().await, unused_address());
-    let (cli, tag) = (nodes.cli(), key_in(6));
-    let value = "v".repeat(1 << 20);
-    for number in 0..40 {
-        nodes.put(&format!("{{{tag}}}{number}"), &value).await;
-    }
+    let cli = nodes.cli();
+    nodes.put(&key_in(6), &"v".repeat(1 << 20)).await;
+    let published = TcpListener::bind(new.to_string()).await.unwrap();
+    let own = unused_address();
+    tokio::spawn(forward_at_most(1 << 19, published, own.to_string()));
     cli.run(&format!("node add {new}"), 0).await;
-    let _new = start(&nodes, 3).await;
+    Cli::new("").run(&nodes.command("init", NodeId(3)), 0).await;
+    let _new = Process::start(&format!("{} --listen {own}", nodes.command("serve", NodeId(3))));
     let slowly = "move p6 --from 2 --to 3 --rate-mib 1";
     until("n3 answers", async || {
         cli.output(&format!("{slowly} --dry-run")).await.code == Some(0)
