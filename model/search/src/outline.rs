@@ -5,7 +5,7 @@ use katakv_model_lib::world::digest::digest;
 use katakv_model_lib::{Action, Msg};
 use std::mem::discriminant;
 
-/// The same for actions of one kind between the same nodes.
+/// An action's kind, its sender and its receiver. A local action has its node as both.
 pub(crate) fn outline(action: &Action) -> (u64, NodeId, NodeId) {
     match action {
         Action::Deliver { from, to, .. } => (kind(action), *from, *to),
@@ -13,7 +13,7 @@ pub(crate) fn outline(action: &Action) -> (u64, NodeId, NodeId) {
     }
 }
 
-/// The same number for actions that differ only in their details.
+/// A hash of an action's kind, which ignores nodes, epochs and indexes.
 pub(crate) fn kind(action: &Action) -> u64 {
     match action {
         Action::Deliver { msg, .. } => kind_of_message(msg),
@@ -26,7 +26,7 @@ pub(crate) fn kind(action: &Action) -> u64 {
 
 pub(crate) fn kind_of_message(msg: &Msg) -> u64 {
     match msg {
-        // It depends on the scope which of the two a vote is.
+        // The scope decides which of these two messages carries a vote.
         Msg::Peer(Message::Vote { .. } | Message::VoteFor { .. }) => digest(&"vote"),
         Msg::Peer(message) => digest(&("peer", discriminant(message))),
         Msg::Request(_) | Msg::Reply(..) => digest(&"client"),

@@ -13,7 +13,7 @@ pub struct Budget {
     /// Whether anything has counted towards `pre_votes`. If not, a learner that asks gets one timeout even with a bound of 0.
     has_asked: bool,
     clocks_ms: [u64; 2 * REPLICAS],
-    /// Those of the model, which keeps the stale messages that a mutant acts on.
+    /// The model's rules. Under a mutant that acts on stale messages, the model keeps those messages.
     pub rules: &'static DynRules,
 }
 

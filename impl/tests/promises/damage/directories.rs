@@ -184,7 +184,7 @@ pub fn life_of(kind: Kind) -> Vec<Directory> {
     stages
 }
 
-/// Of each release since 0.1.0: a node that was rebuilt and later killed, and a node that was added.
+/// Two sample directories from each release since 0.1.0: a rebuilt node that was killed, and an added node.
 pub fn of_releases() -> impl Iterator<Item = Directory> {
     RELEASES[1..].iter().flat_map(|release| {
         let samples = Samples::of(release);
