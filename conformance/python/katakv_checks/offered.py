@@ -35,11 +35,13 @@ def of_help(programs: Path, command: list[str]) -> Iterator[str]:
     for short, long, rest in re.findall(r"^ {2}(?:(-\w), | {4})(--[\w-]+)(.*(?:\n(?: {8}.*)?$)*)", text, re.MULTILINE):
         yield from (f"flag {name} {flag}" for flag in (short, long) if flag and long != "--help")
         values = re.findall(r"^ +- ([\w-]+):", rest, re.MULTILINE)
-        values += "".join(re.findall(r"\[possible values: ([^]]*)", rest)).replace(",", " ").split()
+        values += "".join(re.findall(r"\[possible\s+values:([^]]*)", rest)).replace(",", " ").split()
         yield from (f"flag {name} {long}={value}" for value in values)
     for code in re.findall(r"^ {2}(\d+) ", text.partition("Exit codes:")[2], re.MULTILINE):
         yield f"exit code {name}: {code}"
-    for line in text.partition("Commands:\n")[2].partition("\n\n")[0].splitlines():
+    groups = re.findall(r"^[\w ]*[Cc]ommands:\n((?:.+\n)+)", text, re.MULTILINE)
+    # A wrapped description goes on in a line that is indented further.
+    for line in re.sub(r"\n {3,}", " ", "".join(groups)).splitlines():
         for word in line.split()[:1] + re.findall(r"\[alias: ([\w-]+)]", line):
             if word != "help":
                 yield from of_help(programs, [*command, word])

@@ -29,15 +29,16 @@ pub const REPLAYED: [&str; 8] = [
 pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 
 const EXAMPLES: &str = "\
-Without a command, this program runs the main job: it checks the model, then real nodes against the model, and
-prints each result when it is known. The main job takes a sample, and says what it has left out. --long takes
-several times as long, and leaves out only `check full` and `replay --guarantee`. The proof needs z3.
+Without a command, this program runs the main job: it checks the model, then real nodes against the model, \
+and prints each result when it is known. The main job takes a sample, and says what it has left out. \
+--long takes several times as long, and leaves out only `check full` and `replay --guarantee`. The proof \
+needs z3.
 
 Examples:
   katakv-conformance                      the main job
   katakv-conformance --verbose            the same, with the tables of every part
   katakv-conformance --long               the long form, as in CI
-  katakv-conformance report page          the main job, and page/index.html with tables and counterexamples
+  katakv-conformance report page          the main job, and its results as page/index.html
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
   katakv-conformance replay --guarantee failover
                                           every edge of the graphs in which a guarantee is checked
@@ -57,7 +58,8 @@ Exit codes:
 
 /// Checks that real KataKV nodes do what the model says.
 #[derive(Debug, Parser)]
-#[command(name = "katakv-conformance", version, after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+#[command(name = "katakv-conformance", version, after_help = EXAMPLES, max_term_width = 100)]
+#[command(args_conflicts_with_subcommands = true)]
 pub struct Args {
     #[command(flatten)]
     pub job: JobFlags,
@@ -216,7 +218,7 @@ Examples:
         #[arg(long)]
         json: bool,
     },
-    /// Break the protocol in every known way: a property must catch each mutant.
+    /// Test the model checker: a property must catch each of our wrong protocols.
     Mutants {
         /// Print JSON.
         #[arg(long)]
@@ -261,8 +263,8 @@ Examples:
   katakv-conformance simulate --without packet-loss,old-disk   without some kinds of faults
 
 JSON:
-  {holds, runs, continued, simulated_seconds, seconds, operations, skipped, faults, scopes, edges, not_compared,
-   failed: [{seed, broken}]}
+  {holds, runs, continued, simulated_seconds, seconds, operations, skipped, faults, scopes, edges,
+   not_compared, failed: [{seed, broken}]}
   {holds, seed, checksum, simulated_seconds, seconds, operations, skipped, violations} with --seed
   skipped  how many recorded events could not be checked")]
     Simulate {
@@ -296,8 +298,9 @@ JSON:
         args: Vec<OsString>,
     },
     /// Print a script that completes this command in a shell.
+    #[command(display_order = 100)]
     Completions { shell: Shell },
-    /// Show which tests catch the seeded bugs.
+    /// Test the suite: show which layer catches each bug that we have seeded in the server.
     ///
     /// Each bug is a small patch to the production code. All are built into a copy of the workspace in
     /// target/matrix, and then made active one at a time. A bug that a replay catches is shown with the shortest trace.
@@ -324,22 +327,23 @@ JSON:
         #[command(flatten)]
         output: Output,
     },
-    /// Make every small mistake that cargo-mutants knows, and show which ones no test notices.
+    /// Test the tests: change single lines with cargo-mutants, and show what no test notices.
     ///
     /// All mistakes are built into one copy of the workspace in target/mutation, and then made active one at
     /// a time. Only those tests look for a mistake that call the function which has it. It needs
     /// cargo-mutants: cargo install cargo-mutants --locked
     #[command(after_help = "\
 Examples:
-  katakv-conformance mutate katakv-core                                    all of the core, five minutes
-  katakv-conformance mutate katakv-storage -- --file '**/wal/**'           the write-ahead log
+  katakv-conformance mutate katakv-core                            all of the core, five minutes
+  katakv-conformance mutate katakv-storage -- --file '**/wal/**'   the write-ahead log
   katakv-conformance mutate katakv-node --seconds 20 -- --shard 0/6 --sharding round-robin
-                                                                           every sixth mistake in a node
+                                                                   every sixth mistake in a node
   git diff main > my.diff; katakv-conformance mutate --budget 300 -- --in-diff my.diff
-                                                                           the lines that you have changed
+                                                                   the lines that you have changed
 
 JSON:
-  {holds, seconds, folders: {FOLDER: {tried, noticed}}, survivors: [NAME], undecided: [NAME], not_tried}")]
+  {holds, seconds, folders: {FOLDER: {tried, noticed}}, survivors: [NAME], undecided: [NAME],
+   not_tried}")]
     Mutate {
         /// The package to make mistakes in, which its own tests must notice. Without it: every package, and a mistake that
         /// its own tests miss goes on to those of the packages above it.

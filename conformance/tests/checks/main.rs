@@ -5,6 +5,7 @@
 mod ci;
 mod cli;
 mod documents;
+mod help;
 mod reference;
 mod releases;
 mod replay;

@@ -72,6 +72,6 @@ fn the_exit_codes_are_those_of_the_help() {
     let help = String::from_utf8(Command::new(katakv).arg("--help").output().unwrap().stdout).unwrap();
     let lines = help.split_once("Exit codes:").unwrap().1.lines();
     let codes = lines.filter_map(|line| line.trim().split_once("  "));
-    let codes = codes.map(|(code, meaning)| (code.to_owned(), meaning.to_owned()));
+    let codes = codes.map(|(code, meaning)| (code.to_owned(), meaning.trim().to_owned()));
     assert_eq!(table("Exit codes"), codes.collect());
 }

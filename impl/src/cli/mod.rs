@@ -8,6 +8,7 @@
 //! - `admin`: commands for operators
 //! - `process`: commands that run or prepare a node, a router or a local cluster
 //! - `args`: options that several commands share
+//! - `help`: the groups of commands in `--help`
 //! - `former`: names from before 0.1.0
 //! - `telemetry`: reports how long requests take
 //! - `exit`, `print`: how a command ends and what it prints
@@ -20,6 +21,7 @@ mod config;
 mod data;
 mod exit;
 mod former;
+mod help;
 mod man;
 mod print;
 mod process;
@@ -55,25 +57,25 @@ Try it:
   katakv status                               shows who leads each partition
 
 Sessions:
-  A session token says what a client has seen. A read with the token includes every write that the client saw
-  acknowledged, whichever replica answers. --session FILE keeps the token in a file; --token TOKEN takes a
-  printed one.
+  A session token says what a client has seen. A read with the token includes every write that the
+  client saw acknowledged, whichever replica answers. --session FILE keeps the token in a file;
+  --token TOKEN takes a printed one.
 
 Environment:
   OTEL_EXPORTER_OTLP_ENDPOINT  where processes report how long requests take, as http://localhost:4318
 
 Exit codes:
-  0  success
-  1  failure
-  2  wrong usage
-  3  not found: the key has no value
-  4  LOST: a failover truncated a write that the session has seen, or that `fate` or `await-level` asked about
-  5  unavailable: no node took the request in time; a write was not applied
-  6  outcome unknown: the write may have been applied or not; or it has not reached the awaited level yet
-  7  damaged: a disk or a backup did not pass its check, or a node's data directory is a copy
-  8  conflict: a condition of `cas` or `batch` did not hold; nothing was changed
-  9  permission denied: the credentials lack the role that the command needs
-  10  not reported: the command has done its work, but could not print the result or store the session";
+  0   success
+  1   failure
+  2   wrong usage
+  3   not found: the key has no value
+  4   LOST: a failover truncated a write that the session has seen, or that you asked about
+  5   unavailable: no node took the request in time; a write was not applied
+  6   outcome unknown: the write may have been applied or not, or is not yet at the awaited level
+  7   damaged: a disk or a backup did not pass its check, or a node's data directory is a copy
+  8   conflict: a condition of `cas` or `batch` did not hold; nothing was changed
+  9   permission denied: the credentials lack the role that the command needs
+  10  not reported: the work is done, but printing the result or storing the session has failed";
 
 /// KataKV: a key-value store with 10 partitions and 3 replicas of each
 #[derive(Debug, Parser)]
@@ -86,6 +88,11 @@ struct Args {
 #[derive(Debug, Subcommand)]
 enum Command {
     Dev(dev::Args),
+    Config(config::Args),
+    Certs(certs::Args),
+    Init(init::InitArgs),
+    Serve(serve::Args),
+    Router(router::Args),
     Put(write::PutArgs),
     Get(get::Args),
     Delete(write::DeleteArgs),
@@ -114,12 +121,7 @@ enum Command {
     Recover(backup::RecoverArgs),
     Restore(backup::RestoreArgs),
     CheckData(check_data::Args),
-    Config(config::Args),
-    Certs(certs::Args),
-    Init(init::InitArgs),
-    Serve(serve::Args),
     Rebuild(init::RebuildArgs),
-    Router(router::Args),
     Bench(bench::Args),
     Lockstep(lockstep::Args),
     Completions(completions::Args),
@@ -150,7 +152,8 @@ pub fn main() -> ExitCode {
 /// Runs the command in `args`; the first one is the program's name. For programs that include this one.
 pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
     let words: Vec<OsString> = args.collect();
-    let matches = args::typed::with_home(former::accept(Args::command())).get_matches_from(&words);
+    let program = help::with_groups(Args::command());
+    let matches = args::typed::with_home(former::accept(program)).get_matches_from(&words);
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     former::hint_at_arguments(&words);
     let is_server = matches!(args.command, Command::Serve(_) | Command::Router(_));

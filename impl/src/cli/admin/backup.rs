@@ -55,7 +55,7 @@ pub(crate) struct BackupArgs {
 #[command(after_help = "\
 Example:
   katakv recover ./node0 --to ./recovered
-  katakv restore ./recovered --id 0 --data ./new0 --cluster 0000000000000002      and so on, for each node")]
+  katakv restore ./recovered --id 0 --data ./new0 --cluster 0000000000000002   for each node")]
 pub(crate) struct RecoverArgs {
     /// The data directory of a stopped node
     #[arg(value_name = "DIR", required = true)]

@@ -29,8 +29,9 @@ Lines; a value is the rest of its line:
   extend KEY VALUE              adds VALUE to the end of what the key has
   replace KEY VALUE             as put, but the key is still deleted after its time
 
-Spaces or tabs separate the words. Blank lines, and those that begin with #, are skipped. Write a key with spaces in quotes. In
-quotes, \\t, \\n, \\\" and \\xff stand for bytes, as `scan` prints them. After such a key, the value may be in quotes, too:
+Spaces or tabs separate the words. Blank lines, and those that begin with #, are skipped. Write a \
+key with spaces in quotes. In quotes, \\t, \\n, \\\" and \\xff stand for bytes, as `scan` prints them. \
+After such a key, the value may be in quotes, too:
   put \"my key\" \"two\\nlines\"
 
 Examples:

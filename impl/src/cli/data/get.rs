@@ -20,7 +20,7 @@ Examples:
   katakv get greeting --linearizable
   katakv get greeting --stale
   katakv get greeting --json
-  katakv get greeting --prefer nearest --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103")]
+  katakv get greeting --prefer nearest --join 127.0.0.1:7101")]
 pub(crate) struct Args {
     /// The key
     key: String,

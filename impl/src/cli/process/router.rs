@@ -21,7 +21,8 @@ use std::time::Duration;
 #[derive(Debug, Default, clap::Args)]
 #[command(after_help = "\
 Examples:
-  katakv router --listen 127.0.0.1:7100 --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103
+  katakv router --listen 127.0.0.1:7100 \\
+    --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103
   katakv router --config cluster.toml")]
 pub(crate) struct Args {
     #[command(flatten)]

@@ -28,7 +28,8 @@ use std::time::Duration;
 #[command(after_help = "\
 Example, the first of three nodes:
   katakv init --wait-for-all --id 0 --data ./node0           (once)
-  katakv serve --id 0 --data ./node0 --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103
+  katakv serve --id 0 --data ./node0 \\
+    --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103
 The second one, with a file (`katakv config` prints an example):
   katakv serve --config cluster.toml --id 1 --data ./node1")]
 pub(crate) struct Args {

@@ -25,32 +25,34 @@ use std::process::ExitCode;
 Examples:
   katakv-model check                                  the quick scopes
   katakv-model check read-your-writes                 one guarantee; `replication` is another
-  katakv-model check --guarantee failover             the third; without the flag, `failover` is one scope
+  katakv-model check --guarantee failover             the third; plain `failover` is one scope
   katakv-model check standard                         what CI checks: some minutes
-  katakv-model check tiny votes --coverage            two scopes, and which branches, messages and faults they cover
+  katakv-model check tiny votes --coverage            two scopes, and the branches, messages and
+                                                      faults that they cover
   katakv-model check tiny --with writes=2,crashes=1   other bounds
-  katakv-model check mine.toml                        a scope of your own; `scopes --keys` prints one to start from
+  katakv-model check mine.toml                        your own scope; start from `scopes --keys`
   katakv-model check tiny --always 'n0.applied <= n0.commit'
-                                                      also a property of your own; `find --help` has the variables
+                                                      your own property; see `find --help`
   katakv-model check tiny --whenever 'crashes > 0' --eventually 'nodes.exists(n, n.serves)'
                                                       something that must happen in every fair run
   katakv-model check tiny --always 'n0.commit <= n0.synced' --show n0.disk.last -o why.html
-                                                      a counterexample as a page; --explore opens it in the Explorer
+                                                      a counterexample as a page; or try --explore
   katakv-model check main --only 'n2.epoch < 2'       a part of a scope
-  katakv-model check --from lost.trace                only what can follow this trace, with fresh budgets
+  katakv-model check --from lost.trace                what can follow this trace, with fresh budgets
   katakv-model check votes --always 'n0.disk.epoch >= before.n0.disk.epoch'
                                                       a property of each step
-  katakv-model check --actors                         the quick scopes as Stateright actors: twice as long
+  katakv-model check --actors                         as Stateright actors: twice as long
   katakv-model check full --seconds 60                every exhaustive scope, a minute each at most
   katakv-model check full --shard 2/8                 the second of eight shares
   katakv-model check full --except standard           only the largest scopes
-  katakv-model check storm --seconds 600 --seed 7     random walks through a large scope; exit code 3
+  katakv-model check storm --seconds 600 --seed 7     random walks in a large scope; exit code 3
 
 Exit codes:
   0    no property is violated in any state; the table says which were not exercised
   1    a property is violated, or a witness is missing
   2    wrong usage, or an expression cannot be evaluated
-  3    nothing was found, but not every state was seen, or --whenever was never true, or no node had to stay away
+  3    nothing was found, but not every state was seen, or --whenever was never true, or no node had
+       to stay away
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
     /// What to check: a set (quick, standard, full, deep) or scopes by name, or TOML files [default: quick,

@@ -10,10 +10,10 @@ use std::process::ExitCode;
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:
-  katakv-model diagram early-vote-request -o early.svg             the shortest counterexample of a mutant
+  katakv-model diagram early-vote-request -o early.svg             a mutant's counterexample
   katakv-model diagram tiny --witness \"a leader serves\" -o a.html  the shortest trace to a witness
   katakv-model diagram storm --walk 7 --steps 100 -o walk.html     a random walk
-  katakv-model diagram lost.trace -o lost.itf.json                 a trace for the tools of Quint and Apalache
+  katakv-model diagram lost.trace -o lost.itf.json                 a trace for Quint and Apalache
   katakv-model diagram traces.jsonl --trace 17 -o 17.html          one trace of a file
 
 Exit codes:

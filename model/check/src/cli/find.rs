@@ -22,34 +22,39 @@ use std::time::Instant;
 #[command(after_help = "\
 Examples:
   katakv-model find failover 'n1.role == \"leader\" && n0.commit > n1.commit'
-  katakv-model find takeover 'a session gets LOST' -o lost.trace        a witness; `katakv-conformance replay` reads it
+  katakv-model find takeover 'a session gets LOST' -o lost.trace        a witness, saved as a trace
   katakv-model find tiny --with crashes=1 'acks.exists(a, a.copies < 2)'
   katakv-model find tiny 'nodes.all(n, n.role == \"candidate\")' --explore
-  katakv-model find votes 'election safety' --mutant two-votes-an-epoch   a violation of that property
+  katakv-model find votes 'election safety' --mutant two-votes-an-epoch   a property's violation
   katakv-model find takeover 'n1.serves' --show 'n1.followers.map(f, f.matched)'
-  katakv-model find tiny 'acks.size() > 0' --count 3 -o acks.trace      three paths that really differ
+  katakv-model find tiny 'acks.size() > 0' --count 3 -o acks.trace      three distinct paths
   katakv-model find --from lost.trace 'n0.serves'                       what can follow that trace
   katakv-model find tiny --with crashes=1 'n0.last < before.n0.last'    a step that shortens a log
 
 An expression is in CEL (https://cel.dev). Its variables:
-  n0, n1, n2    id, role (follower, pre-candidate, candidate, leader), serves, is_voter, epoch, vote, leader, value,
-                the indexes last, synced, commit, applied, compacted, and log: a list with epoch, index, is_write;
-                members (a list of ids), is_moving, is_away; disk, which is what survives a crash: epoch, vote, last, log,
-                and how many records are unsynced; followers, a list that only a leader fills: id, matched, next,
-                is_probing, and how many appends are in_flight. With moves there are also n4, n5, n6
+  n0, n1, n2    id, role (follower, pre-candidate, candidate, leader), serves, is_voter, epoch,
+                vote, leader, value, is_moving, is_away, members (a list of ids);
+                the indexes last, synced, commit, applied, compacted;
+                log, a list with epoch, index, is_write;
+                disk, which survives a crash: epoch, vote, last, log, and how many records are
+                unsynced;
+                followers, a list that only a leader fills: id, matched, next, is_probing, and how
+                many appends are in_flight. With moves there are also n4, n5, n6
   nodes         the list of all nodes; members is the list of those that belong to the group
-  messages      what is in flight: from, to, epoch, index (where an Append ends, what an Appended confirms), and kind:
-                PreVote, PreVoted, RequestVote, Vote, Append, Appended, Rejected, LearnerAppended, LearnerRejected,
-                Snapshot, Confirm, Confirmed, TimeoutNow, Restarted, Promised, Dismissed, Request, Reply
-  last          the last step: node, the delivered message, and kind: deliver, timeout, heartbeat, sync, write, read,
-                register, request, handover, crash, loss, transfer, compact, move, tick, expire, router, no-op
-  acks          the acknowledged writes: value, level, node, epoch, index, copies (on synced disks), and answers:
-                what its session gets from each replica (value, not caught up, LOST)
+  messages      what is in flight: from, to, epoch, index (where an Append ends, what an Appended
+                confirms), and kind: PreVote, PreVoted, RequestVote, Vote, Append, Appended,
+                Rejected, LearnerAppended, LearnerRejected, Snapshot, Confirm, Confirmed,
+                TimeoutNow, Restarted, Promised, Dismissed, Request, Reply
+  last          the last step: node, the delivered message, and kind: deliver, timeout, heartbeat,
+                sync, write, read, register, request, handover, crash, loss, transfer, compact,
+                move, tick, expire, router, no-op
+  acks          the acknowledged writes: value, level, node, epoch, index, copies (on synced disks),
+                and answers: what its session gets from each replica (value, not caught up, LOST)
   writes, crashes, losses    how many there have been
   before        the state before the last step, with all these variables but last: before.n0.commit.
                 In the first state it is that state
-Where there is nothing, a text is empty. The functions are all, exists, exists_one, filter, map, has, size, contains,
-startsWith, endsWith, int, uint, double and string.
+Where there is nothing, a text is empty. The functions are all, exists, exists_one, filter, map, has, \
+size, contains, startsWith, endsWith, int, uint, double and string.
 
 Exit codes:
   0    found, perhaps fewer paths than --count

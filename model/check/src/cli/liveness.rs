@@ -16,13 +16,14 @@ use std::process::ExitCode;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-A fair run is any path through the scope, after which the faults end: what is in flight between replicas is lost, and
-clients, operators and clocks do nothing new. From then on every message arrives and every disk syncs. Timers fire one after
-the other, when nothing else is left to do, and without a budget. A follower that hears heartbeats does not time out.
-A run in which a lost disk leaves no majority of voters is beyond the assumptions, and these properties leave it out.
+A fair run is any path through the scope, after which the faults end: what is in flight between replicas \
+is lost, and clients, operators and clocks do nothing new. From then on every message arrives and every \
+disk syncs. Timers fire one after the other, when nothing else is left to do, and without a budget. A \
+follower that hears heartbeats does not time out. A run in which a lost disk leaves no majority of voters \
+is beyond the assumptions, and these properties leave it out.
 
 Examples:
-  katakv-model liveness                               all built-in properties, with the limits of a server
+  katakv-model liveness                               all built-in ones, with a server's limits
   katakv-model liveness --guarantee failover          the property of one guarantee
   katakv-model liveness 'a move ends' --with undos=1  one of them, with other bounds
   katakv-model liveness --mutant waits-for-every-peer --explore

@@ -17,12 +17,13 @@ use std::time::Duration;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Every two features are exhausted in a small scope. Then random walks go through large scopes with three or more. A combination
-counts only where its features have occurred in one path. A finding is shrunk, and printed as a trace.
+Every two features are exhausted in a small scope. Then random walks go through large scopes with three or \
+more. A combination counts only where its features have occurred in one path. A finding is shrunk, and \
+printed as a trace.
 
 Examples:
   katakv-model mix                                    the pairs, then walks: a minute
-  katakv-model mix --seconds 3600 --seed 7 > out      an hour; `explore --trace out` opens what it has found
+  katakv-model mix --seconds 3600 --seed 7 > out      an hour; `explore --trace out` opens a finding
   katakv-model mix --scopes 0                         only the pairs
   katakv-model mix --mutant later-epoch-excuses       find a mistake without being told its scope
   katakv-model mix --mutants --seconds 600            how many of all mutants it finds so
@@ -31,7 +32,8 @@ Exit codes:
   0    with `--scopes 0`: no property is violated in any state; with `--mutants`: all are caught
   1    a property is violated, or two features never occur together
   2    wrong usage
-  3    nothing was found, but not every state was seen, as after any walk; with `--mutants`: some are not caught
+  3    nothing was found, but not every state was seen, as after any walk; with `--mutants`: some
+       are not caught
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
     /// Decides the scopes that are walked, and every step in them.

@@ -42,19 +42,20 @@ const NOT_EXHAUSTED: u8 = 3;
 #[command(
     name = "katakv-model",
     version,
+    max_term_width = 100,
     after_help = "\
 Examples:
   katakv-model check                                  check the quick scopes
   katakv-model check full                             check all scopes that can be exhausted
-  katakv-model check deep --seconds 60 --seed 7       random walks: they find mistakes, and prove nothing
+  katakv-model check deep --seconds 60 --seed 7       random walks: they find bugs, prove nothing
   katakv-model check tiny --with writes=2,crashes=1   a scope with your own bounds
-  katakv-model liveness                               what must happen in the end, such as a failover
+  katakv-model liveness                               what must happen in the end, as a failover
   katakv-model mix                                    every two and three features together
   katakv-model find tiny 'n0.commit < n1.commit'      the shortest path to where this is true
   katakv-model prove                                  the proof for every size, with z3
   katakv-model mutants                                check that every wrong protocol is caught
   katakv-model mutants no-owner-check --trace         print how one of them fails, step by step
-  katakv-model diagram no-owner-check -o lost.html    the same as a page, with the whole state of each step
+  katakv-model diagram no-owner-check -o lost.html    the same as a page, with every state
   katakv-model explore votes --mutant vote-not-persisted
                                                       a wrong protocol in Stateright's Explorer"
 )]

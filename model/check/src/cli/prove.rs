@@ -13,7 +13,7 @@ use std::process::ExitCode;
 Examples:
   katakv-model prove                                  the proof; it needs the program z3
   katakv-model prove --protocol                       the text that is proved
-  katakv-model prove --wrong                          each wrong protocol, and the invariant that it breaks
+  katakv-model prove --wrong                          the invariant that each wrong protocol breaks
   katakv-model prove --wrong count-older-epochs -o older.html
                                                       one of them, with its counterexample as a page
   katakv-model prove --smt > proof.smt2               all questions, for another solver

@@ -15,7 +15,7 @@ use std::process::ExitCode;
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:
-  katakv-model report page                            the quick scopes and all mutants: open page/index.html
+  katakv-model report page                            quick scopes and mutants, as page/index.html
   katakv-model report page tiny votes                 two scopes, and their mutants
 
 Exit codes:

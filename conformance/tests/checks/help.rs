@@ -1,0 +1,62 @@
+//! The layout of `--help`. `katakv_checks.examples` runs its examples.
+
+use std::path::Path;
+use std::process::Command;
+
+/// The help of `command`, such as `katakv node add`, in a terminal with that many columns.
+fn help(command: &str, columns: usize) -> String {
+    let words = Vec::from_iter(command.split(' '));
+    let program = Path::new(env!("CARGO_BIN_EXE_katakv-conformance")).with_file_name(words[0]);
+    let output = Command::new(program)
+        .args(&words[1..])
+        .arg("--help")
+        .env("COLUMNS", columns.to_string())
+        .output();
+    String::from_utf8_lossy(&output.expect("the program was built with this test").stdout).into_owned()
+}
+
+/// The commands that a help text lists, under the headings that end with `heading`.
+fn listed<'a>(help: &'a str, heading: &str) -> Vec<&'a str> {
+    let sections = help.split("\n\n").filter_map(|section| section.split_once(":\n"));
+    sections
+        .filter(|(title, _)| title.to_lowercase().ends_with(heading))
+        .flat_map(|(_, list)| list.lines())
+        .filter_map(|line| line.strip_prefix("  ")?.split(' ').next())
+        .filter(|name| !["", "help"].contains(name))
+        .collect()
+}
+
+#[test]
+fn every_help_wraps_at_100_columns_or_at_the_terminal() {
+    let mut commands = Vec::from(["katakv", "katakv-model", "katakv-conformance"].map(str::to_owned));
+    let mut pages = 0;
+    while let Some(command) = commands.pop() {
+        for (columns, width) in [(200, 100), (90, 90)] {
+            let text = help(&command, columns);
+            let too_long = text.lines().find(|line| line.chars().count() > width);
+            assert_eq!(too_long, None, "{command}");
+        }
+        let text = help(&command, 100);
+        commands.extend(
+            listed(&text, "commands")
+                .iter()
+                .map(|name| format!("{command} {name}")),
+        );
+        pages += 1;
+    }
+    assert!(pages > 70, "{pages}");
+}
+
+#[test]
+fn the_commands_of_the_store_come_in_groups() {
+    let text = help("katakv", 100);
+    for (heading, command) in [
+        ("server commands", "serve"),
+        ("data commands", "scan"),
+        ("cluster commands", "balance"),
+        ("repair commands", "rebuild"),
+        ("other commands", "lockstep"),
+    ] {
+        assert!(listed(&text, heading).contains(&command), "{command}: {text}");
+    }
+}

@@ -1,0 +1,36 @@
+//! Lists the commands in groups in `katakv --help`. Clap has only one heading for all of them.
+
+use clap::Command;
+
+/// The heading of each group, and its first command. A group reaches up to the next one, in the order in
+/// which the commands are declared.
+const GROUPS: [(&str, &str); 5] = [
+    ("Server commands", "dev"),
+    ("Data commands", "put"),
+    ("Cluster commands", "status"),
+    ("Backup and repair commands", "backup"),
+    ("Other commands", "bench"),
+];
+
+/// Lines are wrapped at the width of the terminal, but at most here.
+const COLUMNS_MAX: usize = 100;
+
+pub(super) fn with_groups(program: Command) -> Command {
+    let program = program.max_term_width(COLUMNS_MAX);
+    let style = *program.get_styles().get_header();
+    let heading = |text: &str| format!("\n{style}{text}:{style:#}\n");
+
+    let mut commands = String::new();
+    let list = program.clone().help_template("{subcommands}").render_help();
+    for (plain, styled) in list.to_string().lines().zip(list.ansi().to_string().lines()) {
+        let group = GROUPS
+            .iter()
+            .find(|(_, first)| plain.starts_with(&format!("  {first} ")));
+        commands.extend(group.map(|(text, _)| heading(text)));
+        commands.extend([styled, "\n"]);
+    }
+    let options = heading("Options");
+    program.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n{commands}{options}{{options}}{{after-help}}"
+    ))
+}
