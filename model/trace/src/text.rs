@@ -366,7 +366,8 @@ fn meant<'a>(sentence: &str, enabled: &'a [Action], state: &State, essence: Esse
             .any(|text| essence(text) == typed)
     };
     let mut meant = enabled.iter().filter(is_meant);
-    meant.next().filter(|_| meant.next().is_none())
+    // A question about an entry is offered once for each acknowledgement of that entry.
+    meant.next().filter(|first| meant.all(|other| other == *first))
 }
 
 /// A sentence without what depends on the keyboard.

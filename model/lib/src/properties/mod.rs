@@ -5,6 +5,7 @@
 //! | `steps.rs` | properties of steps, and how a search of states sees them |
 //! | `oracle.rs` | a second, naive implementation of applying a log, to compare the protocol's with |
 //! | `queries.rs` | what properties and witnesses ask of a state |
+//! | `wrong_value.rs` | what a reader notices of a violation |
 //! | `subjects.rs` | what each property is about: without it, the property is not exercised |
 //! | `witnesses/` | what must happen somewhere, so that no property holds only because nothing happens |
 
@@ -59,6 +60,7 @@ pub mod subjects;
 mod transaction_outcomes_final;
 mod transfer_target_caught_up;
 pub mod witnesses;
+mod wrong_value;
 
 use crate::system::System;
 use crate::world::state::State;
@@ -66,6 +68,7 @@ pub(crate) use forgotten_promises_never_count::lacks_promise;
 pub(crate) use queries::{entry_at, is_recovering};
 pub use queries::{holds_write, is_member};
 pub(crate) use steps::{broken, demands_effect, reasons_after};
+pub use wrong_value::wrong_value;
 
 /// What must hold in every state.
 pub struct Property {

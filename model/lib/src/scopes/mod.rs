@@ -3,9 +3,11 @@
 mod bounds;
 mod file;
 mod guarantees;
+mod sandbox;
 
 pub use bounds::ScopeError;
 pub use guarantees::{GUARANTEES, Guarantee};
+pub use sandbox::playable;
 
 use crate::process::suggest;
 use crate::world::scope::Scope;
@@ -50,7 +52,7 @@ static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {
 });
 
 fn among(scopes: &[Scope], name: &str) -> Option<Scope> {
-    let mut scopes = scopes.iter().chain([&Scope::BASE]);
+    let mut scopes = scopes.iter().chain([&Scope::BASE, &sandbox::SCOPE]);
     scopes
         .find(|scope| scope.name.eq_ignore_ascii_case(name))
         .copied()

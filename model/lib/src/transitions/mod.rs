@@ -25,3 +25,5 @@ pub(crate) mod no_op;
 mod perform;
 mod record;
 mod restarts;
+
+pub use no_op::request as no_op_request;

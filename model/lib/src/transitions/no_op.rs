@@ -3,23 +3,36 @@
 
 use crate::system::System;
 use crate::world::ledger::Ledger;
+use crate::world::protocol::NO_REQUESTER;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;
 use crate::world::state::State;
 use katakv_core::{
-    AckLevel, EntryId, IdempotentWrite, Input, Log, Op, Request, RequestBody, RequestId, Role, Scan, Timer,
+    AckLevel, EntryId, IdempotentWrite, Index, Input, Log, Op, Request, RequestBody, Role, Scan, Timer,
     Transaction, WriteId,
 };
-
-/// The replies to these requests go to nobody.
-pub(crate) const NO_REQUESTER: RequestId = RequestId(u64::MAX);
+use std::collections::BTreeSet;
 
 /// No write of a scope has this sequence number.
 const UNUSED_SEQ: u64 = 100;
 
-fn request(body: RequestBody) -> Input {
+/// A request whose reply goes to nobody.
+pub fn request(body: RequestBody) -> Input {
     let id = NO_REQUESTER;
     Input::Requests(vec![Request { id, body }])
+}
+
+/// What a read may put into a token, besides the acknowledged writes: any entry of a log, or none.
+fn read_positions(state: &State) -> BTreeSet<EntryId> {
+    let mut positions = BTreeSet::from([EntryId::ZERO]);
+    for log in state.all().map(|replica| replica.node().log()) {
+        let indexes = (1..=log.last().index.0).map(Index);
+        positions.extend(indexes.filter_map(|index| Some(EntryId::new(log.epoch_at(index)?, index))));
+    }
+    for ack in &state.ledger.acks {
+        positions.remove(&ack.at);
+    }
+    positions
 }
 
 impl System {
@@ -59,6 +72,10 @@ impl System {
             no_ops.push(Input::Clock { now_ms });
         }
         no_ops.push(request(RequestBody::StaleRead { key: key() }));
+        if self.scope.is_sandbox() {
+            let read = |seen| request(RequestBody::Read { key: key(), seen });
+            no_ops.extend(read_positions(state).into_iter().map(read));
+        }
         for at in state.ledger.acks.iter().map(|ack| ack.at) {
             let scan = Scan {
                 prefix: key(),

@@ -3,10 +3,10 @@
 use crate::system::System;
 use crate::system::action::Action;
 use crate::transitions::idempotent::FIRST_REGISTRATION;
-use crate::transitions::no_op::NO_REQUESTER;
 use crate::world::client::{CLIENT, Client};
 use crate::world::ledger::{Expects, Ledger};
 use crate::world::network::Msg;
+use crate::world::protocol::NO_REQUESTER;
 use crate::world::replica::Replica;
 use crate::world::scope::{Scope, Start};
 use crate::world::state::State;

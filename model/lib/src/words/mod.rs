@@ -14,7 +14,7 @@ use crate::system::action::Action;
 use crate::world::client::CLIENT;
 use crate::world::protocol::MemNode;
 use crate::world::state::State;
-use katakv_core::{Role, Timer};
+use katakv_core::{Input, Role, Timer};
 use records::record_text;
 
 /// The role and the epoch of a replica, and what keeps it from voting, in words that follow its name.
@@ -71,6 +71,12 @@ impl Action {
                 true => format!("{self} and asks for pre-votes"),
                 false => format!("{self} and campaigns"),
             },
+            Action::NoOp {
+                node,
+                input: Input::Requests(requests),
+            } if !requests[0].body.needs_leader() => {
+                format!("a client asks {node}: {}", requests[0].body)
+            }
             _ => self.to_string(),
         }
     }

@@ -7,8 +7,11 @@
 use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
     AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, MemStore, Node,
-    NodeId, Recovery, Reply, RequestBody, Rules, SessionRead, SnapshotData, Sound, step,
+    NodeId, Recovery, Refusal, Reply, RequestBody, RequestId, Rules, SessionRead, SnapshotData, Sound, step,
 };
+
+/// The id of a request that must change nothing. Its reply goes to no actor.
+pub(crate) const NO_REQUESTER: RequestId = RequestId(u64::MAX);
 
 /// A replica with log and store in memory.
 pub type MemNode = Node<MemLog, MemStore>;
@@ -58,6 +61,18 @@ pub trait Protocol: Send + Sync {
         if self.disk_lies(node) {
             let records = node.records_in_flight();
             step(&Sound, node, Input::Synced(records), effects);
+        }
+        if let (
+            Input::Requests(requests),
+            [
+                Effect::Reply {
+                    request: NO_REQUESTER,
+                    reply,
+                },
+            ],
+        ) = (&input, &mut effects[..])
+        {
+            answer_as(self, node, &requests[0].body, reply);
         }
         self.edit_effects(&input, node, effects);
         if let Some(store) = self.edit_store(&before, node) {
@@ -114,6 +129,26 @@ pub trait Protocol: Send + Sync {
     /// As [`Directory::correct`].
     fn correct(&self, directory: &mut Directory, leader: Option<NodeId>) {
         directory.correct(leader);
+    }
+}
+
+/// The core answers a question soundly. This replaces its `reply` by the one that properties get from `protocol`.
+fn answer_as(protocol: &(impl Protocol + ?Sized), node: &MemNode, question: &RequestBody, reply: &mut Reply) {
+    let applied = node.applied();
+    match (question, reply) {
+        (RequestBody::Read { key, seen }, reply) => {
+            let answer = protocol.session_read(node.log(), applied, *seen);
+            if answer != Sound.session_read(node.log(), applied, *seen) {
+                *reply = match answer {
+                    SessionRead::Answer => Reply::value(node.store(), key, applied),
+                    SessionRead::NotCaughtUp => Refusal::NotCaughtUp { applied }.into(),
+                    SessionRead::Lost(range) => Reply::Lost(range),
+                };
+            }
+        }
+        (_, Reply::Fate { at, fate, .. }) => *fate = protocol.fate(node.log(), applied, *at),
+        (RequestBody::AwaitLevel { at, level }, reply) => *reply = protocol.level_status(node, *at, *level),
+        _ => {}
     }
 }
 

@@ -15,6 +15,8 @@ use katakv_core::{
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
 
+const CANNOT_RESTART: &str = "cannot restart from its own disk";
+
 /// The decisions of the protocol: the sound ones or a mutant's.
 pub type DynRules = dyn Protocol;
 
@@ -133,6 +135,12 @@ impl Replica {
     /// The same in words that follow its name.
     pub(crate) fn refusal(&self) -> Option<&str> {
         self.refusal.as_deref()
+    }
+
+    /// Whether its recovery has refused its disk. A real node stays down then.
+    #[doc(hidden)]
+    pub fn cannot_restart(&self) -> bool {
+        self.refusal().is_some_and(|why| why.starts_with(CANNOT_RESTART))
     }
 
     /// How a step of it has left the proved protocol, if one has and its system checks that.
@@ -286,7 +294,7 @@ impl Replica {
         match found.finish(*self.node.config(), store, effects) {
             Ok(node) => self.node = node,
             // It would stay down. The finding is reported, so its old state is as good as any.
-            Err(why) => self.refuse(format!("cannot restart from its own disk: {why}")),
+            Err(why) => self.refuse(format!("{CANNOT_RESTART}: {why}")),
         }
         for input in self.first_inputs(&self.node) {
             step(rules.rules(), &mut self.node, Input::Regroup(input), effects);

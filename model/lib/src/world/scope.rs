@@ -9,6 +9,9 @@ use katakv_core::{AckLevel, Limits, NodeId};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
+/// The scope that the Explorer plays in. It is known by its name, because `Scope` can get no further field.
+pub const SANDBOX: &str = "sandbox";
+
 /// The bounds of one search. Within them a search leaves out only what the reductions argue away
 /// (`specs/model.md`).
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -290,6 +293,18 @@ impl Scope {
     #[doc(hidden)]
     pub fn has_writing_client(&self) -> bool {
         self.client.is_some_and(|script| !script.writes.is_empty())
+    }
+
+    /// Whether this is the sandbox, or extends it. Such a scope may have more writes, and its session reads may
+    /// carry any position.
+    pub(crate) fn is_sandbox(&self) -> bool {
+        self.name.split(' ').next() == Some(SANDBOX)
+    }
+
+    /// Increments and idempotent writes take a bit each, and the linearizability tester tries every order.
+    pub(crate) fn writes_max(&self) -> u8 {
+        let are_plain = !self.increments && self.start != Start::Registered && self.reads == 0;
+        if self.is_sandbox() && are_plain { 200 } else { 8 }
     }
 
     /// The bounds: every field that differs from [`Scope::BASE`].

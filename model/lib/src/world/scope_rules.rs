@@ -53,7 +53,7 @@ impl Scope {
                 "a `client` that writes is the only writer: its `writes` are a list, as in client={writes=[Quorum],reads=1}",
             ),
             (
-                writes <= 8 && self.reads.max(script.1) <= 8,
+                writes <= self.writes_max().into() && self.reads.max(script.1) <= 8,
                 "a scope has at most 8 writes and 8 reads",
             ),
             (

@@ -1,0 +1,98 @@
+//! The scope to play in. Like `base`, it belongs to no set, so no check searches it.
+
+use super::{bounds, file};
+use crate::world::scope::{SANDBOX, Scope};
+use std::sync::LazyLock;
+
+pub(super) static SCOPE: LazyLock<Scope> = LazyLock::new(|| {
+    let named = Scope {
+        name: SANDBOX,
+        ..Scope::BASE
+    };
+    let text = concat!("extends = \"base\"\n", include_str!("sandbox.toml"));
+    file::parse(text, |_| Ok(named)).expect("sandbox.toml is valid")
+});
+
+/// The budget of each further feature that a scope uses, such as compactions.
+const FEATURE_BUDGET: u8 = 8;
+
+/// The sandbox with the settings and features of `scope`. A path through `scope` can go on there.
+pub fn playable(scope: Scope) -> Scope {
+    if scope.is_sandbox() && scope.no_ops {
+        return scope;
+    }
+    let raised = |budget: u8| {
+        if budget == 0 {
+            0
+        } else {
+            budget.max(FEATURE_BUDGET)
+        }
+    };
+    let mut playable = Scope {
+        name: SANDBOX,
+        shows: &[],
+        levels: SCOPE.levels,
+        epochs: SCOPE.epochs,
+        crashes: SCOPE.crashes,
+        heartbeats: SCOPE.heartbeats,
+        pre_votes: SCOPE.pre_votes,
+        unanswered: true,
+        unsteady: &[],
+        no_ops: true,
+        symmetry: false,
+        skip_no_op_deliveries: false,
+        recoverability: false,
+        ticks: raised(scope.ticks),
+        expiries: raised(scope.expiries),
+        compactions: raised(scope.compactions),
+        transfers: raised(scope.transfers),
+        retries: raised(scope.retries),
+        losses: (raised(scope.losses.0), scope.losses.1),
+        ..scope
+    };
+    if !scope.has_writing_client() {
+        playable.reads = raised(scope.reads);
+        playable.writes = playable.writes_max() - scope.transactions;
+    }
+    bounds::renamed(playable, &SCOPE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scopes;
+
+    #[test]
+    fn every_scope_has_a_playable_one_that_its_name_describes() {
+        for scope in scopes::all() {
+            let playable = playable(scope);
+            assert_eq!(
+                scopes::by_name(playable.name).unwrap().fields(),
+                playable.fields()
+            );
+            assert!(playable.shows.is_empty() && playable.unsteady.is_empty() && !playable.recoverability);
+        }
+    }
+
+    #[test]
+    fn only_the_features_in_use_get_larger_budgets() {
+        let name = |scope: &str| playable(scopes::by_name(scope).unwrap()).name;
+        assert_eq!(name("production with client=none"), "sandbox");
+        assert_eq!(name("sandbox with writes=1"), "sandbox with writes=1");
+        assert_eq!(
+            name(
+                "production with client=none,compactions=9,expiries=1,losses=1,reads=1,retries=1,\
+                 start=Registered,ticks=1,transactions=2,transfers=1"
+            ),
+            "sandbox with compactions=9,expiries=8,losses=[8,[Disk]],reads=8,retries=8,start=Registered,\
+             ticks=8,transactions=2,transfers=8,writes=6"
+        );
+    }
+
+    #[test]
+    fn only_plain_puts_come_by_the_hundred() {
+        for bound in ["writes=201", "increments=true", "reads=1", "start=Registered"] {
+            assert!(scopes::with(*SCOPE, bound).is_err(), "{bound}");
+        }
+    }
+}
