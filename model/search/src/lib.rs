@@ -18,6 +18,7 @@
 //! | `liveness` | what happens in every fair run |
 //! | `own`, `check_own` | a user's own properties and constraints; a check with them |
 //! | `explain` | whether a trace shows what it claims, and why |
+//! | `play` | high-level commands, and a search over them for what a client suffers |
 //! | `watchdog` | limits for work that cannot be asked to stop |
 //! | `mutant_search`, `matrix` | which property catches which mutant |
 //! | `coverage`, `unseen` | what a search covers of the protocol and its faults, and what no search does |
@@ -40,6 +41,7 @@ pub mod mutant_search;
 mod options;
 mod outline;
 pub mod own;
+pub mod play;
 mod progress;
 pub mod random_walks;
 pub mod recoverability;

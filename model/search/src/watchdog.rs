@@ -6,8 +6,8 @@ use katakv_model_lib::process::{memory, terminal::note};
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::Instant;
 use std::{process, thread};
+use web_time::Instant;
 
 static PROCESS_MIB_MAX: OnceLock<u64> = OnceLock::new();
 static SEARCH_SECONDS_MAX: OnceLock<u64> = OnceLock::new();
@@ -31,6 +31,52 @@ pub fn within_free_memory(stop: Stop) -> Stop {
         memory_mib_max: stop.memory_mib_max.min(room),
         seconds_max: SEARCH_SECONDS_MAX.get().copied().unwrap_or(stop.seconds_max),
         ..stop
+    }
+}
+
+/// The limits of time and memory, for work that asks whether it may go on.
+pub struct Deadline {
+    stop: Stop,
+    started: Instant,
+    next_poll: Instant,
+}
+
+impl Deadline {
+    /// Begins now. The limits of the process apply, as in [`within_free_memory`].
+    pub fn new(stop: Stop) -> Deadline {
+        let started = Instant::now();
+        Deadline {
+            stop: within_free_memory(stop),
+            started,
+            next_poll: started,
+        }
+    }
+
+    /// The error says which limit is reached.
+    pub fn check(&mut self) -> Result<(), String> {
+        let now = Instant::now();
+        if (now - self.started).as_secs() >= self.stop.seconds_max {
+            return Err(format!(
+                "cut off at the time limit of {} s",
+                self.stop.seconds_max
+            ));
+        }
+        if self.is_time_to_poll(now) && is_out_of_memory(memory::resident_mib(), &self.stop) {
+            return Err(format!(
+                "cut off at the memory limit of {} MiB",
+                memory_mib_max(&self.stop)
+            ));
+        }
+        Ok(())
+    }
+
+    /// Measuring the memory is too slow for every check.
+    fn is_time_to_poll(&mut self, now: Instant) -> bool {
+        let is_time = now >= self.next_poll;
+        if is_time {
+            self.next_poll = now + POLL;
+        }
+        is_time
     }
 }
 

@@ -1,5 +1,7 @@
 //! `mutants`.
 
+mod harm;
+
 use super::output::Show;
 use super::scope_args::With;
 use super::{FAILURE, error, interrupt, no_such, success};
@@ -21,6 +23,7 @@ use std::process::ExitCode;
 Examples:
   katakv-model mutants                                all of them: a quarter of a minute on two cores
   katakv-model mutants early-vote-request --trace     one, with its shortest counterexample
+  katakv-model mutants vote-not-persisted --harm      that path, continued until a client is harmed
   katakv-model mutants commit-on-one-copy --until \"leader completeness\"
                                                       the shortest path on which it violates that property
   katakv-model mutants --refinement                   which of them the proved protocol catches, and how early
@@ -29,6 +32,7 @@ Exit codes:
   0    every mutant is caught as expected; if all were searched, every property is needed for one, too
   1    a mutant survives, or another property catches it
   2    wrong usage
+  3    with --harm: the search could not be finished
   130  stopped with Ctrl-C; the results so far are printed")]
 pub(crate) struct Args {
     /// The mutants to search; all of them by default.
@@ -58,6 +62,10 @@ pub(crate) struct Args {
     /// Print which mutants leave the proved protocol, after how many steps, and how many a property needs.
     #[arg(long, conflicts_with_all = ["until", "json", "junit"])]
     refinement: bool,
+    /// Continue each counterexample until a client notices: a write is gone or applied twice, a read is stale, or
+    /// no answer comes. For named mutants, or with --trace, print the whole path. Otherwise print a line each.
+    #[arg(long, conflicts_with_all = ["until", "json", "junit", "refinement", "show"])]
+    harm: bool,
 }
 
 /// The mutants that were asked for, each with the scope to search.
@@ -87,6 +95,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     args.show.check(&[])?;
     if let Some(name) = &args.until {
         return until(&mutants, name, &args.show);
+    }
+    if args.harm {
+        return harm::run(&mutants, args.trace || !args.mutants.is_empty());
     }
     interrupt::ends_early();
     let results = search_mutants(&mutants);

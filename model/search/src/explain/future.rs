@@ -33,6 +33,21 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
 }
 
 impl Explainer {
+    /// The steps of the trace, as nearly as the sound protocol can take them.
+    pub(crate) fn sound_steps(&self) -> Vec<Action> {
+        let steps = &self.claimed.trace.steps;
+        // Taking the steps again looks at neither the states nor the harm.
+        let trial = Trial {
+            mutant: &self.runs,
+            sound: &self.sound,
+            steps,
+            states: &[],
+            harm: Harm::Stuck,
+        };
+        let taken = trial.take_again(steps.len(), &Wrong::new());
+        taken.into_iter().map(|taken| taken.action).collect()
+    }
+
     /// `None` unless `explained` is a counterexample of a mutant.
     pub fn sound_future(&self, explained: &Explained) -> Option<SoundFuture> {
         let Claimed { trace, claim } = &explained.claimed;

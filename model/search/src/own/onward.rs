@@ -98,7 +98,7 @@ fn longer_script(scope: &Scope, end: &State) -> Option<String> {
 ///
 /// # Errors
 /// The number of a step that is not possible.
-pub(super) fn taken(system: &System, steps: &[Action]) -> Result<Vec<Action>, usize> {
+pub(crate) fn taken(system: &System, steps: &[Action]) -> Result<Vec<Action>, usize> {
     let (mut state, mut taken) = (system.initial(), Vec::new());
     for (number, wanted) in (1_usize..).zip(steps) {
         loop {

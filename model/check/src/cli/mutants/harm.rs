@@ -1,0 +1,63 @@
+//! `mutants --harm`.
+
+use super::title;
+use crate::cli::{NOT_EXHAUSTED, error, interrupt};
+use katakv_model::mutants::Mutant;
+use katakv_model::process::terminal::say;
+use katakv_model::{Scope, Trace};
+use katakv_model_lib::process::text::grouped;
+use katakv_model_search::play::harm::{Futures, WALKS_MAX};
+use katakv_model_search::watchdog::Deadline;
+use katakv_model_show::trace_source;
+use katakv_model_trace::comment;
+use std::process::ExitCode;
+
+/// Prints what a client suffers from each mutant.
+pub(super) fn run(mutants: &[&'static Mutant], with_steps: bool) -> Result<ExitCode, ExitCode> {
+    interrupt::ends_with("the search is stopped");
+    let walks = grouped(WALKS_MAX as usize);
+    let not_found =
+        format!("No harm to a client was found in {walks} random continuations. There may still be some.");
+    for mutant in mutants {
+        let harm = after(&counterexample(mutant), with_steps)
+            .map_err(|problem| error(NOT_EXHAUSTED, format_args!("{}: {problem}", mutant.name)))?;
+        if with_steps {
+            say(format_args!(
+                "{}\n{}",
+                title(mutant),
+                harm.unwrap_or_else(|| comment(&not_found))
+            ));
+        } else {
+            say(format_args!(
+                "{:<34} {}",
+                mutant.name,
+                harm.as_ref().unwrap_or(&not_found)
+            ));
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The shortest counterexample, or else the start of the mutant's scope.
+fn counterexample(mutant: &'static Mutant) -> Trace {
+    let golden = trace_source::golden_counterexample(mutant).filter(|trace| trace.scope == mutant.scope);
+    golden
+        .or_else(|| super::search_mutants(&[mutant]).pop()?.trace)
+        .unwrap_or_else(|| Trace::new(mutant.scope, Some(mutant.name), Vec::new()))
+}
+
+/// What a client suffers after `path`: in one line, or `with_steps` as a trace. `None` if no harm is found.
+fn after(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
+    let mut deadline = Deadline::new(Scope::BASE.stop);
+    let start = Futures::new(path)?;
+    let commands = start.search(&mut |_| deadline.check())?;
+    let Futures { wrong, sound } = start.after(&commands.unwrap_or_default(), &mut deadline)?;
+    if !with_steps || wrong.cluster.client.harm.is_none() {
+        return Ok(wrong.cluster.client.harm.map(|harm| harm.to_string()));
+    }
+    let answers = [
+        format!("With the bug: {}", wrong.last_answer()),
+        format!("Without it:   {}", sound.last_answer()),
+    ];
+    wrong.text(&answers).map(Some)
+}

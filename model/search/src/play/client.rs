@@ -1,0 +1,214 @@
+//! The client of a game: one session, its latest requests, and the harm that their answers show.
+
+use katakv_core::session::Token;
+use katakv_core::{AckLevel, Effect, EntryId, Fate, Input, NodeId, Reply, RequestBody, RequestId};
+use katakv_model_lib::{Action, State, System, Transition, properties};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// What a client suffers, as a sentence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Harm {
+    /// An answer breaks a guarantee.
+    WrongAnswer(String),
+    /// An answer is due, and further timeouts would not bring it.
+    NoAnswer(String),
+}
+
+impl fmt::Display for Harm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Harm::WrongAnswer(sentence) => f.write_str(sentence),
+            Harm::NoAnswer(why) => write!(f, "No answer ever comes: {why}, however long the client waits."),
+        }
+    }
+}
+
+/// What has become of a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// The node has not replied yet.
+    Awaited(RequestId),
+    /// The node was down, or has crashed before it replied.
+    Down,
+    /// The node's reply.
+    Reply(Reply),
+}
+
+/// A request and its answer.
+#[derive(Clone, Debug)]
+pub struct Exchange {
+    /// The node that was asked.
+    pub node: NodeId,
+    /// The request.
+    pub request: RequestBody,
+    /// What has become of the request.
+    pub answer: Answer,
+    /// Whether the request was sent or answered during the latest command.
+    pub is_new: bool,
+}
+
+impl fmt::Display for Exchange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Exchange { node, request, .. } = self;
+        match &self.answer {
+            Answer::Awaited(_) => write!(f, "{request} → {node} has not answered"),
+            Answer::Down => write!(f, "{request} → {node} is down"),
+            Answer::Reply(reply) => write!(f, "{request} → {node}: {reply}"),
+        }
+    }
+}
+
+/// The client. It also takes the requests of the path before the game for its own.
+#[derive(Clone, Default)]
+pub struct Client {
+    /// The session token.
+    pub token: Token,
+    /// The requests, in the order of their latest change.
+    pub exchanges: Vec<Exchange>,
+    /// The first harm.
+    pub harm: Option<Harm>,
+    /// What the answers so far have said about entries.
+    fates: BTreeMap<EntryId, Fate>,
+}
+
+impl Client {
+    pub(super) fn send(&mut self, node: NodeId, request: RequestBody, answer: Answer) {
+        self.exchanges.push(Exchange {
+            node,
+            request,
+            answer,
+            is_new: true,
+        });
+    }
+
+    pub(super) fn suffer(&mut self, harm: Harm) {
+        self.harm.get_or_insert(harm);
+    }
+
+    /// Records the requests and replies of a step.
+    pub(super) fn observe(&mut self, system: &System, step: &Action, transition: &Transition) {
+        let node = step.node();
+        let state = &transition.state;
+        if let Some(Input::Requests(requests)) = transition.input.as_deref() {
+            for request in requests {
+                self.send(node, request.body.clone(), Answer::Awaited(request.id));
+            }
+        }
+        if let Action::Crash { .. } | Action::Lose { .. } = step {
+            while let Some(request) = self.take_awaited(node, None) {
+                self.send(node, request, Answer::Down);
+            }
+        }
+        for effect in transition.effects.iter() {
+            if let Effect::Reply { request, reply } = effect
+                && let Some(request) = self.take_awaited(node, Some(*request))
+            {
+                self.receive(system, state, node, &request, reply);
+                self.send(node, request, Answer::Reply(reply.clone()));
+            }
+        }
+        if let Some(why) = stale_read(system, state) {
+            self.suffer(Harm::WrongAnswer(format!("A read is stale: {why}.")));
+        }
+    }
+
+    /// Removes a request that `node` has not answered: the one with this `id`, or else any.
+    fn take_awaited(&mut self, node: NodeId, id: Option<RequestId>) -> Option<RequestBody> {
+        let place = self.exchanges.iter().position(|exchange| {
+            exchange.node == node
+                && matches!(exchange.answer, Answer::Awaited(awaited) if id.is_none_or(|id| id == awaited))
+        })?;
+        Some(self.exchanges.remove(place).request)
+    }
+
+    fn receive(
+        &mut self,
+        system: &System,
+        state: &State,
+        node: NodeId,
+        request: &RequestBody,
+        reply: &Reply,
+    ) {
+        match (request, reply) {
+            (
+                RequestBody::AwaitLevel {
+                    level: AckLevel::Leader,
+                    ..
+                },
+                Reply::Written { .. },
+            ) => {}
+            (_, Reply::Written { at, .. }) => {
+                self.token.record_write(*at);
+                let newest = self.token.newest;
+                self.token
+                    .in_doubt
+                    .take_if(|lower| !system.rules.leaves_in_doubt(*lower, newest));
+                if request.write_level() != Some(AckLevel::Leader) {
+                    self.learn(state, node, *at, Fate::Committed);
+                }
+            }
+            (RequestBody::Read { seen, .. }, Reply::Value { at, .. }) => {
+                self.learn(state, node, *seen, Fate::Committed);
+                self.learn(state, node, *at, Fate::Committed);
+            }
+            (_, Reply::Lost(range)) => {
+                let mut lost = Vec::from_iter(self.fates.keys().copied().filter(|at| range.contains(*at)));
+                lost.push(EntryId::new(range.epoch, range.last));
+                for at in lost {
+                    self.learn(state, node, at, Fate::Truncated);
+                }
+            }
+            (_, Reply::Fate { at, fate, lost }) if *fate != Fate::Unknown => {
+                self.learn(state, node, *at, *fate);
+                let mut acks = state.ledger.acks.iter();
+                let has_promised = acks.any(|ack| (ack.at, ack.node) == (*at, node) && !ack.is_disk_lost);
+                if system.scope.limits.quarantine
+                    && has_promised
+                    && *fate == Fate::Truncated
+                    && lost.is_none()
+                {
+                    self.suffer(Harm::WrongAnswer(format!(
+                        "An acknowledged write is gone for good: {node} has rolled back {at}, and cannot \
+                         return it from its quarantine."
+                    )));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Records that `node` reports the entry `at` as committed or as truncated. Each of the two is final.
+    fn learn(&mut self, state: &State, node: NodeId, at: EntryId, fate: Fate) {
+        if self.fates.insert(at, fate).is_none_or(|earlier| earlier == fate) {
+            return;
+        }
+        let ack = state.ledger.acks.iter().find(|ack| ack.at == at);
+        self.suffer(Harm::WrongAnswer(match (fate, ack) {
+            (Fate::Committed, _) => format!(
+                "A lost write comes back: the client was told that {at} is lost, and now {node} has committed it."
+            ),
+            (_, Some(ack)) => format!(
+                "An acknowledged write is gone: the client was told that v{} ({at}) is committed, and now \
+                 {node} reports it as lost.",
+                ack.write
+            ),
+            (_, None) => format!(
+                "A read is undone: the client has read the state at {at}, and now {node} reports it as lost."
+            ),
+        }));
+    }
+}
+
+/// The model itself judges linearizable reads, and those of its client actors.
+fn stale_read(system: &System, state: &State) -> Option<String> {
+    let name = if state.clients().any(|client| client.stale) {
+        "client reads its writes"
+    } else if state.clients().any(|client| client.non_monotonic) {
+        "monotonic reads"
+    } else {
+        "linearizable"
+    };
+    let property = properties::ALL.iter().find(|property| property.name == name)?;
+    (property.why)(system, state)
+}

@@ -1,0 +1,182 @@
+//! A state of the model, with the faults that last.
+//!
+//! The model has no such faults, and needs none: each one only delays steps. A stalled disk does not sync, and
+//! the messages to and from an isolated node wait. A killed node takes the model's crash step, which includes
+//! its recovery, and then takes no step until it is restarted.
+
+use super::client::Client;
+use super::command::Verb;
+use katakv_core::{Index, Log, Message, NodeId, Regroup, Role};
+use katakv_model_lib::{Action, Expects, MemNode, Msg, State, System};
+use std::collections::BTreeSet;
+
+/// All that the next command depends on.
+#[derive(Clone)]
+pub struct Cluster {
+    /// The state of the model.
+    pub state: State,
+    /// The client that puts and gets.
+    pub client: Client,
+    /// The nodes that reach no peer. The client still reaches them.
+    pub isolated: BTreeSet<NodeId>,
+    /// The nodes whose disks do not sync.
+    pub stalled: BTreeSet<NodeId>,
+    pub(super) killed: BTreeSet<NodeId>,
+    /// Whether the timers have fired until they could improve nothing, and only gets have come since.
+    pub(super) has_waited: bool,
+}
+
+pub(super) fn leads(node: &MemNode) -> bool {
+    matches!(node.role(), Role::Leader(_))
+}
+
+impl Cluster {
+    pub(super) fn new(state: State) -> Cluster {
+        Cluster {
+            state,
+            client: Client::default(),
+            isolated: BTreeSet::new(),
+            stalled: BTreeSet::new(),
+            killed: BTreeSet::new(),
+            has_waited: false,
+        }
+    }
+
+    /// The ids of all replicas.
+    pub fn ids(&self) -> Vec<NodeId> {
+        self.state.all().map(|replica| replica.node().id()).collect()
+    }
+
+    /// Whether the node was killed, or cannot restart.
+    pub fn is_down(&self, id: NodeId) -> bool {
+        self.killed.contains(&id)
+            || self
+                .state
+                .find(id)
+                .is_some_and(|replica| replica.cannot_restart())
+    }
+
+    /// Whether messages travel between two nodes.
+    pub fn connects(&self, one: NodeId, other: NodeId) -> bool {
+        self.is_reachable(one) && self.is_reachable(other)
+    }
+
+    pub(super) fn is_reachable(&self, id: NodeId) -> bool {
+        !self.is_down(id) && !self.isolated.contains(&id)
+    }
+
+    pub(super) fn running(&self) -> impl Iterator<Item = &MemNode> {
+        let nodes = self.state.all().map(|replica| replica.node());
+        nodes.filter(|node| !self.is_down(node.id()))
+    }
+
+    /// The serving leader of the latest epoch.
+    pub fn leader(&self) -> Option<&MemNode> {
+        self.running()
+            .filter(|node| node.serving())
+            .max_by_key(|node| node.epoch())
+    }
+
+    /// The syncs and deliveries that no fault delays.
+    pub(super) fn due(&self) -> Vec<Action> {
+        let mut due = Vec::new();
+        for node in self.running().map(MemNode::id) {
+            if !self.stalled.contains(&node) && !self.state.replica(node).disk().unsynced().is_empty() {
+                due.push(Action::Sync { node });
+            }
+        }
+        let mut envelopes = Vec::from_iter(self.state.network.deliverable());
+        envelopes.retain(|envelope| self.connects(envelope.from, envelope.to));
+        // Each append that overtakes another would make the leader send its window again.
+        envelopes.sort_by_key(|envelope| match &envelope.msg {
+            Msg::Peer(Message::Append { prev, .. }) => prev.index,
+            _ => Index::ZERO,
+        });
+        due.extend(envelopes.into_iter().map(|envelope| Action::Deliver {
+            from: envelope.from,
+            to: envelope.to,
+            msg: envelope.msg.clone(),
+        }));
+        due
+    }
+
+    /// The step of the model that does `verb` at `node`, if that is possible now.
+    pub(super) fn step_for(&self, system: &System, verb: Verb, node: NodeId) -> Option<Action> {
+        let mut enabled = Vec::new();
+        system.enabled(&self.state, &mut enabled);
+        enabled
+            .into_iter()
+            .find(|step| step.node() == node && self.verb_of(step) == Some(verb))
+    }
+
+    fn verb_of(&self, step: &Action) -> Option<Verb> {
+        let writes = self.state.ledger.levels.len();
+        Some(match *step {
+            Action::Idempotent { write, .. } if usize::from(write) < writes => Verb::Retry,
+            Action::Write { level, .. }
+            | Action::Idempotent {
+                level,
+                expects: Expects::Anything,
+                ..
+            } => Verb::Put(level),
+            Action::Crash { keep: 0, .. } => Verb::Kill,
+            Action::Timeout { .. } => Verb::Timeout,
+            Action::Read { .. } => Verb::Read,
+            Action::Lose { .. } => Verb::Wipe,
+            Action::Compact { .. } => Verb::Compact,
+            Action::Tick { .. } => Verb::Tick,
+            Action::Expire { .. } => Verb::Expire,
+            Action::Transfer { .. } | Action::StepDown { .. } => Verb::Transfer,
+            Action::Regroup {
+                wish: Regroup::Move { .. } | Regroup::Undo,
+                ..
+            } => Verb::Move,
+            _ => return None,
+        })
+    }
+
+    /// What the further features of the scope allow at `node` now, such as a compaction.
+    pub fn further_verbs(&self, system: &System, node: NodeId) -> Vec<Verb> {
+        let mut enabled = Vec::new();
+        system.enabled(&self.state, &mut enabled);
+        enabled.retain(|step| step.node() == node);
+        let mut verbs = Vec::from_iter(enabled.iter().filter_map(|step| self.verb_of(step)));
+        verbs.retain(|verb| !matches!(verb, Verb::Put(_) | Verb::Kill | Verb::Timeout));
+        verbs.dedup();
+        verbs
+    }
+
+    /// Whether the election timer of a running node would fire, given time.
+    pub(super) fn times_out(&self, node: &MemNode) -> bool {
+        let is_peer = |peer: &&MemNode| peer.id() != node.id() && self.connects(peer.id(), node.id());
+        let peers = Vec::from_iter(self.running().filter(is_peer));
+        let hears_leader = peers
+            .iter()
+            .any(|peer| leads(peer) && node.leader() == Some(peer.id()));
+        // A node that reaches nobody times out once. Further timeouts would only spend the budgets.
+        let has_given_up = peers.is_empty() && node.leader().is_none();
+        !leads(node) && !node.is_vacant() && !has_given_up && (!hears_leader || node.is_recalling())
+    }
+
+    /// Whether one leader has a quorum, and all members that it reaches have applied its whole log.
+    pub(super) fn is_calm(&self) -> bool {
+        self.leader().is_some_and(|leader| {
+            let reaches = |id| self.connects(leader.id(), id);
+            let is_done = |node: &MemNode| {
+                if reaches(node.id()) && leader.members().contains(node.id()) {
+                    node.applied() == leader.log().last() && !self.times_out(node)
+                } else {
+                    !leads(node)
+                }
+            };
+            leader.members().quorum(reaches) && self.running().all(is_done)
+        })
+    }
+
+    /// Whether the cluster owes the client answers: it has had time, and at most one node has a fault. A node
+    /// that has lost its disk may be a learner still, which counts as a fault.
+    pub(super) fn owes_answers(&self) -> bool {
+        let faults = self.killed.union(&self.isolated).count() + usize::from(self.state.ledger.losses);
+        self.has_waited && faults <= 1
+    }
+}

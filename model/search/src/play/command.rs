@@ -1,0 +1,170 @@
+//! The commands, and their text in an address: `put-quorum_kill-n0_wait_get-n1`.
+
+use katakv_core::{AckLevel, NodeId};
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::world::nodes::NODES;
+use std::fmt;
+
+/// Every request plays all commands of its address again.
+const COMMANDS_MAX: usize = 1_000;
+
+/// What a command does. `VERBS` has a sentence for each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs)]
+pub enum Verb {
+    Put(AckLevel),
+    Get,
+    Kill,
+    Restart,
+    Isolate,
+    Reconnect,
+    Stall,
+    Resume,
+    Timeout,
+    Settle,
+    Wait,
+    Fate,
+    Await,
+    // Only some scopes have the remaining ones.
+    Drop,
+    Read,
+    Retry,
+    Wipe,
+    Compact,
+    Tick,
+    Expire,
+    Transfer,
+    Move,
+}
+
+/// Each verb, its word in an address, and its sentence. `@` stands for the node.
+const VERBS: [(Verb, &str, &str); 24] = [
+    (
+        Verb::Put(AckLevel::Leader),
+        "put-leader",
+        "Put at @, level leader",
+    ),
+    (
+        Verb::Put(AckLevel::Quorum),
+        "put-quorum",
+        "Put at @, level quorum",
+    ),
+    (Verb::Put(AckLevel::All), "put-all", "Put at @, level all"),
+    (Verb::Get, "get", "Get at @"),
+    (Verb::Kill, "kill", "Kill @"),
+    (Verb::Restart, "restart", "Restart @"),
+    (Verb::Isolate, "isolate", "Isolate @ from its peers"),
+    (Verb::Reconnect, "reconnect", "Reconnect @"),
+    (Verb::Stall, "stall", "Stall the disk of @"),
+    (Verb::Resume, "resume", "Resume the disk of @"),
+    (Verb::Timeout, "timeout", "Fire the timer of @"),
+    (Verb::Settle, "settle", "Deliver the messages in flight"),
+    (Verb::Wait, "wait", "Run until quiet, with timers"),
+    (Verb::Fate, "fate", "Ask @ what became of the last write"),
+    (Verb::Await, "await", "Ask @ whether a quorum has the last write"),
+    (Verb::Drop, "drop", "Lose the messages in flight"),
+    (Verb::Read, "read", "Read linearizably at @"),
+    (Verb::Retry, "retry", "Retry the first write at @"),
+    (Verb::Wipe, "wipe", "Lose synced data of @"),
+    (Verb::Compact, "compact", "Compact the log of @"),
+    (Verb::Tick, "tick", "Advance the clock of @"),
+    (Verb::Expire, "expire", "Let @ expire the keys that are due"),
+    (Verb::Transfer, "transfer", "Let @ hand over its leadership"),
+    (Verb::Move, "move", "Let @ begin or undo a membership change"),
+];
+
+impl Verb {
+    /// The command that does this at `node`.
+    pub fn at(self, node: NodeId) -> Command {
+        Command {
+            node: Some(node),
+            ..self.into()
+        }
+    }
+
+    /// The verb's word in an address.
+    pub fn word(self) -> &'static str {
+        self.row().1
+    }
+
+    fn row(self) -> (Verb, &'static str, &'static str) {
+        let row = VERBS.into_iter().find(|(verb, ..)| *verb == self);
+        row.expect("every verb is listed")
+    }
+}
+
+/// A high-level action: at most a few steps of its own, and then the deliveries and syncs that follow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Command {
+    /// What happens.
+    pub verb: Verb,
+    /// Where it happens. `None` stands for the leader.
+    pub node: Option<NodeId>,
+    /// The cluster pauses after this many following steps, written as in `put-all.2`.
+    pub limit: Option<u16>,
+}
+
+impl From<Verb> for Command {
+    fn from(verb: Verb) -> Command {
+        Command {
+            verb,
+            node: None,
+            limit: None,
+        }
+    }
+}
+
+impl Command {
+    /// The same command with another limit.
+    pub fn limited(self, limit: Option<u16>) -> Command {
+        Command { limit, ..self }
+    }
+
+    /// The command as a sentence, without a full stop.
+    pub fn title(self) -> String {
+        let node = self.node.map_or("the leader".to_owned(), |node| node.to_string());
+        self.verb.row().2.replace('@', &node)
+    }
+
+    /// The text that [`Command::parse_all`] reads.
+    pub fn join(commands: &[Command]) -> String {
+        joined(commands, "_")
+    }
+
+    /// Reads commands that are joined by `_`.
+    pub fn parse_all(text: &str) -> Result<Vec<Command>, String> {
+        let words = text.split('_').filter(|word| !word.is_empty());
+        if words.clone().nth(COMMANDS_MAX).is_some() {
+            return Err(format!("a game has at most {COMMANDS_MAX} actions: start over"));
+        }
+        let unknown =
+            |word| format!("“{word:.40}” is no action: write them as in put-quorum_kill-n0_wait_get-n1");
+        words
+            .map(|word| Command::parse(word).ok_or_else(|| unknown(word)))
+            .collect()
+    }
+
+    fn parse(text: &str) -> Option<Command> {
+        let (text, limit) = match text.split_once('.') {
+            Some((text, limit)) => (text, Some(limit.parse().ok()?)),
+            None => (text, None),
+        };
+        let (text, node) = match text.split_once("-n") {
+            Some((text, id)) => (
+                text,
+                Some(NODES.into_iter().find(|node| id.parse() == Ok(node.0))?),
+            ),
+            None => (text, None),
+        };
+        let (verb, ..) = VERBS.into_iter().find(|(_, word, _)| *word == text)?;
+        Some(Command { verb, node, limit })
+    }
+}
+
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.verb.word())?;
+        self.node.iter().try_for_each(|node| write!(f, "-{node}"))?;
+        self.limit.iter().try_for_each(|limit| write!(f, ".{limit}"))
+    }
+}

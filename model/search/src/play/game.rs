@@ -1,0 +1,204 @@
+//! A path of the model, and the commands that follow it.
+
+use super::client::Exchange;
+use super::cluster::Cluster;
+use super::command::Command;
+use crate::own::onward;
+use crate::watchdog::Deadline;
+use katakv_model_lib::{Action, State, System, properties, scopes};
+use katakv_model_trace::file::STEPS_MAX;
+use katakv_model_trace::{Claimed, Trace};
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// A game keeps its latest frames, for an animation.
+const FRAMES_MAX: usize = 100;
+
+/// The system in which a game goes on after `path`.
+pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
+    let start = Trace::new(&path.scope, path.mutant.as_deref(), Vec::new());
+    let original = start.system().map_err(|error| error.to_string())?;
+    Ok(Arc::new(System::new(
+        scopes::playable(original.scope),
+        original.rules,
+    )))
+}
+
+/// A command that was played.
+#[derive(Clone)]
+pub struct Turn {
+    /// The command.
+    pub command: Command,
+    /// The numbers of its steps, counted from 1.
+    pub steps: Range<usize>,
+    /// The requests that were sent or answered.
+    pub exchanges: Vec<Exchange>,
+    /// Why the command itself has done nothing.
+    pub refusal: Option<&'static str>,
+    /// After how many following steps the cluster was paused, if more were due.
+    pub paused_at: Option<u16>,
+}
+
+impl Turn {
+    /// The command as a sentence, without a full stop.
+    pub fn title(&self) -> String {
+        self.command.title() + self.paused_at.map_or("", |_| ", and pause")
+    }
+
+    /// What the client has learned, a line for each request.
+    pub fn answers(&self) -> Vec<String> {
+        let exchanges = self.exchanges.iter().map(Exchange::to_string);
+        exchanges.chain(self.refusal.map(str::to_owned)).collect()
+    }
+}
+
+/// A moment within a command.
+#[derive(Clone)]
+pub struct Frame {
+    /// The cluster at that moment.
+    pub cluster: Cluster,
+    /// The number of the step that has just been taken. Without one, a fault has begun or ended.
+    pub step: Option<usize>,
+    /// The place of the command.
+    pub turn: usize,
+    /// The limit with which that command pauses here.
+    pub limit: u16,
+}
+
+/// A game so far.
+#[derive(Clone)]
+pub struct Game {
+    /// The system of `trace`.
+    pub system: Arc<System>,
+    /// All steps: those of the path, and then those of the commands.
+    pub trace: Trace,
+    /// The first state, and the one after each step.
+    pub states: Vec<State>,
+    /// The commands.
+    pub turns: Vec<Turn>,
+    /// The latest moments.
+    pub frames: VecDeque<Frame>,
+    /// The cluster now.
+    pub cluster: Cluster,
+    /// The number of the first step after which a property is violated.
+    pub violated_at: Option<usize>,
+}
+
+impl Game {
+    /// A game that begins at the end of `path`. `system` is from [`system_for`].
+    pub fn new(system: Arc<System>, path: &Trace) -> Result<Game, String> {
+        let steps = onward::taken(&system, &path.steps)
+            .map_err(|step| format!("step {step} of this path is not possible in the sandbox"))?;
+        let mut cluster = Cluster::new(system.initial());
+        let mut states = vec![cluster.state.clone()];
+        for step in &steps {
+            cluster.take(&system, step);
+            states.push(cluster.state.clone());
+        }
+        // A network that repeats its messages would never become quiet.
+        cluster.state.network.keep_once(|_| true);
+        let mut game = Game {
+            trace: Trace::new(system.scope.name, path.mutant.as_deref(), steps),
+            system,
+            states,
+            turns: Vec::new(),
+            frames: VecDeque::new(),
+            cluster,
+            violated_at: None,
+        };
+        game.check(0..game.states.len());
+        Ok(game)
+    }
+
+    /// The game after `commands`. The error says which limit it has reached.
+    pub fn after(mut self, commands: &[Command], deadline: &mut Deadline) -> Result<Game, String> {
+        for command in commands {
+            deadline.check()?;
+            self.play(*command);
+            if self.trace.steps.len() > STEPS_MAX {
+                return Err(format!("a game has at most {STEPS_MAX} steps: start over"));
+            }
+        }
+        Ok(self)
+    }
+
+    fn play(&mut self, command: Command) {
+        let first = self.states.len();
+        let mut record = |step: Option<&Action>, cluster: &Cluster, limit| {
+            if let Some(step) = step {
+                self.trace.steps.push(step.clone());
+                self.states.push(cluster.state.clone());
+            }
+            if self.frames.len() == FRAMES_MAX {
+                self.frames.pop_front();
+            }
+            self.frames.push_back(Frame {
+                cluster: cluster.clone(),
+                step: step.map(|_| self.trace.steps.len()),
+                turn: self.turns.len(),
+                limit,
+            });
+        };
+        let ended = self.cluster.run(&self.system, command, &mut record);
+        let exchanges = self.cluster.client.exchanges.iter();
+        self.turns.push(Turn {
+            command,
+            steps: first..self.states.len(),
+            exchanges: exchanges.filter(|it| it.is_new).cloned().collect(),
+            refusal: ended.refusal,
+            paused_at: ended.paused_at,
+        });
+        self.check(first..self.states.len());
+    }
+
+    fn check(&mut self, mut steps: Range<usize>) {
+        let violates = |step: &usize| properties::violated(&self.system, &self.states[*step]) != 0;
+        self.violated_at = self.violated_at.or_else(|| steps.find(violates));
+    }
+
+    /// The commands so far.
+    pub fn commands(&self) -> Vec<Command> {
+        self.turns.iter().map(|turn| turn.command).collect()
+    }
+
+    /// The numbers of the steps before the first command. The first state has the number 0.
+    pub fn path_steps(&self) -> Range<usize> {
+        0..self
+            .turns
+            .first()
+            .map_or(self.states.len(), |turn| turn.steps.start)
+    }
+
+    /// Why properties are violated after the step [`Game::violated_at`], a sentence for each.
+    pub fn violations(&self) -> Vec<String> {
+        let Some(state) = self.violated_at.map(|step| &self.states[step]) else {
+            return Vec::new();
+        };
+        properties::reasons(&self.system, state, properties::violated(&self.system, state))
+    }
+
+    /// The last thing that the client has learned.
+    pub fn last_answer(&self) -> String {
+        let of_last_turn = self.turns.last().and_then(|turn| turn.answers().pop());
+        let earlier = self.cluster.client.exchanges.last().map(Exchange::to_string);
+        of_last_turn
+            .or(earlier)
+            .unwrap_or_else(|| "The client has sent no request.".to_owned())
+    }
+
+    /// The trace as text, with the commands and the harm as comments. `remarks` come last.
+    pub fn text(&self, remarks: &[String]) -> Result<String, String> {
+        let mut comments = vec![Vec::new(); self.states.len()];
+        if let Some(step) = self.violated_at {
+            comments[step] = self.violations();
+        }
+        for turn in &self.turns {
+            comments[turn.steps.start - 1].push(format!("▶ {}", turn.title()));
+        }
+        let harm = self.cluster.client.harm.as_ref().map(ToString::to_string);
+        let remarks = Vec::from_iter(harm.iter().chain(remarks).map(String::as_str));
+        let text = Claimed::from(self.trace.clone()).printed(&comments, &remarks);
+        text.map_err(|error| error.to_string())
+    }
+}

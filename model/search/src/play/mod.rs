@@ -1,0 +1,28 @@
+//! Playing with a cluster by high-level commands, such as "put", "kill n0" and "let time pass".
+//!
+//! Each command expands into ordinary steps of the model. So there is no second simulator, and every game is a
+//! trace. The Explorer's sandbox, its lessons and the search for harm all consist of these commands.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `command` | the commands, and their text in an address |
+//! | `cluster` | a state of the model, with the faults that last |
+//! | `run` | the steps of each command |
+//! | `client` | the client's session and answers, and the harm that it notices |
+//! | `game` | a path, and the commands that follow it |
+//! | `harm`, `walk` | the search for commands that harm the client, and its random walks |
+
+mod client;
+mod cluster;
+mod command;
+mod game;
+pub mod harm;
+mod run;
+#[cfg(test)]
+mod tests;
+mod walk;
+
+pub use client::{Answer, Client, Exchange, Harm};
+pub use cluster::Cluster;
+pub use command::{Command, Verb};
+pub use game::{Frame, Game, Turn, system_for};

@@ -1,0 +1,299 @@
+//! The steps of each command.
+
+use super::client::{Answer, Harm};
+use super::cluster::{Cluster, leads};
+use super::command::{Command, Verb};
+use katakv_core::session::{self, Next, Read};
+use katakv_core::{AckLevel, NodeId, Reply, RequestBody};
+use katakv_model_lib::transitions::no_op_request;
+use katakv_model_lib::{Action, MemNode, NetworkKind, System, properties};
+
+/// Under a wrong protocol, messages may go in circles.
+const FOLLOWING_STEPS_MAX: u16 = 600;
+
+/// Enough for a leader to miss eight heartbeats and step down, and for an election after that.
+const ROUNDS_MAX: usize = 16;
+
+const NO_LEADER: &str = "No leader serves, so the request is not sent.";
+const IMPOSSIBLE: &str = "The scope does not allow this here, or its budget is spent.";
+
+/// Sees the cluster after each step, with the number of following steps so far. Without a step, a fault has
+/// begun or ended.
+pub(super) type Observer<'a> = &'a mut dyn FnMut(Option<&Action>, &Cluster, u16);
+
+/// How a command has ended.
+pub(super) struct Ended {
+    /// Why the command itself has done nothing.
+    pub(super) refusal: Option<&'static str>,
+    /// After how many following steps the limit has paused the cluster, if it has.
+    pub(super) paused_at: Option<u16>,
+}
+
+impl Cluster {
+    /// Takes one step of the model. Returns whether the step was possible.
+    pub(super) fn take(&mut self, system: &System, step: &Action) -> bool {
+        let Some(transition) = system.perform(&self.state, step) else {
+            return false;
+        };
+        self.client.observe(system, step, &transition);
+        self.state = transition.state;
+        true
+    }
+
+    /// Runs `command`. Every command can run in every state, so the same commands also run under other rules.
+    pub(super) fn run(&mut self, system: &System, command: Command, observer: Observer<'_>) -> Ended {
+        for exchange in &mut self.client.exchanges {
+            exchange.is_new = false;
+        }
+        let mut run = Run {
+            system,
+            cluster: self,
+            observer,
+            followed: 0,
+            limit: command.limit.unwrap_or(u16::MAX).min(FOLLOWING_STEPS_MAX),
+            is_paused: false,
+        };
+        let refusal = run.begin(command).err();
+        run.cluster.has_waited &= matches!(command.verb, Verb::Get | Verb::Wait);
+        run.settle();
+        Ended {
+            refusal,
+            paused_at: run.is_paused.then_some(run.followed),
+        }
+    }
+}
+
+/// A command in progress.
+struct Run<'a> {
+    system: &'a System,
+    cluster: &'a mut Cluster,
+    observer: Observer<'a>,
+    followed: u16,
+    limit: u16,
+    is_paused: bool,
+}
+
+impl Run<'_> {
+    fn begin(&mut self, Command { verb, node, .. }: Command) -> Result<(), &'static str> {
+        let cluster = &mut *self.cluster;
+        if node.is_some_and(|node| cluster.state.find(node).is_none()) {
+            return Err("This cluster has no such node.");
+        }
+        let target = node.or(cluster.leader().map(MemNode::id)).ok_or(NO_LEADER);
+        let last_write = cluster.state.ledger.acks.last().map(|ack| ack.at);
+        let last_write = last_write.ok_or("No write was acknowledged yet.");
+        match verb {
+            Verb::Settle => {}
+            Verb::Wait => self.wait()?,
+            Verb::Put(_) => self.put(verb, node)?,
+            Verb::Get => self.get(target?),
+            Verb::Fate => _ = self.ask(target?, RequestBody::Fate { at: last_write? }),
+            Verb::Await => {
+                let level = AckLevel::Quorum;
+                self.ask(
+                    target?,
+                    RequestBody::AwaitLevel {
+                        at: last_write?,
+                        level,
+                    },
+                );
+            }
+            Verb::Isolate | Verb::Reconnect | Verb::Stall | Verb::Resume | Verb::Restart => {
+                match verb {
+                    Verb::Isolate => cluster.isolated.insert(target?),
+                    Verb::Reconnect => cluster.isolated.remove(&target?),
+                    Verb::Stall => cluster.stalled.insert(target?),
+                    Verb::Resume => cluster.stalled.remove(&target?),
+                    _ => cluster.killed.remove(&target?),
+                };
+                (self.observer)(None, cluster, 0);
+            }
+            Verb::Drop if cluster.state.network.kind() == NetworkKind::Ordered => return Err(IMPOSSIBLE),
+            // In the trace these messages stay in flight for ever, which is how the model loses one.
+            Verb::Drop => cluster.state.network.keep_once(|_| false),
+            _ if cluster.is_down(target?) => return Err("That node is down."),
+            _ => {
+                let step = cluster.step_for(self.system, verb, target?).ok_or(IMPOSSIBLE)?;
+                if verb == Verb::Kill {
+                    cluster.killed.insert(target?);
+                }
+                self.take(&step);
+            }
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, step: &Action) {
+        if self.cluster.take(self.system, step) {
+            (self.observer)(Some(step), self.cluster, self.followed);
+        }
+    }
+
+    /// Takes a step that counts towards the limit, unless that is reached.
+    fn follow(&mut self, step: &Action) {
+        self.is_paused = self.followed == self.limit;
+        if !self.is_paused {
+            self.followed += 1;
+            self.take(step);
+        }
+    }
+
+    /// Syncs and delivers until nothing is left, in waves: all that is due now comes before its consequences.
+    fn settle(&mut self) {
+        let mut wave = Vec::new();
+        while !self.is_paused {
+            let due = self.cluster.due();
+            // A step may have made other messages of its wave obsolete.
+            wave.retain(|step| due.contains(step));
+            if wave.is_empty() {
+                wave = due;
+            }
+            if wave.is_empty() {
+                return;
+            }
+            self.follow(&wave.remove(0));
+        }
+    }
+
+    /// Lets time pass, in rounds. Each leader sends heartbeats, and then each node that hears no leader times out.
+    fn wait(&mut self) -> Result<(), &'static str> {
+        self.cluster.has_waited = false;
+        self.settle();
+        for _ in 0..ROUNDS_MAX {
+            let before = self.cluster.state.clone();
+            let heartbeats = self.fire_timers(|_, node| leads(node));
+            let elections = self.fire_timers(Cluster::times_out);
+            if self.is_paused {
+                break;
+            }
+            if self.cluster.is_calm() || before.all().eq(self.cluster.state.all()) {
+                heartbeats.and(elections)?;
+                // A stalled disk excuses any delay.
+                self.cluster.has_waited = self.cluster.stalled.is_empty();
+                self.check_awaited_writes();
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Fires the timers that are due, each after the last one has had its effect.
+    fn fire_timers(&mut self, is_due: fn(&Cluster, &MemNode) -> bool) -> Result<(), &'static str> {
+        let mut result = Ok(());
+        for id in self.cluster.ids() {
+            if self.cluster.is_down(id) || !is_due(self.cluster, self.cluster.state.replica(id).node()) {
+                continue;
+            }
+            match self.cluster.step_for(self.system, Verb::Timeout, id) {
+                Some(step) => self.follow(&step),
+                None => {
+                    result = Err("The scope does not allow another timeout here, or its budget is spent.")
+                }
+            }
+            self.settle();
+        }
+        result
+    }
+
+    /// With check-quorum, a leader either commits a write, or steps down and says so.
+    fn check_awaited_writes(&mut self) {
+        let awaited = self.cluster.client.exchanges.iter().find(|exchange| {
+            matches!(exchange.answer, Answer::Awaited(_))
+                && exchange.request.write_level() == Some(AckLevel::Quorum)
+        });
+        if let Some(awaited) = awaited
+            && self.cluster.owes_answers()
+            && self.system.scope.limits.quorum_heartbeats > 0
+        {
+            let why = format!(
+                "{} neither commits nor gives up “{}”",
+                awaited.node, awaited.request
+            );
+            self.cluster.client.suffer(Harm::NoAnswer(why));
+        }
+    }
+
+    /// Writes at `node` if that serves, and otherwise at the leader, as a client does that is redirected.
+    fn put(&mut self, verb: Verb, node: Option<NodeId>) -> Result<(), &'static str> {
+        let asked = self
+            .cluster
+            .running()
+            .find(|it| Some(it.id()) == node && it.serving());
+        let Some(leader) = asked.or(self.cluster.leader()).map(MemNode::id) else {
+            if self.cluster.owes_answers() {
+                let why = "no leader takes the put".to_owned();
+                self.cluster.client.suffer(Harm::NoAnswer(why));
+            }
+            return Err(NO_LEADER);
+        };
+        let step = self
+            .cluster
+            .step_for(self.system, verb, leader)
+            .ok_or(IMPOSSIBLE)?;
+        // The token has room for one position in doubt, so a client resolves that before it writes.
+        if self.cluster.client.token.in_doubt.is_some() {
+            self.get(leader);
+        }
+        self.take(&step);
+        Ok(())
+    }
+
+    /// A session read, with the session code of the real client. The application accepts a reported loss.
+    fn get(&mut self, first: NodeId) {
+        let system = self.system;
+        let mut read = Read::session();
+        loop {
+            let token = self.cluster.client.token;
+            let Some((node, reply)) = self.ask_in_turn(first, read.request(&token, system.key().clone()))
+            else {
+                return;
+            };
+            let Cluster { client, state, .. } = &mut *self.cluster;
+            match system.rules.receive(&mut read, &mut client.token, &reply) {
+                Next::Request => continue,
+                Next::Lost(range) => system.rules.forget(&mut client.token, &range),
+                _ => {
+                    if let Some(why) = properties::wrong_value(system, state, node, token.position()) {
+                        client.suffer(Harm::WrongAnswer(why));
+                    }
+                }
+            }
+            return;
+        }
+    }
+
+    /// Asks one replica after another, until one answers. As in the model's client, a value counts even if it is
+    /// older than the request: the real client's check for that must not hide the bug of a replica.
+    fn ask_in_turn(&mut self, first: NodeId, mut request: RequestBody) -> Option<(NodeId, Reply)> {
+        let mut ids = self.cluster.ids();
+        ids.sort_by_key(|id| *id < first);
+        for id in ids {
+            if let Some(reply) = self.ask(id, request.clone()) {
+                if matches!(reply, Reply::Value { .. }) || session::is_final(&request, &reply) {
+                    return Some((id, reply));
+                }
+                let is_member = properties::is_member(&self.cluster.state, id);
+                if self.cluster.owes_answers() && self.cluster.is_reachable(id) && is_member {
+                    let why = format!("{id} is connected, but refuses the get");
+                    self.cluster.client.suffer(Harm::NoAnswer(why));
+                }
+            }
+            request = self.system.rules.fall_back(request);
+        }
+        None
+    }
+
+    /// Sends a request that changes no replica, and is answered at once.
+    fn ask(&mut self, node: NodeId, request: RequestBody) -> Option<Reply> {
+        if self.cluster.is_down(node) {
+            self.cluster.client.send(node, request, Answer::Down);
+            return None;
+        }
+        let input = no_op_request(request);
+        self.take(&Action::NoOp { node, input });
+        match &self.cluster.client.exchanges.last()?.answer {
+            Answer::Reply(reply) => Some(reply.clone()),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Random walks over commands, and their shrinking. This only steers the search: `harm.rs` plays each finding again.
+
+use super::cluster::Cluster;
+use super::command::{Command, Verb};
+use super::game::Game;
+use crate::mix::dice::Dice;
+use katakv_core::AckLevel;
+use katakv_model_lib::System;
+
+/// How often a walk draws commands, at most.
+const DRAWS_MAX: usize = 14;
+
+const PUT: Verb = Verb::Put(AckLevel::Quorum);
+
+/// The commands of a walk from the end of `game`, and the cluster after them. A walk ends at the first harm.
+pub(super) fn walk(game: &Game, seed: u64) -> (Vec<Command>, Cluster) {
+    let run = |cluster: &mut Cluster, command| _ = cluster.run(&game.system, command, &mut |_, _, _| {});
+    let mut dice = Dice::new([seed]);
+    let mut cluster = game.cluster.clone();
+    let mut commands = Vec::new();
+    for _ in 0..=dice.below(DRAWS_MAX) + 2 {
+        for command in draw(&game.system, &cluster, &mut dice) {
+            run(&mut cluster, command);
+            commands.push(command);
+        }
+        // Harm shows only if the client asks, so a copy of the client tries each replica.
+        let gets = cluster.ids().into_iter().map(|id| Verb::Get.at(id));
+        for probe in cluster.has_waited.then_some(PUT.into()).into_iter().chain(gets) {
+            let probe = Command::limited(probe, Some(0));
+            let mut probed = cluster.clone();
+            run(&mut probed, probe);
+            if probed.client.harm.is_some() {
+                commands.push(probe);
+                return (commands, probed);
+            }
+        }
+    }
+    (commands, cluster)
+}
+
+/// A command, or a few that belong together.
+fn draw(system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec<Command> {
+    let ids = cluster.ids();
+    let node = dice.one_of(&ids);
+    let at_once = |command: Command| command.limited(Some(0));
+    let limit = (dice.below(4) == 0).then(|| dice.below(8) as u16);
+    let single = |verb: Verb| vec![verb.at(node).limited(limit)];
+    match dice.below(20) {
+        // Another partition of the network.
+        0..=4 => {
+            let count = dice.one_of(&[0, 1, 1, ids.len() - 2, ids.len() - 2]);
+            let mut commands = Vec::from_iter((dice.below(2) == 0).then_some(Verb::Drop.into()));
+            commands.extend(cluster.killed.iter().map(|id| Verb::Restart.at(*id)));
+            commands.extend(cluster.isolated.iter().map(|id| Verb::Reconnect.at(*id)));
+            commands.extend((0..count).map(|_| Verb::Isolate.at(dice.one_of(&ids))));
+            commands.into_iter().map(at_once).collect()
+        }
+        5..=7 => single(PUT),
+        8 => single(Verb::Put(AckLevel::Leader)),
+        9..=11 => single(Verb::Timeout),
+        12..=13 => {
+            let resumed = cluster.stalled.iter().map(|id| at_once(Verb::Resume.at(*id)));
+            resumed.chain([Verb::Wait.into()]).collect()
+        }
+        14 => vec![at_once(Verb::Kill.at(node)), at_once(Verb::Restart.at(node))],
+        15 => single(dice.one_of(&[Verb::Kill, Verb::Stall])),
+        16..=17 => vec![at_once(
+            dice.one_of(&[Verb::Get, Verb::Fate, Verb::Fate, Verb::Await])
+                .at(node),
+        )],
+        _ => match &cluster.further_verbs(system, node)[..] {
+            [] => vec![Command::from(Verb::Settle).limited(limit)],
+            verbs => single(dice.one_of(verbs)),
+        },
+    }
+}
+
+/// `commands` without all that `shows` does not need, and in the plainest words.
+pub(super) fn shrunk(mut commands: Vec<Command>, shows: impl Fn(&[Command]) -> bool) -> Vec<Command> {
+    while let Some(simpler) = simpler(&commands).into_iter().find(|simpler| shows(simpler)) {
+        commands = simpler;
+    }
+    commands
+}
+
+fn simpler(commands: &[Command]) -> Vec<Vec<Command>> {
+    let replaced = |place, by: &[Command]| [&commands[..place], by, &commands[place + 1..]].concat();
+    let mut all = Vec::from_iter((0..commands.len()).rev().map(|place| replaced(place, &[])));
+    for (place, command) in commands.iter().enumerate() {
+        // A fault can often go only together with its repair.
+        for earlier in (0..place).filter(|earlier| commands[*earlier].node == command.node) {
+            let mut without_both = replaced(place, &[]);
+            without_both.remove(earlier);
+            all.push(without_both);
+        }
+        let plainer = match command.verb {
+            Verb::Put(AckLevel::Leader) => Command {
+                verb: PUT,
+                ..*command
+            },
+            Verb::Put(_) => Command {
+                node: None,
+                ..*command
+            },
+            Verb::Fate | Verb::Await => Command {
+                verb: Verb::Get,
+                ..*command
+            },
+            _ => *command,
+        };
+        let others = [command.limited(None), plainer]
+            .into_iter()
+            .filter(|other| other != command);
+        all.extend(others.map(|other| replaced(place, &[other])));
+    }
+    all
+}
