@@ -5,6 +5,11 @@ const LISTED_MAX: usize = 16;
 
 /// Says that `name` is no `what`, and which of the `known` names may be meant. The command `listed_by` has them all.
 pub fn unknown(what: &str, name: &str, known: &[&str], listed_by: &str) -> String {
+    unknown_with(what, name, known, &format!("{listed_by} lists them"))
+}
+
+/// The same, with other words for where `all` names are.
+pub fn unknown_with(what: &str, name: &str, known: &[&str], all: &str) -> String {
     let typed = name.to_lowercase();
     let likeness = |known: &str| {
         let least = if typed.len() > 3 && known.contains(&typed) {
@@ -17,9 +22,9 @@ pub fn unknown(what: &str, name: &str, known: &[&str], listed_by: &str) -> Strin
     let alike = known.iter().map(|known| (likeness(known), known));
     let nearest = alike.max_by(|one, other| one.0.total_cmp(&other.0));
     let hint = match nearest {
-        Some((0.5.., nearest)) => format!("did you mean {nearest:?}? {listed_by} lists them"),
+        Some((0.5.., nearest)) => format!("did you mean {nearest:?}? {all}"),
         _ if known.len() <= LISTED_MAX => format!("there are: {}", known.join(", ")),
-        _ => format!("{listed_by} lists them"),
+        _ => all.to_owned(),
     };
     format!("unknown {what} {name:?}; {hint}")
 }

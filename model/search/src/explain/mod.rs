@@ -183,18 +183,11 @@ impl Explainer {
         let run = claim
             .run
             .filter(|run| steps.starts_with(&trace.steps[..run.faulty_steps]));
-        let mut explained = Explained {
-            claimed: Claimed {
-                trace: path,
-                claim: Claim { run, ..claim.clone() },
-            },
-            failures: vec![None; states.len()],
-            states,
-            remarks: Vec::new(),
-            mistakes: Vec::new(),
-            fair_next: None,
-            values: Vec::new(),
+        let claimed = Claimed {
+            trace: path,
+            claim: Claim { run, ..claim.clone() },
         };
+        let mut explained = Explained::new(claimed, states);
         if let Err(trouble) = self.judge(&mut explained) {
             explained
                 .remarks
@@ -246,6 +239,19 @@ fn what_catches(mutant: &Mutant) -> Option<(Question, Test)> {
 }
 
 impl Explained {
+    /// A path and its states, about which nothing is said yet.
+    pub fn new(claimed: Claimed, states: Vec<State>) -> Explained {
+        Explained {
+            claimed,
+            failures: vec![None; states.len()],
+            values: vec![Vec::new(); states.len()],
+            states,
+            remarks: Vec::new(),
+            mistakes: Vec::new(),
+            fair_next: None,
+        }
+    }
+
     /// Why the claim is violated at the end of the path, if it is.
     pub fn failure(&self) -> Option<&str> {
         self.failures.last()?.as_deref()

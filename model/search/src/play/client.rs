@@ -11,6 +11,8 @@ use std::fmt;
 pub enum Harm {
     /// An answer breaks a guarantee.
     WrongAnswer(String),
+    /// An answer contradicts an earlier one, though no acknowledged write is lost.
+    Retraction(String),
     /// An answer is due, and further timeouts would not bring it.
     NoAnswer(String),
 }
@@ -18,7 +20,7 @@ pub enum Harm {
 impl fmt::Display for Harm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Harm::WrongAnswer(sentence) => f.write_str(sentence),
+            Harm::WrongAnswer(sentence) | Harm::Retraction(sentence) => f.write_str(sentence),
             Harm::NoAnswer(why) => write!(f, "No answer ever comes: {why}, however long the client waits."),
         }
     }
@@ -184,19 +186,20 @@ impl Client {
             return;
         }
         let ack = state.ledger.acks.iter().find(|ack| ack.at == at);
-        self.suffer(Harm::WrongAnswer(match (fate, ack) {
-            (Fate::Committed, _) => format!(
-                "A lost write comes back: the client was told that {at} is lost, and now {node} has committed it."
-            ),
-            (_, Some(ack)) => format!(
+        self.suffer(match (fate, ack) {
+            (Fate::Committed, _) => Harm::Retraction(format!(
+                "A lost write comes back: the client was told that {at} is lost, and now {node} has \
+                 committed it."
+            )),
+            (_, Some(ack)) => Harm::WrongAnswer(format!(
                 "An acknowledged write is gone: the client was told that v{} ({at}) is committed, and now \
                  {node} reports it as lost.",
                 ack.write
-            ),
-            (_, None) => format!(
+            )),
+            (_, None) => Harm::Retraction(format!(
                 "A read is undone: the client has read the state at {at}, and now {node} reports it as lost."
-            ),
-        }));
+            )),
+        });
     }
 }
 

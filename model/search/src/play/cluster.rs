@@ -6,7 +6,7 @@
 
 use super::client::Client;
 use super::command::Verb;
-use katakv_core::{Index, Log, Message, NodeId, Regroup, Role};
+use katakv_core::{EntryId, Index, Log, Message, NodeId, Regroup, Role};
 use katakv_model_lib::{Action, Expects, MemNode, Msg, State, System};
 use std::collections::BTreeSet;
 
@@ -146,6 +146,13 @@ impl Cluster {
         verbs
     }
 
+    /// Whether the sandbox has a step for a read under this position. Only a wrong protocol gives out others.
+    pub(super) fn can_read_under(&self, seen: EntryId) -> bool {
+        let mut logs = self.state.all().map(|replica| replica.node().log());
+        logs.any(|log| log.epoch_at(seen.index) == Some(seen.epoch))
+            || self.state.ledger.acks.iter().any(|ack| ack.at == seen)
+    }
+
     /// Whether the election timer of a running node would fire, given time.
     pub(super) fn times_out(&self, node: &MemNode) -> bool {
         let is_peer = |peer: &&MemNode| peer.id() != node.id() && self.connects(peer.id(), node.id());
@@ -164,7 +171,9 @@ impl Cluster {
             let reaches = |id| self.connects(leader.id(), id);
             let is_done = |node: &MemNode| {
                 if reaches(node.id()) && leader.members().contains(node.id()) {
-                    node.applied() == leader.log().last() && !self.times_out(node)
+                    node.applied() == leader.log().last()
+                        && node.membership().is_voter()
+                        && !self.times_out(node)
                 } else {
                     !leads(node)
                 }

@@ -178,9 +178,10 @@ impl Game {
         properties::reasons(&self.system, state, properties::violated(&self.system, state))
     }
 
-    /// The last thing that the client has learned.
+    /// What the client has learned from the last command, or else before it.
     pub fn last_answer(&self) -> String {
-        let of_last_turn = self.turns.last().and_then(|turn| turn.answers().pop());
+        let of_last_turn = self.turns.last().map(|turn| turn.answers().join("; then "));
+        let of_last_turn = of_last_turn.filter(|answers| !answers.is_empty());
         let earlier = self.cluster.client.exchanges.last().map(Exchange::to_string);
         of_last_turn
             .or(earlier)

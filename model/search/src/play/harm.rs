@@ -16,7 +16,10 @@ use katakv_model_lib::properties;
 use katakv_model_trace::Trace;
 
 /// The search gives up after this many walks.
-pub const WALKS_MAX: u64 = 3_000;
+pub const WALKS_MAX: u64 = 8_000;
+
+/// Once a client is harmed, the search looks for a better case only up to this many walks.
+const WALKS_TO_IMPROVE: u64 = 2_000;
 
 /// Of each kind of finding, the search shrinks this many, and keeps the shortest.
 const CANDIDATES: usize = 6;
@@ -25,6 +28,7 @@ const CANDIDATES: usize = 6;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Finding {
     WrongAnswer,
+    Retraction,
     NoAnswer,
     /// The game's first violation of a property.
     Violation,
@@ -71,7 +75,8 @@ impl Futures {
         for seed in 0..WALKS_MAX {
             goes_on(seed)?;
             let has_enough = |kind| found.iter().filter(|(other, _)| *other == kind).count() == CANDIDATES;
-            if has_enough(Finding::WrongAnswer) {
+            let has_harm = found.iter().any(|(kind, _)| *kind != Finding::Violation);
+            if has_enough(Finding::WrongAnswer) || (has_harm && seed >= WALKS_TO_IMPROVE) {
                 break;
             }
             let (commands, end) = walk::walk(&self.wrong, seed);
@@ -94,6 +99,7 @@ impl Futures {
     fn finding(&self, end: &Cluster) -> Option<Finding> {
         match end.client.harm {
             Some(Harm::WrongAnswer(_)) => Some(Finding::WrongAnswer),
+            Some(Harm::Retraction(_)) => Some(Finding::Retraction),
             Some(Harm::NoAnswer(_)) => Some(Finding::NoAnswer),
             None if self.wrong.violated_at.is_some() => None,
             None => (properties::violated(&self.wrong.system, &end.state) != 0).then_some(Finding::Violation),

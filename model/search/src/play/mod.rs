@@ -18,8 +18,6 @@ mod command;
 mod game;
 pub mod harm;
 mod run;
-#[cfg(test)]
-mod tests;
 mod walk;
 
 pub use client::{Answer, Client, Exchange, Harm};

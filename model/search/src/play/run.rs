@@ -86,7 +86,7 @@ impl Run<'_> {
             Verb::Settle => {}
             Verb::Wait => self.wait()?,
             Verb::Put(_) => self.put(verb, node)?,
-            Verb::Get => self.get(target?),
+            Verb::Get => self.get(target?)?,
             Verb::Fate => _ = self.ask(target?, RequestBody::Fate { at: last_write? }),
             Verb::Await => {
                 let level = AckLevel::Quorum;
@@ -232,21 +232,24 @@ impl Run<'_> {
             .ok_or(IMPOSSIBLE)?;
         // The token has room for one position in doubt, so a client resolves that before it writes.
         if self.cluster.client.token.in_doubt.is_some() {
-            self.get(leader);
+            self.get(leader)?;
         }
         self.take(&step);
         Ok(())
     }
 
     /// A session read, with the session code of the real client. The application accepts a reported loss.
-    fn get(&mut self, first: NodeId) {
+    fn get(&mut self, first: NodeId) -> Result<(), &'static str> {
         let system = self.system;
         let mut read = Read::session();
         loop {
             let token = self.cluster.client.token;
+            if !self.cluster.can_read_under(token.position()) {
+                return Err("The token names an entry that no log has, and the model has no such read.");
+            }
             let Some((node, reply)) = self.ask_in_turn(first, read.request(&token, system.key().clone()))
             else {
-                return;
+                return Ok(());
             };
             let Cluster { client, state, .. } = &mut *self.cluster;
             match system.rules.receive(&mut read, &mut client.token, &reply) {
@@ -258,7 +261,7 @@ impl Run<'_> {
                     }
                 }
             }
-            return;
+            return Ok(());
         }
     }
 
