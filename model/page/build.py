@@ -22,7 +22,10 @@ ROOT = HERE.parents[1]
 BUILD = ROOT / "target/page"
 SHARED = ROOT / "model/show/src/explore/page"
 #: In the order of `server.rs`.
-SCRIPTS = ("address.js", "view.js", "search.js", "main.js")
+SCRIPTS = ("address.js", "view.js", "search.js", "sandbox.js", "main.js")
+STYLES = ("../../diagram/picture.css", "../../diagram/grid.css", "page.css", "sandbox.css")
+#: As in `main.js`. The preview of a link runs no script.
+TITLE = "KataKV: a Raft-based key-value store to play with"
 TARGET = "wasm32-unknown-unknown"
 CONDA_RUST = "1.96.0"
 PACKAGE = ("--locked", "--package", "katakv-model-page")
@@ -111,14 +114,14 @@ def page(ui: Path, licence_texts: str) -> str:
     worker = f"const TRACES = {json.dumps(traces)};\n{read(BUILD / 'module.js')}\n{read(HERE / 'worker.js')}"
     contents = {"module": packed((BUILD / "module_bg.wasm").read_bytes()), "worker": packed(worker.encode())}
     scripts = "".join(map(read, [HERE / "file.js", *(SHARED / name for name in SCRIPTS)]))
-    styles = "".join(read(SHARED / name) for name in ("../../diagram/picture.css", "../../diagram/grid.css", "page.css"))
+    styles = "".join(read(SHARED / name) for name in STYLES)
     ours = (
         f"<style>{styles}</style>{read(SHARED / 'page.html')}{licence_texts}"
         f"<script>const PACKED = {json.dumps(contents)};</script><script>{scripts}</script>"
     )
     text = read(ui / "index.htm")
     for tag, inlined in {
-        "<title>": f'<meta http-equiv="Content-Security-Policy" content="{POLICY}" /><title>',
+        "<title>Stateright Explorer": f'<meta http-equiv="Content-Security-Policy" content="{POLICY}" /><title>{TITLE}',
         '<link rel="stylesheet" href="app.css" />': f"<style>{read(ui / 'app.css')}</style>",
         '<script src="knockout-3.5.0.js"></script>': f"<script>{read(ui / 'knockout-3.5.0.js')}</script>",
         '<script src="app.js"></script>': f"{ours}<script>{read(ui / 'app.js')}</script>",

@@ -22,19 +22,21 @@ pub(super) const STATES: usize = 500_000;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Click an action or a message in flight to take that step. The arrow keys, Home and End go along the path.
-Type an expression to see its value at every step, or to search for a state in which it is true. At a
-mutant's mistake, \"Take the correct rule\" shows both futures. \"Save this path\" gives a file that every
-command reads.
+The start page has a sandbox: put and get, kill and isolate nodes, or switch a bug on. Below it are \
+seven lessons, and every counterexample.
+
+In a run, click an action or a message in flight to take that step. The arrow keys, Home and End go \
+along the path. Type an expression to see its value at every step, or to search for a state in which \
+it is true. At a violation, \"Run on to the harm\" shows what a client suffers, beside the correct \
+protocol. \"Save this path\" gives a file that every command reads, as --trace does.
 
 Examples:
-  katakv-model explore                                the start page, with all mutants and witnesses
-  katakv-model explore tiny                           from the beginning; every possible action is a link
+  katakv-model explore                                the start page
+  katakv-model explore tiny                           a scope; every possible action is a link
   katakv-model explore --guarantee failover           a guarantee, with its properties listed
-  katakv-model explore tiny --actors                  the same with Stateright's actors, network and timers
+  katakv-model explore tiny --actors                  with Stateright's actors, network and timers
   katakv-model explore --mutant vote-not-persisted    a mutant, at the end of its counterexample
   katakv-model explore tiny --always 'n1.epoch == 0'  with a property of your own
-  katakv-model explore --trace divergence.json        at the end of a trace from a file
 
 Exit codes:
   1    the port cannot be used

@@ -21,15 +21,15 @@ use std::process::ExitCode;
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:
-  katakv-model mutants                                all of them: a quarter of a minute on two cores
+  katakv-model mutants                                all of them, in a quarter of a minute
   katakv-model mutants early-vote-request --trace     one, with its shortest counterexample
-  katakv-model mutants vote-not-persisted --harm      that path, continued until a client is harmed
+  katakv-model mutants vote-not-persisted --harm      continued until a client is harmed
   katakv-model mutants commit-on-one-copy --until \"leader completeness\"
-                                                      the shortest path on which it violates that property
-  katakv-model mutants --refinement                   which of them the proved protocol catches, and how early
+                                                      the shortest path that violates that property
+  katakv-model mutants --refinement                   which of them the proved protocol catches
 
 Exit codes:
-  0    every mutant is caught as expected; if all were searched, every property is needed for one, too
+  0    every mutant is caught as expected; if all were searched, each property is needed, too
   1    a mutant survives, or another property catches it
   2    wrong usage
   3    with --harm: the search could not be finished

@@ -47,22 +47,41 @@ pub(super) fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T
             rules,
             corrected,
             wrong: Vec::new(),
+            branches: Vec::new(),
         });
         // A new system has no cached steps.
         let result = run(&mutant.alike(mutant.scope, &Watched));
         (result, WATCH.with_borrow(|watch| watch.wrong.clone()))
     };
     let (result, wrong) = watched(Vec::new());
+    let limits_reached =
+        || WATCH.with_borrow(|watch| COUNTERS.map(|(branch, _)| watch.branches.contains(&branch)));
+    let uncorrected = limits_reached();
     // Two wrong answers may each be enough, so they are corrected one more at a time.
     let count = (1..=wrong.len()).find(|count| watched(wrong[..*count].to_vec()).0 != result)?;
-    Some(wrong[count - 1].clone())
+    let mut decision = wrong[count - 1].clone();
+    // One method decides about all limits. The branch that only one of the two runs takes tells them apart.
+    let corrected = limits_reached();
+    if let Some(place) = (0..COUNTERS.len()).find(|place| uncorrected[*place] != corrected[*place]) {
+        decision.question = decision.question.replace("a count", COUNTERS[place].1);
+    }
+    Some(decision)
 }
+
+/// The branch that is taken at a limit, and what is counted there.
+const COUNTERS: [(Branch, &str); 4] = [
+    (Branch::TooManyWrites, "the number of waiting writes"),
+    (Branch::TooManyReads, "the number of waiting reads"),
+    (Branch::QuorumLost, "the number of unanswered heartbeats"),
+    (Branch::WindowFull, "the number of appends in flight"),
+];
 
 struct Watch {
     rules: &'static DynRules,
     /// The calls that get the sound answer.
     corrected: Vec<Decision>,
     wrong: Vec<Decision>,
+    branches: Vec<Branch>,
 }
 
 thread_local! {
@@ -71,6 +90,7 @@ thread_local! {
         rules: &Sound,
         corrected: Vec::new(),
         wrong: Vec::new(),
+        branches: Vec::new(),
     });
 }
 
@@ -121,7 +141,9 @@ macro_rules! questions {
                 None
             }
 
-            fn reached(&self, _: Branch) {}
+            fn reached(&self, branch: Branch) {
+                WATCH.with_borrow_mut(|watch| watch.branches.push(branch));
+            }
         }
     };
 }
@@ -202,7 +224,7 @@ questions! {
         ("whether it may serve as the leader, when the first entry of its epoch is at index {barrier} and \
           its commit index is {commit}");
     limit_reached(count: u64, max: u64) -> bool = yes,
-        ("whether a count of {count} reaches its limit of {max}");
+        ("whether a count, now {count}, has reached its limit of {max}");
     accepts_during_transfer() -> bool = yes,
         ("whether it may append a write while it transfers its leadership");
     read_round(last: u64) -> u64 = |round: &u64| format!("round {round}"),

@@ -4,6 +4,7 @@ use super::changes::{Change, Kind};
 use super::sent_messages::SentMessage;
 use super::text::escape;
 use super::trace_steps::{TraceSteps, by_receivers};
+use katakv_model_lib::words::records::without_ids;
 use katakv_model_search::explain::SoundFuture;
 
 /// The description of a step, and then all that it changes and sends.
@@ -33,7 +34,7 @@ fn facts(run: &TraceSteps, number: usize) -> Vec<String> {
 fn cell(phrases: &[String], other: &[String]) -> String {
     let marked = Vec::from_iter(phrases.iter().map(|phrase| {
         let tag = if other.contains(phrase) { "span" } else { "mark" };
-        format!("<{tag}>{}</{tag}>", escape(phrase))
+        format!("<{tag}>{}</{tag}>", escape(&without_ids(phrase)))
     }));
     format!(
         "<div>{}</div><small>{}</small>",

@@ -9,7 +9,10 @@ pub(crate) const STYLE: &str = include_str!("grid.css");
 /// In a longer log a cell has only its epoch.
 const WITH_CONTENT_MAX: u64 = 6;
 
-const LEGEND: &str = "<p class=\"legend\">A colour per epoch. <i class=\"entry epoch1\">synced</i> \
+/// How many indexes the sandbox shows.
+const LOG_END: u64 = 7;
+
+pub(crate) const LEGEND: &str = "<p class=\"legend\">A colour per epoch. <i class=\"entry epoch1\">synced</i> \
     <i class=\"entry epoch1 unsynced\">not synced</i> <i class=\"entry epoch1 committed\">committed</i> \
     <i class=\"entry epoch1 committed applied\">applied</i> <i class=\"entry epoch1 compacted\">compacted</i> \
     <i class=\"entry absent sent\">sent, not acknowledged</i></p>";
@@ -27,34 +30,61 @@ pub(crate) struct Grid<'a> {
 impl Grid<'_> {
     /// The markup, for a page that has [`STYLE`].
     pub(crate) fn html(&self) -> String {
-        let nodes = || self.state.all().map(|replica| replica.node());
-        let length = nodes()
-            .map(|node| node.log().last().index.0)
-            .max()
-            .unwrap_or_default();
+        let length = self.length();
         let indexes =
             String::from_iter((1..=length).map(|index| format!("<th class=\"index\">{index}</th>")));
-        let leaders = nodes().filter(|node| matches!(node.role(), Role::Leader(_)));
-        let leader = leaders.max_by_key(|node| node.epoch());
+        let leader = self.leader();
         let window = String::from_iter(leader.map(|leader| format!("window of {}", leader.id())));
-        let rows = String::from_iter(self.state.all().map(|replica| self.row(replica, length, leader)));
+        let rows = String::from_iter(self.state.all().map(|replica| self.row(replica, length)));
         format!(
             "<div class=\"grid\"><table><tr><th></th><th>role</th><th>epoch</th><th>vote</th>\
              {indexes}<th>{window}</th></tr>{rows}</table>{LEGEND}</div>"
         )
     }
 
-    fn row(&self, replica: &Replica, length: u64, leader: Option<&MemNode>) -> String {
+    /// One replica's cells at the last indexes of the longest log.
+    pub(crate) fn log_end(&self, replica: &Replica) -> String {
+        let hidden = self.length().saturating_sub(LOG_END);
+        let cells = (hidden + 1..=self.length()).map(|index| self.cell(replica, Index(index), true));
+        let more = if hidden == 0 {
+            String::new()
+        } else {
+            format!("<td>{hidden} earlier</td>")
+        };
+        format!(
+            "<div class=\"grid\"><table><tr>{more}{}</tr></table></div>",
+            String::from_iter(cells)
+        )
+    }
+
+    /// The last index of the longest log.
+    fn length(&self) -> u64 {
+        let lengths = self
+            .state
+            .all()
+            .map(|replica| replica.node().log().last().index.0);
+        lengths.max().unwrap_or_default()
+    }
+
+    /// The leader of the latest epoch.
+    fn leader(&self) -> Option<&MemNode> {
+        let nodes = self.state.all().map(|replica| replica.node());
+        nodes
+            .filter(|node| matches!(node.role(), Role::Leader(_)))
+            .max_by_key(|node| node.epoch())
+    }
+
+    /// What that leader knows of a follower.
+    pub(crate) fn window(&self, id: NodeId) -> Option<&Progress> {
+        Some(self.leader()?.followers().find(|(peer, _)| *peer == id)?.1)
+    }
+
+    fn row(&self, replica: &Replica, length: u64) -> String {
         let (node, id) = (replica.node(), replica.node().id());
-        let window = leader.and_then(|leader| leader.followers().find(|(peer, _)| *peer == id));
-        let window = window.map(|(_, progress)| progress);
-        let cells = String::from_iter((1..=length).map(|index| {
-            let sent = leader
-                .zip(window)
-                .and_then(|(leader, window)| sent_epoch(leader, window, Index(index)));
-            self.cell(replica, Index(index), length <= WITH_CONTENT_MAX, sent)
-        }));
-        let window = String::from_iter(window.map(|it| {
+        let cells = String::from_iter(
+            (1..=length).map(|index| self.cell(replica, Index(index), length <= WITH_CONTENT_MAX)),
+        );
+        let window = String::from_iter(self.window(id).map(|it| {
             let probing = if it.probing { ", probing" } else { "" };
             format!("matched {}, next {}{probing}", it.matched, it.next)
         }));
@@ -78,7 +108,7 @@ impl Grid<'_> {
         )
     }
 
-    fn role(&self, node: &MemNode) -> String {
+    pub(crate) fn role(&self, node: &MemNode) -> String {
         let role = match node.role() {
             _ if node.is_vacant() => "no data".to_owned(),
             Role::Follower { leader: Some(leader) } => format!("follows {leader}"),
@@ -99,8 +129,10 @@ impl Grid<'_> {
         )
     }
 
-    fn cell(&self, replica: &Replica, index: Index, has_room: bool, sent: Option<Epoch>) -> String {
+    fn cell(&self, replica: &Replica, index: Index, has_room: bool) -> String {
         let (node, log) = (replica.node(), replica.node().log());
+        let window = self.leader().zip(self.window(node.id()));
+        let sent = window.and_then(|(leader, window)| sent_epoch(leader, window, index));
         let other = sent.filter(|_| sent != log.epoch_at(index));
         let other =
             String::from_iter(other.map(|epoch| format!("<i class=\"entry absent sent\">{epoch}</i>")));

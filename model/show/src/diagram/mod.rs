@@ -29,13 +29,13 @@ mod text;
 mod trace_steps;
 
 pub(crate) use futures::side_by_side;
-pub(crate) use grid::Grid;
+pub(crate) use grid::{Grid, LEGEND};
 pub use html::page;
 pub use opaque::{Caption, OpaqueStep, of_opaque};
 pub use recorded::{RecordedStep, effect_text};
-pub(crate) use sent_messages::delivery_text;
+pub(crate) use sent_messages::{delivery_text, label as message_label};
 pub use svg::{Point, Svg, picture};
-pub(crate) use svg::{Sight, compact};
+pub(crate) use svg::{Sight, compact, excerpt};
 pub(crate) use text::escape;
 pub use text::wrap;
 pub use trace_steps::{Divergence, TraceSteps};

@@ -110,7 +110,7 @@ pub(crate) fn delivery_text(action: &Action) -> Option<String> {
 }
 
 /// Of an append its entries, of other messages what stands before the details.
-fn label(message: &Msg) -> String {
+pub(crate) fn label(message: &Msg) -> String {
     if let Msg::Peer(Message::Append { epoch, entries, .. }) = message {
         return match &entries[..] {
             [] => format!("Heartbeat {epoch}"),

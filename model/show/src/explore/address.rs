@@ -59,6 +59,19 @@ impl Setting {
         }
     }
 
+    pub(super) fn of(scope: &str, mutant: Option<&str>) -> Setting {
+        Setting {
+            scope: scope.to_owned(),
+            mutant: mutant.map(str::to_owned),
+            ..Setting::default()
+        }
+    }
+
+    /// The address of a game that begins in the first state.
+    pub(super) fn game(&self, commands: &str) -> String {
+        self.address(&[0]).replacen("steps", "play", 1) + "&do=" + commands
+    }
+
     pub(super) fn address(&self, path: &[usize]) -> String {
         let mut address = format!(
             "#/steps/{}?scope={}",

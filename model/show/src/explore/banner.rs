@@ -10,12 +10,13 @@ use super::{listed, state_panel};
 use crate::diagram::{self, Grid, Sight, TraceSteps, escape};
 use katakv_model_lib::{Action, System, properties};
 use katakv_model_mutants as mutants;
-use katakv_model_search::explain::{Explained, Explainer};
+use katakv_model_search::explain::{Explained, Explainer, Mistake};
 use katakv_model_search::mutant_search;
 use katakv_model_search::own::{Language, Own};
 use katakv_model_trace::{Claimed, Question};
 
 const FUTURES_BUTTON: &str = "<button class=\"toggle-futures\">Take the correct rule</button>";
+const HARM_BUTTON: &str = "<button class=\"run-on\">Run on to the harm</button>";
 
 /// So many mistakes are told above the grid. The others fold away.
 const MISTAKES_IN_SIGHT: usize = 2;
@@ -35,11 +36,20 @@ pub(super) struct Banner {
     own: Own,
 }
 
-fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a str>) -> String {
+pub(super) fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a str>) -> String {
     texts
         .into_iter()
         .map(|text| format!("<p class=\"{class}\">{}</p>", escape(text)))
         .collect()
+}
+
+/// The paragraphs of these mistakes, without the names of the methods that decide.
+pub(super) fn told(mistakes: &[Mistake]) -> String {
+    String::from_iter(mistakes.iter().map(|Mistake { text, .. }| {
+        let around = text.split_once(" (`").zip(text.split_once("`)"));
+        let plain = around.map(|((before, _), (_, after))| [before, after].concat());
+        paragraphs("mistake", [plain.as_deref().unwrap_or(text)])
+    }))
 }
 
 fn last_grid(explained: &Explained, violations: &[String]) -> String {
@@ -196,13 +206,13 @@ impl Banner {
             explained.mistakes = so_far.cloned().collect();
         }
         let (verdict, violations) = self.verdict(self.system(), &explained, &all);
-        let mistakes = Vec::from_iter(explained.mistakes.iter().map(|mistake| mistake.text.as_str()));
+        let mistakes = &explained.mistakes;
         let (in_sight, folded) = mistakes.split_at(mistakes.len().min(MISTAKES_IN_SIGHT));
         let more = match folded.len() {
             0 => String::new(),
             count => format!(
                 "<details><summary>{count} more</summary>{}</details>",
-                paragraphs("mistake", folded.iter().copied())
+                told(folded)
             ),
         };
         let steps = TraceSteps::drawn(
@@ -237,11 +247,9 @@ impl Banner {
             next: &next,
         };
         let button = if mistakes.is_empty() { "" } else { FUTURES_BUTTON };
-        let verdict = verdict
-            + button
-            + &paragraphs("mistake", in_sight.iter().copied())
-            + &more
-            + &self.property_list(&explained);
+        let run_on = if violations.is_empty() { "" } else { HARM_BUTTON };
+        let verdict =
+            run_on.to_owned() + &verdict + button + &told(in_sight) + &more + &self.property_list(&explained);
         let sight = Sight {
             now: actions.len(),
             next: &next,
@@ -304,7 +312,7 @@ impl Banner {
             include_str!("futures.html"),
             title = escape(&self.title),
             difference = difference,
-            mistakes = paragraphs("mistake", wrong.mistakes.iter().map(|it| it.text.as_str())),
+            mistakes = told(&wrong.mistakes),
             address = escape(&Setting::default().address_of(&future.claimed, language)?),
             wrong_ending = wrong_ending,
             sound_ending = paragraphs("holds", future.ending.as_deref()) + &sound_ending,

@@ -1,6 +1,6 @@
 //! Stateright's Explorer, and what this project adds to its page.
 //!
-//! The page's address holds all that is explored, so [`Explorer::answer`] keeps nothing between requests.
+//! The page's address holds all that is explored, so [`Explorer::answer`] keeps only a cache between requests.
 //! The server calls that function, and so does the WebAssembly of `model/page`.
 //!
 //! | file | what it holds |
@@ -9,6 +9,7 @@
 //! | `start` | the start page, and the traces that it offers |
 //! | `banner`, `state_panel`, `view.html` | how a state is shown |
 //! | `listed` | which properties are listed by name |
+//! | `sandbox/` | games of high-level actions, the lessons, and "Run on to the harm" |
 //! | `search` | "Find from here" |
 //! | `server`, `explored` | the server in front of Stateright's, and the model that Stateright's gets |
 //! | `http` | requests of bounded size |
@@ -21,6 +22,7 @@ mod explored;
 #[cfg(not(target_family = "wasm"))]
 mod http;
 mod listed;
+mod sandbox;
 mod search;
 #[cfg(not(target_family = "wasm"))]
 pub mod server;
@@ -85,6 +87,28 @@ enum Ask {
     Futures { now: usize },
     /// A search from the end of the path.
     Find(search::Wanted),
+    /// Something about a game that follows the path.
+    Play(sandbox::Play),
+    /// The board of a lesson's scene.
+    Lesson { lesson: usize, scene: usize },
+}
+
+/// An error without its advice for the command line, which the reader of a link does not have.
+fn for_the_page(error: &str) -> String {
+    error
+        .replace(
+            "`katakv-model properties` lists them",
+            "the start page lists mutants and witnesses",
+        )
+        .replace(
+            "`katakv-model scopes` lists them",
+            "check that the link is complete",
+        )
+        .replace(
+            "`katakv-model scopes --keys` lists them",
+            "check that the link is complete",
+        )
+        .replace("Lower them with --with", "Search from an earlier step")
 }
 
 impl Explorer {
@@ -94,7 +118,7 @@ impl Explorer {
         let mut progress = |so_far| report(&json!({ "progress": so_far }).to_string());
         let last = match guard_panic(|| self.try_answer(request, &mut progress)) {
             Some(Ok(answer)) => json!({ "answer": answer }),
-            Some(Err(error)) => json!({ "error": error }),
+            Some(Err(error)) => json!({ "error": for_the_page(&error) }),
             None => json!({ "error": "the model has panicked: please report the address of this page" }),
         };
         report(&last.to_string());
@@ -130,6 +154,8 @@ impl Explorer {
             Ask::Futures { now } => {
                 json!(banner::Banner::new(&world()?, &path)?.futures(now, self.language)?)
             }
+            Ask::Play(play) => play.answer(&world()?, &path, progress)?,
+            Ask::Lesson { lesson, scene } => sandbox::lessons::answer(lesson, scene)?,
             Ask::Find(wanted) => wanted.search(&world()?, &path, progress)?,
         })
     }

@@ -30,6 +30,7 @@ const ADDITIONS: &str = concat!(
     include_str!("../diagram/picture.css"),
     include_str!("../diagram/grid.css"),
     include_str!("page/page.css"),
+    include_str!("page/sandbox.css"),
     "</style>",
     include_str!("page/page.html"),
     "<script>",
@@ -37,6 +38,7 @@ const ADDITIONS: &str = concat!(
     include_str!("page/address.js"),
     include_str!("page/view.js"),
     include_str!("page/search.js"),
+    include_str!("page/sandbox.js"),
     include_str!("page/main.js"),
     "</script>",
 );

@@ -1,6 +1,7 @@
-//! The start page: seven questions, and then all mutants and witnesses.
+//! The start page below the sandbox: the lessons, and then all mutants and witnesses.
 
 use super::address::percent_encoded;
+use super::sandbox::lessons;
 use crate::diagram::escape;
 use crate::{golden, trace_source};
 use katakv_model_lib::properties::witnesses;
@@ -45,7 +46,11 @@ pub(super) fn page() -> String {
              <ul class=\"witnesses\">{witnesses}</ul></section>"
         )
     });
-    format!(include_str!("start.html"), themes = String::from_iter(themes))
+    format!(
+        include_str!("start.html"),
+        lessons = lessons::rows(),
+        themes = String::from_iter(themes)
+    )
 }
 
 /// The trace of the mutant or witness called `name`. A mutant without a counterexample opens at the start.

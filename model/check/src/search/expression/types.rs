@@ -3,7 +3,10 @@
 use katakv_model_lib::process::suggest;
 use std::fmt;
 
-pub(super) const HELP: &str = "`katakv-model find --help`";
+/// Says that `name` is no `what`, and lists the `known` ones. The Explorer has no `--help` to refer to.
+pub(super) fn unknown(what: &str, name: &str, known: &[&str]) -> String {
+    suggest::unknown_with(what, name, known, &format!("there are: {}", known.join(", ")))
+}
 
 #[derive(Clone, PartialEq)]
 pub(super) enum Type {
@@ -145,7 +148,7 @@ pub(super) fn named(what: &str, name: &str, known: &[(impl AsRef<str>, Type)]) -
     let found = known.iter().rfind(|(known, _)| known.as_ref() == name);
     found
         .map(|(_, found)| found.clone())
-        .ok_or_else(|| suggest::unknown(what, name, &Vec::from_iter(names), HELP))
+        .ok_or_else(|| unknown(what, name, &Vec::from_iter(names)))
 }
 
 impl fmt::Display for Type {

@@ -2,12 +2,11 @@
 
 use super::parts::text;
 use super::types::Type::{self, Bool, List, Map, Nothing, Number, Quoted, Record, Text, Tuple, Word};
-use super::types::{HELP, named};
+use super::types::{named, unknown};
 use super::variables::ID;
 use cel::common::ast::{
     CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators as op,
 };
-use katakv_model_lib::process::suggest;
 
 /// The largest [size](Type::size) of any value on the way. It bounds the memory of an evaluation.
 const SIZE_MAX: usize = 50_000;
@@ -150,7 +149,7 @@ impl Typing {
     fn of_call(&mut self, call: &CallExpr) -> Result<Type, String> {
         let (name, known) = (call.func_name.as_str(), Vec::from_iter(FUNCTIONS.split(' ')));
         if name.starts_with(char::is_alphabetic) && !known.contains(&name) {
-            return Err(suggest::unknown("function", name, &known, HELP));
+            return Err(unknown("function", name, &known));
         }
         let operands = call.target.as_deref().into_iter().chain(&call.args);
         let operands = operands

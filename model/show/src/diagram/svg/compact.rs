@@ -8,8 +8,11 @@ use crate::diagram::text::{escape, shortened, wrap};
 use crate::diagram::trace_steps::{TakenBy, TraceSteps, by_receivers};
 use katakv_core::NodeId;
 use katakv_model_lib::CLIENT;
+use katakv_model_lib::words::records::without_ids;
+use std::ops::Range;
 
-const WIDTH_MIN: i32 = 600;
+/// The least room for the text of a step.
+const TEXT_MIN: i32 = 220;
 /// Room for the numbers of the steps, and from one lane to the next.
 const NUMBERS: i32 = 44;
 const LANE: i32 = 42;
@@ -118,7 +121,11 @@ fn lines(
     ];
     let mut lines = Vec::new();
     for (class, text) in parts {
-        lines.extend(wrap(&text, letters).iter().map(|line| (class, escape(line))));
+        lines.extend(
+            wrap(&without_ids(&text), letters)
+                .iter()
+                .map(|line| (class, escape(line))),
+        );
     }
     let links = Vec::from_iter(sent().filter_map(|sent| {
         let words = shortened(
@@ -141,18 +148,27 @@ fn lines(
 
 /// The picture, and the names of its lanes as a picture of their own.
 pub(crate) fn compact(trace_steps: &TraceSteps, sight: &Sight<'_>) -> [String; 2] {
+    excerpt(trace_steps, sight, 0..trace_steps.steps.len())
+}
+
+/// The same with only these `rows`. The others have no height, so their messages cross the edge of the picture.
+pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<usize>) -> [String; 2] {
     let lanes = Lanes::of(trace_steps);
-    let width = sight.width.max(WIDTH_MIN);
+    let width = sight.width.max(lanes.end() + TEXT_MIN);
     let letters = ((width - lanes.end() - 12) / LETTER) as usize;
-    let numbers = 0..trace_steps.steps.len();
-    let texts = Vec::from_iter(numbers.map(|number| lines(trace_steps, number, sight, letters)));
-    let mut tops = vec![0];
+    let texts = Vec::from_iter(
+        rows.clone()
+            .map(|number| lines(trace_steps, number, sight, letters)),
+    );
+    let mut tops = vec![0; rows.start + 1];
     for text in &texts {
         tops.push(tops[tops.len() - 1] + LINE * text.len() as i32 + 4);
     }
-    let bottom = tops[texts.len()];
+    let bottom = tops[rows.end];
+    tops.resize(trace_steps.steps.len() + 1, bottom);
+    let steps = || rows.clone().zip(&trace_steps.steps[rows.clone()]);
     let mut svg = Svg::file(width, bottom + 2, &trace_steps.title);
-    for (number, step) in trace_steps.steps.iter().enumerate() {
+    for (number, step) in steps() {
         let tint = match (step.violations.len(), step.has(Kind::Mistake)) {
             (1.., _) => " broken",
             (0, true) => " mistaken",
@@ -173,8 +189,8 @@ pub(crate) fn compact(trace_steps: &TraceSteps, sight: &Sight<'_>) -> [String; 2
     for (place, lane) in trace_steps.lanes().enumerate() {
         svg.band(trace_steps, place, lanes.x(lane), &tops, 0);
     }
-    svg.messages(trace_steps, &lanes, &tops, sight);
-    for (number, (step, text)) in trace_steps.steps.iter().zip(&texts).enumerate() {
+    svg.messages(trace_steps, &lanes, &tops, sight, &rows);
+    for ((number, step), text) in steps().zip(&texts) {
         let y = tops[number] + 14;
         svg.label("number end", (NUMBERS - 4, y), &number.to_string());
         match step.node.map(|node| lanes.x(node)) {
@@ -210,11 +226,25 @@ pub(crate) fn compact(trace_steps: &TraceSteps, sight: &Sight<'_>) -> [String; 2
 }
 
 impl Svg {
-    fn messages(&mut self, trace_steps: &TraceSteps, lanes: &Lanes, tops: &[i32], sight: &Sight<'_>) {
-        for sent in &trace_steps.sent_messages {
+    fn messages(
+        &mut self,
+        trace_steps: &TraceSteps,
+        lanes: &Lanes,
+        tops: &[i32],
+        sight: &Sight<'_>,
+        rows: &Range<usize>,
+    ) {
+        let is_in_rows = |sent: &&SentMessage| {
+            sent.delivered
+                .iter()
+                .chain([&sent.sent])
+                .any(|step| rows.contains(step))
+        };
+        for sent in trace_steps.sent_messages.iter().filter(is_in_rows) {
             let (from, to) = (lanes.x(sent.from), lanes.x(sent.to));
             let side = (to - from).signum();
             let leaves = tops[sent.sent] + if sent.is_reply_at_once() { 22 } else { 10 };
+            let leaves = if rows.contains(&sent.sent) { leaves } else { 0 };
             let choice = sight.choice(trace_steps, sent);
             let link = String::from_iter(choice.map(|choice| format!(" data-choice=\"{choice}\"")));
             self.put(format_args!("<g{link}><title>{}</title>", escape(&sent.text())));

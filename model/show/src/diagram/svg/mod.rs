@@ -12,7 +12,7 @@ mod shapes;
 
 use super::text::escape;
 use super::trace_steps::{BandRole, TraceSteps};
-pub(crate) use compact::{Sight, compact};
+pub(crate) use compact::{Sight, compact, excerpt};
 use katakv_model_lib::CLIENT;
 use layout::{HEAD_HEIGHT, LINE, Layout, MARGIN, REPLICA_WIDTH, TO_DISK, TO_MEMORY};
 pub use shapes::{Point, Svg};

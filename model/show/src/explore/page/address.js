@@ -7,6 +7,7 @@ class Address {
   /** @param {string} hash */
   constructor(hash) {
     const [path, query] = hash.split("?");
+    this.isGame = path.split("/")[1] === "play";
     this.path = path.split("/").slice(2).filter(Boolean).map(Number);
     this.query = new URLSearchParams(query);
   }
@@ -27,7 +28,7 @@ class Address {
 
   /** @returns {Record<string, any>} */
   get setting() {
-    const isText = (/** @type {string} */ key) => key === "scope" || key === "mutant";
+    const isText = (/** @type {string} */ key) => ["scope", "mutant", "do"].includes(key);
     return Object.fromEntries([...this.query].map(([key, value]) => [key, isText(key) ? value : JSON.parse(value)]));
   }
 
@@ -58,8 +59,19 @@ class Address {
     return other;
   }
 
+  /**
+   * The game in which `commands` follow the selected step.
+   * @param {string} commands
+   */
+  playing(commands) {
+    const other = this.branch().with("do", false);
+    other.isGame = true;
+    if (commands) other.query.set("do", commands);
+    return other;
+  }
+
   toString() {
-    return `#/steps/${this.path.join("/")}?${this.query}`;
+    return `#/${this.isGame ? "play" : "steps"}/${this.path.join("/")}?${this.query}`;
   }
 }
 

@@ -26,21 +26,26 @@ async function refusePath() {
   throw new Error("this path is not possible");
 }
 
-/** @param {"start" | "run" | "futures" | "none"} page */
+/** @param {"start" | "play" | "run" | "futures" | "none"} page */
 function showPage(page) {
   document.body.dataset.page = page;
-  element("#start").hidden = page !== "start";
+  element("#start").hidden = page !== "start" && page !== "play";
+  if (element("#start").hidden) leaveGame();
 }
 
-async function showStart() {
+/** @param {Address} address */
+async function showStart(address) {
   searching.abort();
   element("#offered").innerHTML ||= await ask({ ask: "start" });
-  showPage("start");
+  showPage(address.isGame ? "play" : "start");
+  // The rest of the page stays usable if a game fails.
+  await showGame(address).catch(showProblem);
 }
 
 /** The address in the location bar, with what it leaves out. */
 async function wholeAddress() {
   const address = new Address(location.hash);
+  if (address.isGame && served.answers) return address;
   const name = address.query.get("open");
   if (name && served.answers) return new Address(await ask({ ask: "open", name }));
   if (address.path.length === 0) return served.answers ? address : new Address(served.address);
@@ -56,13 +61,13 @@ async function showAddress(news) {
   const asked = location.hash;
   const address = await wholeAddress();
   if (location.hash !== asked) return;
-  if (address.path.length === 0) return showStart();
+  if (address.isGame || address.path.length === 0) return showStart(address);
   if (!served.answers && address.model !== new Address(served.address).model) {
     throw new Error("this link is for another finding, and would lead along other steps here");
   }
   if (asked !== String(address)) history.replaceState(null, "", String(address));
   const isOtherModel = address.model !== here.model;
-  const wasElsewhere = document.body.dataset.page === "start";
+  const wasElsewhere = !element("#start").hidden;
   here = address;
   if (isOtherModel || wasElsewhere) {
     searching.abort();
@@ -80,6 +85,7 @@ async function showAddress(news) {
 function showProblem(error) {
   const link = Object.assign(document.createElement("a"), { href: "#", textContent: "To the start" });
   element("#problem").replaceChildren(`${sentence(error)}\n`, link);
+  scrollTo(0, 0);
 }
 
 /** @param {string} [news] */
@@ -107,6 +113,7 @@ function move(steps) {
 function takeKey(event) {
   // Stateright's handler would take `j` and `k` out of an expression.
   event.stopPropagation();
+  if (event.key === "Escape") searching.abort("stopped");
   const isTaken = event.ctrlKey || event.metaKey || event.altKey || event.target === element("#expression");
   const keys = { ArrowDown: 1, ArrowRight: 1, j: 1, ArrowUp: -1, ArrowLeft: -1, k: -1, Home: -Infinity, End: Infinity };
   const steps = new Map(Object.entries(keys)).get(event.key);
@@ -124,6 +131,13 @@ function takeClick({ target }) {
   else if (choice) go(here.branch(Number(choice)));
   else if (step) go(here.at(Number(step)));
   else if (target.matches(".toggle-futures")) go(here.with("futures", !here.query.has("futures")));
+  else if (target.matches(".run-on")) runOn();
+}
+
+/** Both futures are about the whole path, and a run is about its selected step. */
+function runOn() {
+  const from = here.query.has("futures") ? here.at(here.end) : here;
+  findHarm(from.playing("").with("futures", here.query.has("mutant")), say);
 }
 
 /** @param {SubmitEvent} event */
@@ -158,6 +172,10 @@ async function begin() {
   element("#back").onclick = () => move(-1);
   element("#next").onclick = () => move(1);
   element("#last").onclick = () => move(Infinity);
+  element("#play-on").hidden = !served.answers;
+  element("#play-on").onclick = () => go(here.playing(""));
+  element("#sandbox").onclick = (event) => takeGameClick(event).catch((error) => sayInGame(sentence(error)));
+  element("#sandbox").onchange = takeBug;
   element("#view").onclick = takeClick;
   element("#ask").onsubmit = takeExpression;
   element("#stop").onclick = () => searching.abort("stopped");
@@ -168,12 +186,14 @@ async function begin() {
   let resized = 0;
   addEventListener("resize", () => {
     clearTimeout(resized);
-    resized = setTimeout(() => route(), 200);
+    // A phone resizes its window while it scrolls, which must not restart a game's animation.
+    if (element("#start").hidden) resized = setTimeout(() => route(), 200);
   });
   await route();
 }
 
 showPage("none");
+document.title = "KataKV: a Raft-based key-value store to play with";
 // Otherwise the browser would request an icon.
 document.head.insertAdjacentHTML("beforeend", '<link rel="icon" href="data:," />');
 element(".main-flex-right > .hscroll").remove();

@@ -149,7 +149,7 @@ async function watchStateright(hasBegun = false) {
     showStatus(json, "Running", found.length ? FOUND : `The search is running: ${soFar}`);
     setTimeout(watchStateright, PROGRESS_MS, true);
   } else if (found.includes("the search can go on")) {
-    const why = "the model has panicked, or an expression took too long";
+    const why = "it has reached its limit of time or memory, the model has panicked, or an expression took too long";
     showStatus(json, "Cut off", `The search is incomplete: ${why}. The link of the last property leads there.`);
   } else if (json.state_count >= served.statesMax) {
     showStatus(json, "Cut off", found.length ? FOUND : `The search was cut off after ${soFar}`);

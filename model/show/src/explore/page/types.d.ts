@@ -21,6 +21,25 @@ interface Served {
 interface Figures {
   unique: number;
   depth: number;
+  /** The search for harm counts only its random walks. */
+  walks?: number;
+}
+
+/** A game, as `sandbox/board.rs` draws it. Both futures have only `markup`. */
+interface Board {
+  markup: string;
+  frames?: Frame[];
+  extent?: object;
+  isPaused?: boolean;
+  /** In a lesson: the address of the scene's game. */
+  address?: string;
+}
+
+interface Frame {
+  /** The markup for each element that has `data-part`. */
+  parts: string[];
+  /** The commands of the game that pauses at this frame. */
+  commands: string;
 }
 
 interface Searched extends Figures {

@@ -1,0 +1,171 @@
+// The sandbox. Rust plays the game and draws it: this script only edits the address, and times the frames.
+
+/** An animation takes about this long, within the bounds for one frame. */
+const ANIMATION_MS = 6000;
+const FRAME_MS = { min: 160, max: 450 };
+
+/** The address of the game that is shown, or is about to be. */
+let game = new Address("");
+
+/**
+ * What is shown, and the path and model with which that game begins.
+ * @type {{start: string, board: Board} | undefined}
+ */
+let onBoard;
+
+/**
+ * The frame that is shown, while an animation runs.
+ * @type {Frame | undefined}
+ */
+let frame;
+let frameTimer = 0;
+
+/** Whether the user has paused. An action then takes only its own step. */
+let isHeld = false;
+
+const commandsOf = (/** @type {Address} */ address) => address.query.get("do") ?? "";
+const isPaused = () => isHeld || (!frame && Boolean(onBoard?.board.isPaused));
+
+/**
+ * @param {object} request
+ * @param {Parameters<typeof ask>[2]} [search]
+ */
+const askGame = (request, about = game, search) => ask({ ask: "play", commands: commandsOf(about), ...request }, about, search);
+
+/** @param {string} commands */
+function play(commands, from = game) {
+  game = from.playing(commands);
+  go(game);
+}
+
+function stopAnimation() {
+  clearTimeout(frameTimer);
+  frame = undefined;
+}
+
+function leaveGame() {
+  stopAnimation();
+  onBoard = undefined;
+  element("#sandbox").replaceChildren();
+}
+
+/** @param {Address} address */
+async function showGame(address) {
+  const sandbox = element("#sandbox");
+  const asked = location.hash;
+  const { lesson, scene = 0, futures } = address.setting;
+  if (!address.query.has("scope")) address.query.set("scope", "sandbox");
+  if (address.path.length === 0) address.path = [0];
+  const start = String(address.playing(""));
+  const shown = onBoard?.start === start ? onBoard.board.extent : undefined;
+  const width = Math.floor(sandbox.clientWidth / (innerWidth > 760 ? 2 : 1)) - 16;
+  /** @type {Board} */
+  const board = await (lesson === undefined
+    ? askGame(futures ? { want: "futures", width } : { want: "board", shown }, address)
+    : ask({ ask: "lesson", lesson, scene }));
+  if (location.hash !== asked) return;
+  game = board.address ? new Address(board.address) : address;
+  isHeld &&= Boolean(shown) && asked !== "#/play";
+  onBoard = { start: String(game.playing("")), board };
+  const focused = sandbox.querySelector(":focus")?.id ?? (lesson ? "onward" : "");
+  stopAnimation();
+  sandbox.innerHTML = board.markup;
+  document.getElementById(focused)?.focus({ preventScroll: true });
+  if (lesson || futures) sandbox.scrollIntoView();
+  animate(matchMedia("(prefers-reduced-motion: reduce)").matches ? [] : (board.frames ?? []));
+}
+
+/**
+ * Shows the frames, and then the board's own state. The buttons are no part of a frame, so they work meanwhile.
+ * @param {Frame[]} frames
+ */
+function animate(frames) {
+  const sandbox = element("#sandbox");
+  const parts = [...sandbox.querySelectorAll("[data-part]")];
+  const end = parts.map((part) => part.innerHTML);
+  const ms = Math.max(FRAME_MS.min, Math.min(FRAME_MS.max, ANIMATION_MS / frames.length));
+  sandbox.style.setProperty("--frame", `${ms}ms`);
+  const next = () => {
+    frame = frames.shift();
+    (frame?.parts ?? end).forEach((markup, place) => (parts[place].innerHTML = markup));
+    sandbox.ariaBusy = String(Boolean(frame));
+    showPause();
+    if (frame) frameTimer = setTimeout(next, ms);
+  };
+  next();
+}
+
+function showPause() {
+  const button = document.getElementById("pause");
+  const label = isPaused() ? "Play" : "Pause";
+  if (button && button.textContent !== label) button.textContent = label;
+}
+
+/**
+ * Searches for harm after the game `from`, and goes there.
+ * @param {Address} from
+ * @param {(text: string) => void} tell
+ */
+async function findHarm(from, tell) {
+  searching.abort();
+  const { signal } = (searching = new AbortController());
+  const progress = ({ walks = 0 }) => tell(`Searching: ${grouped(walks)} random continuations tried. Escape stops the search.`);
+  tell("Searching.");
+  try {
+    const { commands, walks } = await askGame({ want: "harm" }, from, { signal, progress });
+    tell(commands ? "" : `No harm to the client was found in ${walks} random continuations. That proves nothing.`);
+    if (commands) play(commands, from);
+  } catch (error) {
+    if (searching.signal === signal) tell(signal.aborted ? "The search was stopped." : sentence(error));
+  }
+}
+
+/** @param {string} text */
+function sayInGame(text) {
+  document.getElementById("searched")?.replaceChildren(text);
+}
+
+/**
+ * What each button does, by its id. Rust has put the `commands` on the button.
+ * @type {Record<string, (commands: string) => unknown>}
+ */
+const GAME_BUTTONS = {
+  pause(commands) {
+    isHeld = !isPaused();
+    showPause();
+    if (!isHeld) play(commands);
+    else if (frame) play(frame.commands);
+  },
+  step(commands) {
+    play(frame && !isHeld ? frame.commands : commands);
+    isHeld = true;
+  },
+  undo: () => play(commandsOf(game).split("_").slice(0, -1).join("_")),
+  break: () => findHarm(game, sayInGame),
+  futures: () => go(game.with("futures", !game.query.has("futures"))),
+  "as-steps": async () => go(await askGame({ want: "steps" })),
+  async save() {
+    const href = `data:text/plain;charset=utf-8,${encodeURIComponent(await askGame({ want: "trace" }))}`;
+    Object.assign(document.createElement("a"), { href, download: "game.trace" }).click();
+  },
+};
+
+/** @param {MouseEvent} event */
+async function takeGameClick({ target }) {
+  if (!(target instanceof HTMLButtonElement)) return;
+  const command = target.dataset.do;
+  if (!command) return GAME_BUTTONS[target.id](target.dataset.commands ?? "");
+  isHeld = isPaused() && command !== "wait";
+  play([commandsOf(game), isHeld ? `${command}.0` : command].filter(Boolean).join("_"));
+}
+
+/**
+ * In the sandbox, the same actions are played again with the chosen bug.
+ * @param {Event} event
+ */
+function takeBug({ target }) {
+  const chosen = new Address(/** @type {HTMLSelectElement} */ (target).value);
+  const isSameCluster = game.end === 0 && game.setting.scope.startsWith(chosen.setting.scope);
+  if (isSameCluster) chosen.query.set("scope", game.setting.scope);
+  play(isSameCluster ? commandsOf(game) : "", chosen);
+}

@@ -1,0 +1,235 @@
+//! The sandbox around its stage: the controls, the verdict and the history.
+
+use super::stage;
+use crate::diagram::{LEGEND, escape};
+use crate::explore::address::Setting;
+use crate::explore::banner::paragraphs;
+use katakv_core::{AckLevel, NodeId, Timer};
+use katakv_model_lib::{MemNode, Scope, Start, scopes};
+use katakv_model_mutants::{self as mutants, Mutant};
+use katakv_model_search::play::{Command, Frame, Game, Verb};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::ops::Range;
+use std::sync::LazyLock;
+
+/// How long a game is.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Extent {
+    pub(super) turns: usize,
+    pub(super) steps: usize,
+}
+
+/// What `page/sandbox.js` shows. `lesson` is markup.
+pub(super) fn answer(game: &Game, shown: Option<Extent>, lesson: &str) -> Value {
+    let commands = game.commands();
+    let is_new = |frame: &&Frame| {
+        shown.is_some_and(|shown| frame.turn >= shown.turns || frame.step > Some(shown.steps))
+    };
+    let frames = game.frames.iter().filter(is_new).map(|frame| {
+        let caption = frame.step.map_or_else(
+            || commands[frame.turn].title(),
+            |step| stage::step_text(game, step),
+        );
+        json!({
+            "parts": stage::parts(game, &frame.cluster, frame.step, &caption),
+            "commands": with_limit(&commands[..=frame.turn], Some(frame.limit)),
+        })
+    });
+    let paused_at = game.turns.last().and_then(|turn| turn.paused_at);
+    json!({
+        "markup": markup(game, paused_at, lesson),
+        "frames": Vec::from_iter(frames),
+        "extent": Extent { turns: commands.len(), steps: game.trace.steps.len() },
+        "isPaused": paused_at.is_some(),
+    })
+}
+
+/// The text of `commands`, with this limit for the last one.
+fn with_limit(commands: &[Command], limit: Option<u16>) -> String {
+    let mut commands = commands.to_vec();
+    if let Some(last) = commands.last_mut() {
+        last.limit = limit;
+    }
+    Command::join(&commands)
+}
+
+fn markup(game: &Game, paused_at: Option<u16>, lesson: &str) -> String {
+    let commands = game.commands();
+    let steps = game.trace.steps.len();
+    let caption = match (paused_at, game.cluster.leader()) {
+        (Some(_), _) => format!("Paused. {}", stage::step_text(game, steps)),
+        (None, Some(leader)) => format!("{} leads. Time stands still until you act.", leader.id()),
+        (None, None) => "Nobody leads. “Run until quiet” lets the timers fire.".to_owned(),
+    };
+    let parts = stage::parts(game, &game.cluster, None, &caption);
+    let nodes = game.cluster.ids().into_iter().zip(&parts[1..]).map(|(id, part)| {
+        let buttons = buttons(game, id);
+        format!("<div class=\"card\" id=\"{id}\"><div data-part>{part}</div><div class=\"buttons\">{buttons}</div></div>")
+    });
+    let stepped = match paused_at {
+        Some(limit) => with_limit(&commands, Some(limit + 1)),
+        None => with_limit(&[&commands[..], &[Verb::Wait.into()]].concat(), Some(1)),
+    };
+    let mutant = game.trace.mutant.as_deref().and_then(mutants::find);
+    let bug = mutant.map(|Mutant { name, description, .. }| {
+        format!(
+            "<p class=\"bug\"><b>The bug:</b> {}. <a href=\"#/steps?open={name}\">Open it step by step</a></p>",
+            escape(description)
+        )
+    });
+    format!(
+        include_str!("board.html"),
+        lesson = lesson,
+        resumed = with_limit(&commands, None),
+        stepped = stepped,
+        bugs = bug_menu(mutant),
+        bug = bug.unwrap_or_default(),
+        network = parts[0],
+        nodes = String::from_iter(nodes),
+        client = parts[parts.len() - 1],
+        verdict = verdict(game),
+        legend = LEGEND,
+        turns = history(game),
+    )
+}
+
+fn buttons(game: &Game, id: NodeId) -> String {
+    let cluster = &game.cluster;
+    let replica = cluster.state.replica(id);
+    let toggle = |is_on, begin, end| if is_on { end } else { begin };
+    let mut all = vec![
+        (Verb::Get, "get"),
+        toggle(
+            cluster.is_down(id),
+            (Verb::Kill, "kill"),
+            (Verb::Restart, "restart"),
+        ),
+        toggle(
+            cluster.isolated.contains(&id),
+            (Verb::Isolate, "isolate"),
+            (Verb::Reconnect, "reconnect"),
+        ),
+        toggle(
+            cluster.stalled.contains(&id),
+            (Verb::Stall, "stall disk"),
+            (Verb::Resume, "resume disk"),
+        ),
+        toggle(
+            replica.timer() == Timer::Heartbeat,
+            (Verb::Timeout, "time out"),
+            (Verb::Timeout, "heartbeat"),
+        ),
+    ];
+    // The client's own buttons reach only the latest leader.
+    if replica.node().serving() && cluster.leader().map(MemNode::id) != Some(id) {
+        all.push((Verb::Put(AckLevel::Quorum), "put here"));
+    }
+    all.extend(
+        cluster
+            .further_verbs(&game.system, id)
+            .into_iter()
+            .map(|verb| (verb, verb.word())),
+    );
+    // A button keeps its id when it toggles, and so keeps the keyboard's focus.
+    String::from_iter(all.into_iter().enumerate().map(|(place, (verb, label))| {
+        let command = verb.at(id);
+        let title = command.title();
+        format!("<button id=\"{id}-{place}\" data-do=\"{command}\" title=\"{title}\">{label}</button>")
+    }))
+}
+
+/// The harm and the first violation, or else that there is none.
+pub(super) fn findings(game: &Game) -> String {
+    let harm = game.cluster.client.harm.as_ref().map(ToString::to_string);
+    let properties = match (game.violated_at, game.violations().first()) {
+        (Some(step), Some(why)) => paragraphs("broken", [&*format!("After step {step}, {why}")]),
+        _ => paragraphs("holds", ["No step so far has violated a safety property."]),
+    };
+    paragraphs("broken harm", harm.as_deref()) + &properties
+}
+
+fn verdict(game: &Game) -> String {
+    let is_broken = game.cluster.client.harm.is_some() || game.violated_at.is_some();
+    let compare = is_broken.then_some("<button id=\"futures\">Compare with the correct protocol</button>");
+    findings(game) + compare.unwrap_or_default()
+}
+
+/// Each command with its answers. Its steps are folded.
+fn history(game: &Game) -> String {
+    let entry = |title: &str, steps: Range<usize>, answers: &[String]| {
+        let class = if game.violated_at.is_some_and(|step| steps.contains(&step)) {
+            "violates"
+        } else {
+            ""
+        };
+        let count = stage::counted(steps.len(), "step");
+        let steps = steps.map(|step| format!("<div>{}</div>", escape(&stage::step_text(game, step))));
+        format!(
+            "<details class=\"{class}\"><summary>{title} <small>{count}</small></summary>{}</details>{}",
+            String::from_iter(steps),
+            paragraphs("answer", answers.iter().map(String::as_str))
+        )
+    };
+    let path = 1..game.path_steps().end;
+    let start = if path.is_empty() {
+        paragraphs(
+            "remark",
+            ["Try it: put a value, kill the leader, run until quiet, and get the value from its successor."],
+        )
+    } else {
+        entry("The path so far", path, &[])
+    };
+    let turns = game
+        .turns
+        .iter()
+        .map(|turn| entry(&turn.title(), turn.steps.clone(), &turn.answers()));
+    start + &String::from_iter(turns)
+}
+
+/// Whether a scope has a feature that the sandbox lacks.
+fn needs_more(scope: Scope) -> bool {
+    let budgets = [
+        scope.moves,
+        scope.losses.0,
+        scope.expiries,
+        scope.transactions,
+        scope.compactions,
+        scope.transfers,
+        scope.reads,
+    ];
+    let switches = [
+        scope.increments,
+        scope.router.is_some(),
+        scope.ttl.is_some(),
+        scope.start == Start::Registered,
+    ];
+    budgets != [0; 7] || switches.contains(&true)
+}
+
+/// The value of each option is the address of a new game.
+fn bug_menu(chosen: Option<&Mutant>) -> String {
+    static MENU: LazyLock<String> = LazyLock::new(|| {
+        let option = |scope, name: Option<&str>| {
+            let address = escape(&Setting::of(scope, name).game(""));
+            format!(
+                "<option value=\"{address}\">{}</option>",
+                name.unwrap_or("No bug: switch one on …")
+            )
+        };
+        let (own, plain): (Vec<_>, Vec<_>) = mutants::ALL
+            .iter()
+            .partition(|it| scopes::find(it.scope).is_some_and(needs_more));
+        format!(
+            "{}<optgroup label=\"In the sandbox\">{}</optgroup>\
+             <optgroup label=\"In a new cluster with more features\">{}</optgroup>",
+            option("sandbox", None),
+            String::from_iter(plain.iter().map(|it| option("sandbox", Some(it.name)))),
+            String::from_iter(own.iter().map(|it| option(it.scope, Some(it.name)))),
+        )
+    });
+    match chosen {
+        Some(Mutant { name, .. }) => MENU.replace(&format!(">{name}<"), &format!(" selected>{name}<")),
+        None => MENU.clone(),
+    }
+}

@@ -1,0 +1,119 @@
+//! A game beside the same game without its bug: a row for each command, and the client's two answers.
+
+use super::{board, stage};
+use crate::diagram::{self, Sight, TraceSteps, escape};
+use crate::explore::banner::{paragraphs, told};
+use katakv_model_mutants as mutants;
+use katakv_model_search::explain::{Explained, Explainer, Mistake};
+use katakv_model_search::play::Game;
+use katakv_model_search::play::harm::Futures;
+use katakv_model_trace::Trace;
+use std::ops::Range;
+
+/// Drawing evaluates every property in every state of both games.
+const STEPS_MAX: usize = 1_000;
+
+/// The mistakes that the first violation needs.
+fn mistakes(game: &Game) -> Option<Vec<Mistake>> {
+    let Trace { scope, mutant, steps } = &game.trace;
+    let path = Trace::new(scope, mutant.as_deref(), steps[..game.violated_at?].to_vec());
+    Some(Explainer::of(&path).ok()?.explain().ok()?.mistakes)
+}
+
+fn drawn(game: &Game, mistakes: &[Mistake]) -> TraceSteps {
+    let mut explained = Explained::new(game.trace.clone().into(), game.states.clone());
+    explained.mistakes = mistakes.to_vec();
+    TraceSteps::drawn(&game.system, &explained, false)
+}
+
+/// The number of the first step that is different, or has different effects.
+fn first_difference(Futures { wrong, sound }: &Futures) -> usize {
+    let outcome = |game: &Game, place: usize| {
+        let step = game.trace.steps.get(place)?;
+        let transition = game.system.perform(&game.states[place], step)?;
+        Some((step.clone(), transition.effects, transition.state.replicas))
+    };
+    let places = 0..wrong.trace.steps.len();
+    1 + places
+        .take_while(|place| outcome(wrong, *place) == outcome(sound, *place))
+        .count()
+}
+
+/// `width` is that of one side.
+pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
+    let Futures { wrong, sound } = futures;
+    let mutant = wrong.trace.mutant.as_deref().and_then(mutants::find);
+    let mutant = mutant.ok_or("this game has no bug, so it has only one future")?;
+    if wrong.trace.steps.len() > STEPS_MAX {
+        return Err(format!(
+            "both futures are drawn only for games of at most {STEPS_MAX} steps"
+        ));
+    }
+    let mistakes = mistakes(wrong).unwrap_or_default();
+    let drawings = [drawn(wrong, &mistakes), drawn(sound, &[])];
+    let picture = |side: usize, rows: Range<usize>| {
+        if rows.is_empty() {
+            return paragraphs("remark", ["No step."]);
+        }
+        let sight = Sight {
+            width,
+            ..Sight::at_end(&drawings[side], &[])
+        };
+        let [picture, heads] = diagram::excerpt(&drawings[side], &sight, rows);
+        format!("<div class=\"picture\">{heads}{picture}</div>")
+    };
+
+    let path = (
+        "The counterexample".to_owned(),
+        [wrong, sound].map(Game::path_steps),
+        Default::default(),
+    );
+    let turns = wrong.turns.iter().zip(&sound.turns).map(|(wrong, sound)| {
+        (
+            wrong.title(),
+            [wrong.steps.clone(), sound.steps.clone()],
+            [wrong.answers(), sound.answers()],
+        )
+    });
+    let fork = first_difference(futures);
+    let mut alike = Vec::new();
+    let mut sections = String::new();
+    for (title, steps, answers) in [path].into_iter().chain(turns) {
+        if steps.iter().all(|steps| steps.end <= fork) {
+            alike.push(title);
+            continue;
+        }
+        // The diagram in which the futures part is unfolded.
+        let open = if sections.is_empty() { " open" } else { "" };
+        sections += &format!(
+            "<details{open}><summary>{title}</summary>{}</details>{}",
+            sides(|side| picture(side, steps[side].start.max(fork)..steps[side].end)),
+            sides(|side| paragraphs("answer", answers[side].iter().map(String::as_str))),
+        );
+    }
+    let ending = |game: &Game| {
+        let class = game.cluster.client.harm.as_ref().map_or("holds", |_| "broken");
+        paragraphs(class, [&*game.last_answer()])
+    };
+    Ok(format!(
+        include_str!("futures.html"),
+        bug = escape(mutant.description),
+        findings = board::findings(wrong),
+        mistakes = told(&mistakes),
+        count = stage::counted(fork - 1, "step"),
+        alike = alike.get(1..).unwrap_or_default().join(" · "),
+        common = picture(0, 0..fork),
+        sections = sections,
+        wrong = ending(wrong),
+        sound = ending(sound),
+    ))
+}
+
+/// Two columns: 0 is the wrong side, and 1 the sound one.
+fn sides(markup: impl Fn(usize) -> String) -> String {
+    format!(
+        "<div class=\"sides\"><div>{}</div><div>{}</div></div>",
+        markup(0),
+        markup(1)
+    )
+}

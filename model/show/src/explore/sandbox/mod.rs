@@ -1,0 +1,109 @@
+//! The sandbox, at addresses such as `#/play/0?scope=sandbox&do=put-quorum_kill-n0_wait`.
+//!
+//! Path and setting are those of any address, so a game can begin in any state. `do` has the commands of
+//! [`katakv_model_search::play`] that follow the path.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `board`, `board.html` | the controls, the verdict and the history |
+//! | `stage` | what changes with each step: the nodes, the client, and the messages in flight |
+//! | `futures`, `futures.html` | a game beside the same game without its bug |
+//! | `lessons`, `lessons.toml` | seven games with captions |
+
+mod board;
+mod futures;
+pub(super) mod lessons;
+mod stage;
+
+use super::address::{Setting, World};
+use katakv_model_lib::System;
+use katakv_model_lib::process::text::grouped;
+use katakv_model_search::play::harm::{Futures, WALKS_MAX};
+use katakv_model_search::play::{self, Command, Game};
+use katakv_model_search::watchdog::Deadline;
+use katakv_model_trace::Trace;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A search reports its progress after this many walks.
+const WALKS_PER_REPORT: u64 = 50;
+
+/// A request about a game.
+#[derive(Deserialize)]
+pub(super) struct Play {
+    #[serde(default)]
+    commands: String,
+    #[serde(flatten)]
+    want: Want,
+}
+
+#[derive(Deserialize)]
+#[serde(tag = "want", rename_all = "snake_case")]
+enum Want {
+    /// The markup of the game, and the frames that lead there from what the page has `shown`.
+    Board { shown: Option<board::Extent> },
+    /// The markup of both futures, each this many pixels wide.
+    Futures { width: u16 },
+    /// The commands of a longer game, in which the client is harmed.
+    Harm,
+    /// The text of the game's trace.
+    Trace,
+    /// The address of that trace among Stateright's steps.
+    Steps,
+}
+
+/// The system of the latest game, and the name of its mutant. Each request plays its whole game again, and the
+/// caches of this system know all but the newest steps. Answers do not depend on it.
+static LATEST: Mutex<Option<(Arc<System>, Option<String>)>> = Mutex::new(None);
+
+fn played(path: &Trace, commands: &[Command], deadline: &mut Deadline) -> Result<Game, String> {
+    let latest = || LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+    let fresh = play::system_for(path)?;
+    let known = latest()
+        .take()
+        .filter(|(system, mutant)| (system.scope.name, mutant) == (fresh.scope.name, &path.mutant));
+    let system = known.map_or(fresh, |(system, _)| system);
+    // A game that reaches a limit frees the caches.
+    let game = Game::new(system, path)?.after(commands, deadline)?;
+    *latest() = Some((Arc::clone(&game.system), path.mutant.clone()));
+    Ok(game)
+}
+
+impl Play {
+    pub(super) fn answer(
+        &self,
+        world: &World<'_>,
+        path: &[usize],
+        progress: &mut dyn FnMut(Value) -> bool,
+    ) -> Result<Value, String> {
+        let commands = Command::parse_all(&self.commands)?;
+        let deadline = &mut Deadline::new(world.plain.scope.stop);
+        let start = world.claimed(path)?.trace;
+        Ok(match self.want {
+            Want::Board { shown } => board::answer(&played(&start, &commands, deadline)?, shown, ""),
+            Want::Trace => json!(played(&start, &commands, deadline)?.text(&[])?),
+            Want::Steps => {
+                let trace = played(&start, &commands, deadline)?.trace;
+                json!(Setting::default().address_of(&trace.into(), world.language)?)
+            }
+            Want::Futures { width } => {
+                let futures = Futures::new(&start)?.after(&commands, deadline)?;
+                json!({ "markup": futures::markup(&futures, width.into())? })
+            }
+            Want::Harm => {
+                let futures = Futures::new(&start)?.after(&commands, deadline)?;
+                let found = futures.search(&mut |walks| {
+                    if walks % WALKS_PER_REPORT == 0 && !progress(json!({ "walks": walks })) {
+                        return Err("the search was stopped".to_owned());
+                    }
+                    deadline.check()
+                })?;
+                match found {
+                    Some(more) => json!({ "commands": Command::join(&[commands, more].concat()) }),
+                    None => json!({ "walks": grouped(WALKS_MAX as usize) }),
+                }
+            }
+        })
+    }
+}
