@@ -56,6 +56,12 @@ impl fmt::Display for Exchange {
         match &self.answer {
             Answer::Awaited(_) => write!(f, "{request} → {node} has not answered"),
             Answer::Down => write!(f, "{request} → {node} is down"),
+            Answer::Reply(Reply::Written { at, outcome, .. }) if outcome.is_done() => {
+                write!(f, "{request} → {node}: acknowledged as {at}")
+            }
+            Answer::Reply(Reply::Lost(_)) => {
+                write!(f, "{request} → {node}: LOST, that entry was rolled back")
+            }
             Answer::Reply(reply) => write!(f, "{request} → {node}: {reply}"),
         }
     }

@@ -39,17 +39,9 @@ pub enum Verb {
 
 /// Each verb, its word in an address, and its sentence. `@` stands for the node.
 const VERBS: [(Verb, &str, &str); 24] = [
-    (
-        Verb::Put(AckLevel::Leader),
-        "put-leader",
-        "Put at @, level leader",
-    ),
-    (
-        Verb::Put(AckLevel::Quorum),
-        "put-quorum",
-        "Put at @, level quorum",
-    ),
-    (Verb::Put(AckLevel::All), "put-all", "Put at @, level all"),
+    (Verb::Put(AckLevel::Leader), "put-leader", "Put (leader) at @"),
+    (Verb::Put(AckLevel::Quorum), "put-quorum", "Put (quorum) at @"),
+    (Verb::Put(AckLevel::All), "put-all", "Put (all) at @"),
     (Verb::Get, "get", "Get at @"),
     (Verb::Kill, "kill", "Kill @"),
     (Verb::Restart, "restart", "Restart @"),
@@ -59,7 +51,7 @@ const VERBS: [(Verb, &str, &str); 24] = [
     (Verb::Resume, "resume", "Resume the disk of @"),
     (Verb::Timeout, "timeout", "Fire the timer of @"),
     (Verb::Settle, "settle", "Deliver the messages in flight"),
-    (Verb::Wait, "wait", "Run until quiet, with timers"),
+    (Verb::Wait, "wait", "Run until quiet"),
     (Verb::Fate, "fate", "Ask @ what became of the last write"),
     (Verb::Await, "await", "Ask @ whether a quorum has the last write"),
     (Verb::Drop, "drop", "Lose the messages in flight"),

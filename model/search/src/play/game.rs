@@ -43,7 +43,7 @@ pub struct Turn {
 impl Turn {
     /// The command as a sentence, without a full stop.
     pub fn title(&self) -> String {
-        self.command.title() + self.paused_at.map_or("", |_| ", and pause")
+        self.command.title() + self.paused_at.map_or("", |_| " (interrupted)")
     }
 
     /// What the client has learned, a line for each request.
@@ -87,7 +87,7 @@ pub struct Game {
 
 impl Game {
     /// A game that begins at the end of `path`. `system` is from [`system_for`].
-    pub fn new(system: Arc<System>, path: &Trace) -> Result<Game, String> {
+    pub fn new(system: Arc<System>, path: &Trace, deadline: &mut Deadline) -> Result<Game, String> {
         let steps = onward::taken(&system, &path.steps)
             .map_err(|step| format!("step {step} of this path is not possible in the sandbox"))?;
         let mut cluster = Cluster::new(system.initial());
@@ -107,15 +107,16 @@ impl Game {
             cluster,
             violated_at: None,
         };
-        game.check(0..game.states.len());
+        game.check(0, deadline)?;
         Ok(game)
     }
 
     /// The game after `commands`. The error says which limit it has reached.
     pub fn after(mut self, commands: &[Command], deadline: &mut Deadline) -> Result<Game, String> {
         for command in commands {
-            deadline.check()?;
+            let first = self.states.len();
             self.play(*command);
+            self.check(first, deadline)?;
             if self.trace.steps.len() > STEPS_MAX {
                 return Err(format!("a game has at most {STEPS_MAX} steps: start over"));
             }
@@ -149,12 +150,17 @@ impl Game {
             refusal: ended.refusal,
             paused_at: ended.paused_at,
         });
-        self.check(first..self.states.len());
     }
 
-    fn check(&mut self, mut steps: Range<usize>) {
-        let violates = |step: &usize| properties::violated(&self.system, &self.states[*step]) != 0;
-        self.violated_at = self.violated_at.or_else(|| steps.find(violates));
+    /// Evaluates the properties after each step from `first` on.
+    fn check(&mut self, first: usize, deadline: &mut Deadline) -> Result<(), String> {
+        for (step, state) in self.states.iter().enumerate().skip(first) {
+            deadline.check()?;
+            if self.violated_at.is_none() && properties::violated(&self.system, state) != 0 {
+                self.violated_at = Some(step);
+            }
+        }
+        Ok(())
     }
 
     /// The commands so far.

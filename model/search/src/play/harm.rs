@@ -18,8 +18,8 @@ use katakv_model_trace::Trace;
 /// The search gives up after this many walks.
 pub const WALKS_MAX: u64 = 8_000;
 
-/// Once a client is harmed, the search looks for a better case only up to this many walks.
-const WALKS_TO_IMPROVE: u64 = 2_000;
+/// Once an answer is wrong, the search looks for a better case only up to this many walks.
+const WALKS_TO_IMPROVE: u64 = 3_000;
 
 /// Of each kind of finding, the search shrinks this many, and keeps the shortest.
 const CANDIDATES: usize = 6;
@@ -44,13 +44,12 @@ pub struct Futures {
 
 impl Futures {
     /// Both games at the end of `path`.
-    pub fn new(path: &Trace) -> Result<Futures, String> {
-        let explainer = Explainer::of(path).map_err(|error| error.to_string())?;
-        let sound = Trace::new(&path.scope, None, explainer.sound_steps());
-        Ok(Futures {
-            wrong: Game::new(system_for(path)?, path)?,
-            sound: Game::new(system_for(&sound)?, &sound)?,
-        })
+    pub fn new(path: &Trace, deadline: &mut Deadline) -> Result<Futures, String> {
+        let wrong = Game::new(system_for(path)?, path, deadline)?;
+        let explainer = Explainer::of(&wrong.trace).map_err(|error| error.to_string())?;
+        let path = Trace::new(&wrong.trace.scope, None, explainer.sound_steps());
+        let sound = Game::new(system_for(&path)?, &path, deadline)?;
+        Ok(Futures { wrong, sound })
     }
 
     /// Both games after `commands`.
@@ -75,8 +74,8 @@ impl Futures {
         for seed in 0..WALKS_MAX {
             goes_on(seed)?;
             let has_enough = |kind| found.iter().filter(|(other, _)| *other == kind).count() == CANDIDATES;
-            let has_harm = found.iter().any(|(kind, _)| *kind != Finding::Violation);
-            if has_enough(Finding::WrongAnswer) || (has_harm && seed >= WALKS_TO_IMPROVE) {
+            let has_wrong_answer = found.iter().any(|(kind, _)| *kind < Finding::NoAnswer);
+            if has_enough(Finding::WrongAnswer) || (has_wrong_answer && seed >= WALKS_TO_IMPROVE) {
                 break;
             }
             let (commands, end) = walk::walk(&self.wrong, seed);

@@ -10,16 +10,21 @@ use katakv_model_lib::System;
 /// How often a walk draws commands, at most.
 const DRAWS_MAX: usize = 14;
 
+/// How likely each kind of draw is, by its number in [`draw`].
+const WEIGHTS: [f64; 9] = [5.0, 4.0, 1.0, 3.0, 2.0, 1.5, 1.0, 2.0, 2.0];
+
 const PUT: Verb = Verb::Put(AckLevel::Quorum);
 
 /// The commands of a walk from the end of `game`, and the cluster after them. A walk ends at the first harm.
 pub(super) fn walk(game: &Game, seed: u64) -> (Vec<Command>, Cluster) {
     let run = |cluster: &mut Cluster, command| _ = cluster.run(&game.system, command, &mut |_, _, _| {});
     let mut dice = Dice::new([seed]);
+    // Swarm testing: each walk leaves out some kinds, and favours others.
+    let weights = WEIGHTS.map(|weight| weight * dice.one_of(&[0.0, 1.0, 1.0, 3.0]));
     let mut cluster = game.cluster.clone();
     let mut commands = Vec::new();
     for _ in 0..=dice.below(DRAWS_MAX) + 2 {
-        for command in draw(&game.system, &cluster, &mut dice) {
+        for command in draw(dice.weighted(&weights), &game.system, &cluster, &mut dice) {
             run(&mut cluster, command);
             commands.push(command);
         }
@@ -39,15 +44,15 @@ pub(super) fn walk(game: &Game, seed: u64) -> (Vec<Command>, Cluster) {
 }
 
 /// A command, or a few that belong together.
-fn draw(system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec<Command> {
+fn draw(kind: usize, system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec<Command> {
     let ids = cluster.ids();
     let node = dice.one_of(&ids);
     let at_once = |command: Command| command.limited(Some(0));
     let limit = (dice.below(4) == 0).then(|| dice.below(8) as u16);
     let single = |verb: Verb| vec![verb.at(node).limited(limit)];
-    match dice.below(20) {
+    match kind {
         // Another partition of the network.
-        0..=4 => {
+        0 => {
             let count = dice.one_of(&[0, 1, 1, ids.len() - 2, ids.len() - 2]);
             let mut commands = Vec::from_iter((dice.below(2) == 0).then_some(Verb::Drop.into()));
             commands.extend(cluster.killed.iter().map(|id| Verb::Restart.at(*id)));
@@ -55,16 +60,20 @@ fn draw(system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec<Command> {
             commands.extend((0..count).map(|_| Verb::Isolate.at(dice.one_of(&ids))));
             commands.into_iter().map(at_once).collect()
         }
-        5..=7 => single(PUT),
-        8 => single(Verb::Put(AckLevel::Leader)),
-        9..=11 => single(Verb::Timeout),
-        12..=13 => {
+        1 => {
+            let leaders = cluster.running().filter(|it| it.serving()).map(|it| it.id());
+            let targets = Vec::from_iter(leaders.chain([node]));
+            vec![PUT.at(dice.one_of(&targets)).limited(limit)]
+        }
+        2 => single(Verb::Put(AckLevel::Leader)),
+        3 => single(Verb::Timeout),
+        4 => {
             let resumed = cluster.stalled.iter().map(|id| at_once(Verb::Resume.at(*id)));
             resumed.chain([Verb::Wait.into()]).collect()
         }
-        14 => vec![at_once(Verb::Kill.at(node)), at_once(Verb::Restart.at(node))],
-        15 => single(dice.one_of(&[Verb::Kill, Verb::Stall])),
-        16..=17 => vec![at_once(
+        5 => vec![at_once(Verb::Kill.at(node)), at_once(Verb::Restart.at(node))],
+        6 => single(dice.one_of(&[Verb::Kill, Verb::Stall])),
+        7 => vec![at_once(
             dice.one_of(&[Verb::Get, Verb::Fate, Verb::Fate, Verb::Await])
                 .at(node),
         )],

@@ -49,10 +49,10 @@ impl Grid<'_> {
         let more = if hidden == 0 {
             String::new()
         } else {
-            format!("<td>{hidden} earlier</td>")
+            format!("<th>{hidden} earlier</th>")
         };
         format!(
-            "<div class=\"grid\"><table><tr>{more}{}</tr></table></div>",
+            "<div class=\"grid\"><table><tr style=\"counter-reset:index {hidden}\">{more}{}</tr></table></div>",
             String::from_iter(cells)
         )
     }
@@ -153,7 +153,7 @@ impl Grid<'_> {
             entry.filter(|_| has_room).map(|entry| content(&entry.payload)),
         ));
         format!(
-            "<td><i class=\"entry epoch{} {marks}\" title=\"{whole}\">{epoch} {short}</i>{other}</td>",
+            "<td><i class=\"entry epoch{} {marks}\" title=\"{whole}\"><span>{epoch}</span> {short}</i>{other}</td>",
             epoch.0 % 5
         )
     }

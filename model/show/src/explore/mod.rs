@@ -81,6 +81,8 @@ enum Ask {
     Read { name: String, text: String },
     /// The steps that can follow the path, as Stateright's page takes them.
     Next,
+    /// The sentence of each step of the path.
+    Taken,
     /// The markup of a state, for so many pixels.
     View { now: usize, width: u16 },
     /// The markup of the path beside that of the sound protocol.
@@ -140,6 +142,12 @@ impl Explorer {
                 )?)
             }
             Ask::Next => world()?.next(&path)?,
+            Ask::Taken => world()?
+                .walk(&path)?
+                .steps
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             Ask::View { now, width } => {
                 let world = world()?;
                 let walk = world.walk(path.get(..=now).ok_or("the path has no such step")?)?;

@@ -49,7 +49,7 @@ fn counterexample(mutant: &'static Mutant) -> Trace {
 /// What a client suffers after `path`: in one line, or `with_steps` as a trace. `None` if no harm is found.
 fn after(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
     let mut deadline = Deadline::new(Scope::BASE.stop);
-    let start = Futures::new(path)?;
+    let start = Futures::new(path, &mut deadline)?;
     let commands = start.search(&mut |_| deadline.check())?;
     let Futures { wrong, sound } = start.after(&commands.unwrap_or_default(), &mut deadline)?;
     if !with_steps || wrong.cluster.client.harm.is_none() {

@@ -8,6 +8,15 @@ const FILE_BYTES_MAX = 4 << 20;
  */
 let walkPath;
 
+/** Stateright asks for all choices at each step of a path. In a longer path than this, that takes too long. */
+const WALKED_STEPS_MAX = 64;
+
+/**
+ * The sentence of each step of such a long path. Only the selected step then gets its other choices.
+ * @type {string[]}
+ */
+let longPath = [];
+
 /** One address is shown after the other. */
 let routing = Promise.resolve();
 
@@ -17,7 +26,11 @@ window.fetch = () => new Promise(() => {});
 /** @param {RequestInfo | URL} route `/.states` and a path */
 async function nextSteps(route) {
   if (!served.answers) return host.fetch(String(route));
-  return Response.json(await ask({ ask: "next", path: new Address(String(route)).path }, here));
+  const { path, end } = new Address(String(route));
+  if (longPath[end] && end !== here.now && end + 1 !== here.now) {
+    return Response.json([{ actionIndex: here.path[end + 1], action: longPath[end], state: `${end}`, properties: [] }]);
+  }
+  return Response.json(await ask({ ask: "next", path }, here));
 }
 
 /** Stateright's handler does not say why a walk has failed, but the model does. */
@@ -76,6 +89,8 @@ async function showAddress(news) {
     scrollTo(0, 0);
   }
   if (news) say(news);
+  if (longPath.length) Step._NEXT_STEPS = {};
+  longPath = served.answers && here.end > WALKED_STEPS_MAX ? await ask({ ask: "taken" }, here) : [];
   await Promise.all([walkPath().catch(refusePath), isOtherModel && resetStatus()]);
   showPage(here.query.has("futures") ? "futures" : "run");
   await showView();

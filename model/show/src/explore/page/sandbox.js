@@ -1,8 +1,8 @@
 // The sandbox. Rust plays the game and draws it: this script only edits the address, and times the frames.
 
 /** An animation takes about this long, within the bounds for one frame. */
-const ANIMATION_MS = 6000;
-const FRAME_MS = { min: 160, max: 450 };
+const ANIMATION_MS = 9000;
+const FRAME_MS = { min: 200, max: 400 };
 
 /** The address of the game that is shown, or is about to be. */
 let game = new Address("");
@@ -65,13 +65,18 @@ async function showGame(address) {
     : ask({ ask: "lesson", lesson, scene }));
   if (location.hash !== asked) return;
   game = board.address ? new Address(board.address) : address;
-  isHeld &&= Boolean(shown) && asked !== "#/play";
+  isHeld &&= Boolean(shown && commandsOf(address));
+  // A link from outside opens on the page's first lines.
+  if (lesson && onBoard) sandbox.scrollIntoView();
+  else if (futures) scrollTo(0, 0);
+  // The caption of a lesson stays while the reader pauses, or plays on.
+  const caption = shown && commandsOf(address) ? sandbox.querySelector(".lesson") : null;
   onBoard = { start: String(game.playing("")), board };
   const focused = sandbox.querySelector(":focus")?.id ?? (lesson ? "onward" : "");
   stopAnimation();
   sandbox.innerHTML = board.markup;
+  if (caption) sandbox.prepend(caption);
   document.getElementById(focused)?.focus({ preventScroll: true });
-  if (lesson || futures) sandbox.scrollIntoView();
   animate(matchMedia("(prefers-reduced-motion: reduce)").matches ? [] : (board.frames ?? []));
 }
 

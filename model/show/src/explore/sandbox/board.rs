@@ -58,7 +58,8 @@ fn markup(game: &Game, paused_at: Option<u16>, lesson: &str) -> String {
     let commands = game.commands();
     let steps = game.trace.steps.len();
     let caption = match (paused_at, game.cluster.leader()) {
-        (Some(_), _) => format!("Paused. {}", stage::step_text(game, steps)),
+        _ if let Some(refusal) = game.turns.last().and_then(|turn| turn.refusal) => refusal.to_owned(),
+        (Some(_), _) => format!("Paused after step {}", stage::step_text(game, steps)),
         (None, Some(leader)) => format!("{} leads. Time stands still until you act.", leader.id()),
         (None, None) => "Nobody leads. “Run until quiet” lets the timers fire.".to_owned(),
     };
@@ -144,6 +145,7 @@ pub(super) fn findings(game: &Game) -> String {
     let harm = game.cluster.client.harm.as_ref().map(ToString::to_string);
     let properties = match (game.violated_at, game.violations().first()) {
         (Some(step), Some(why)) => paragraphs("broken", [&*format!("After step {step}, {why}")]),
+        _ if harm.is_some() => String::new(),
         _ => paragraphs("holds", ["No step so far has violated a safety property."]),
     };
     paragraphs("broken harm", harm.as_deref()) + &properties

@@ -13,10 +13,14 @@ use std::ops::Range;
 /// Drawing evaluates every property in every state of both games.
 const STEPS_MAX: usize = 1_000;
 
+/// Each departure from the sound protocol costs a replay, so only an early violation is explained.
+const EXPLAINED_STEPS_MAX: usize = 200;
+
 /// The mistakes that the first violation needs.
 fn mistakes(game: &Game) -> Option<Vec<Mistake>> {
     let Trace { scope, mutant, steps } = &game.trace;
-    let path = Trace::new(scope, mutant.as_deref(), steps[..game.violated_at?].to_vec());
+    let end = game.violated_at.filter(|step| *step <= EXPLAINED_STEPS_MAX)?;
+    let path = Trace::new(scope, mutant.as_deref(), steps[..end].to_vec());
     Some(Explainer::of(&path).ok()?.explain().ok()?.mistakes)
 }
 

@@ -65,7 +65,7 @@ fn played(path: &Trace, commands: &[Command], deadline: &mut Deadline) -> Result
         .filter(|(system, mutant)| (system.scope.name, mutant) == (fresh.scope.name, &path.mutant));
     let system = known.map_or(fresh, |(system, _)| system);
     // A game that reaches a limit frees the caches.
-    let game = Game::new(system, path)?.after(commands, deadline)?;
+    let game = Game::new(system, path, deadline)?.after(commands, deadline)?;
     *latest() = Some((Arc::clone(&game.system), path.mutant.clone()));
     Ok(game)
 }
@@ -88,11 +88,11 @@ impl Play {
                 json!(Setting::default().address_of(&trace.into(), world.language)?)
             }
             Want::Futures { width } => {
-                let futures = Futures::new(&start)?.after(&commands, deadline)?;
+                let futures = Futures::new(&start, deadline)?.after(&commands, deadline)?;
                 json!({ "markup": futures::markup(&futures, width.into())? })
             }
             Want::Harm => {
-                let futures = Futures::new(&start)?.after(&commands, deadline)?;
+                let futures = Futures::new(&start, deadline)?.after(&commands, deadline)?;
                 let found = futures.search(&mut |walks| {
                     if walks % WALKS_PER_REPORT == 0 && !progress(json!({ "walks": walks })) {
                         return Err("the search was stopped".to_owned());

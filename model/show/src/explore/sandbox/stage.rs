@@ -101,7 +101,8 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
             .to_owned()
     };
     let before = step.map_or(&cluster.state, |step| &game.states[step - 1]);
-    let envelopes = Vec::from_iter(cluster.state.network.envelopes());
+    let mut envelopes = Vec::from_iter(cluster.state.network.envelopes());
+    envelopes.retain(|it| !cluster.is_down(it.from) && !cluster.is_down(it.to));
     let mut markup = String::new();
     for queue in envelopes.chunk_by(|one, next| (one.from, one.to) == (next.from, next.to)) {
         let last = queue[queue.len() - 1];
@@ -114,7 +115,7 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
                 &kind(&last.msg),
             )
         } else {
-            mark("held", last.from, last.to, &format!("{} held", queue.len()))
+            mark("held", last.from, last.to, &format!("{} waiting", queue.len()))
         };
     }
     let Some(step) = step.map(|step| &game.trace.steps[step - 1]) else {
@@ -155,7 +156,8 @@ fn node(game: &Game, cluster: &Cluster, id: NodeId) -> String {
         .map(|found| found.value.to_string());
     let mut facts = vec![role, format!("epoch {}", node.epoch().0)];
     facts.extend(value.map(|value| format!("k = {}", escape(&value))));
-    if let Some(appends @ 1..) = grid.window(id).map(|window| window.in_flight.len()) {
+    let window = grid.window(id).filter(|window| !window.probing);
+    if let Some(appends @ 1..) = window.map(|window| window.in_flight.len()) {
         facts.push(format!(
             "window: {appends} of {} appends",
             game.system.scope.limits.window
