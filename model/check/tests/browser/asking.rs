@@ -8,11 +8,11 @@ use katakv_model::{System, scopes, search::check, trace::file};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
-struct Page<'a> {
-    browser: &'a Browser,
+pub struct Page<'a> {
+    pub browser: &'a Browser,
     address: String,
     /// Begins the names of its screenshots.
-    host: &'static str,
+    pub host: &'static str,
 }
 
 fn traces() -> PathBuf {
@@ -22,14 +22,14 @@ fn traces() -> PathBuf {
 
 impl Page<'_> {
     /// Loads the page anew.
-    fn open(&self, hash: &str) {
+    pub fn open(&self, hash: &str) {
         self.browser.open("about:blank");
         self.browser.open(&format!("{}{hash}", self.address));
         self.shows("body", "");
     }
 
     /// Waits until the page is at rest, and one of the elements has `text`.
-    fn shows(&self, selector: &str, text: &str) {
+    pub fn shows(&self, selector: &str, text: &str) {
         self.browser.wait_for(&format!(
             "document.body.ariaBusy === 'false' && \
              [...document.querySelectorAll({selector:?})].some((it) => it.textContent.includes({text:?}))"
@@ -42,26 +42,35 @@ impl Page<'_> {
         self.browser.click(button);
     }
 
-    fn count(&self, selector: &str) -> Value {
+    pub fn count(&self, selector: &str) -> Value {
         self.browser
             .value(&format!("document.querySelectorAll({selector:?}).length"))
     }
 
     fn works(&self) {
         self.browser.look(1366, 768, false);
-        self.each_question_leads_to_both_futures();
+        self.a_mutant_leads_to_both_futures();
         self.the_picture_takes_clicks();
         self.the_picture_is_true();
         self.expressions_are_shown_and_found();
         self.a_search_ends_or_is_stopped();
         self.files_and_wrong_links_are_answered();
+        self.plays();
     }
 
-    fn each_question_leads_to_both_futures(&self) {
+    fn a_mutant_leads_to_both_futures(&self) {
         self.open("");
         self.browser.keep(&format!("{}-start", self.host));
-        for row in 2..=8 {
-            self.browser.click(&format!(".questions tr:nth-child({row}) a"));
+        for mutant in [
+            "own-copy-unsynced",
+            "append-without-prev-check",
+            "pre-vote-against-a-leader",
+            "vote-without-freshness",
+            "count-older-epochs",
+            "no-owner-check",
+            "no-token-check",
+        ] {
+            self.browser.click(&format!(".mutants a[href$='={mutant}']"));
             self.shows("[data-page=run] .broken", "does not hold");
             self.browser.click(".toggle-futures");
             self.shows(".endings td:last-child", "holds in every state");

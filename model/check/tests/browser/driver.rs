@@ -153,6 +153,12 @@ impl Browser {
         );
     }
 
+    /// Asks for no animations, until the next [`Browser::look`].
+    pub fn reduce_motion(&self) {
+        let features = json!([{"name": "prefers-reduced-motion", "value": "reduce"}]);
+        self.cdp("Emulation.setEmulatedMedia", json!({ "features": features }));
+    }
+
     /// Saves a screenshot in the tests' temporary folder.
     pub fn keep(&self, name: &str) {
         let bytes = self.call(self.client.screenshot());

@@ -3,6 +3,7 @@
 mod asking;
 mod driver;
 mod explorer;
+mod playing;
 mod report;
 
 use driver::{ARROW_DOWN, ARROW_LEFT, Browser, END, HOME};

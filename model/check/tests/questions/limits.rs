@@ -74,6 +74,19 @@ fn both_searches_of_the_explorer_stop_at_each_limit() -> io::Result<()> {
 }
 
 #[test]
+fn every_request_about_a_game_stops_at_each_limit() -> io::Result<()> {
+    for (limit, words) in [("--seconds=0", "time limit"), ("--memory-mib=1", "memory limit")] {
+        let served = Served::start(&[limit])?;
+        for want in ["board", "futures", "harm", "trace", "steps"] {
+            let request = crate::games::request(want, None, "wait");
+            let answer = served.request("POST /.ask", &request.to_string())?;
+            assert!(answer["error"].to_string().contains(words), "{want}: {answer}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
 fn explaining_the_paths_stops_at_the_time_limit() {
     let printed = run(&["find", "tiny", "n0.epoch > 0", "--count=2", "--seconds=0"], 0);
     assert!(printed.starts_with("Only 1 of 2 paths"), "{printed}");

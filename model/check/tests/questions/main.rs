@@ -3,6 +3,7 @@
 mod claims;
 mod expressions;
 mod files;
+mod games;
 mod limits;
 mod liveness;
 mod one_graph;

@@ -15,6 +15,9 @@ use std::sync::Arc;
 /// A game keeps its latest frames, for an animation.
 const FRAMES_MAX: usize = 100;
 
+/// How many answers an ending has at most.
+const ENDING_MAX: usize = 4;
+
 /// The system in which a game goes on after `path`.
 pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
     let start = Trace::new(&path.scope, path.mutant.as_deref(), Vec::new());
@@ -43,7 +46,7 @@ pub struct Turn {
 impl Turn {
     /// The command as a sentence, without a full stop.
     pub fn title(&self) -> String {
-        self.command.title() + self.paused_at.map_or("", |_| " (interrupted)")
+        self.command.title() + self.paused_at.map_or("", |_| ", and pause")
     }
 
     /// What the client has learned, a line for each request.
@@ -184,14 +187,18 @@ impl Game {
         properties::reasons(&self.system, state, properties::violated(&self.system, state))
     }
 
-    /// What the client has learned from the last command, or else before it.
-    pub fn last_answer(&self) -> String {
-        let of_last_turn = self.turns.last().map(|turn| turn.answers().join("; then "));
-        let of_last_turn = of_last_turn.filter(|answers| !answers.is_empty());
-        let earlier = self.cluster.client.exchanges.last().map(Exchange::to_string);
-        of_last_turn
-            .or(earlier)
-            .unwrap_or_else(|| "The client has sent no request.".to_owned())
+    /// The client's last answer, after the latest ones that it does not get in the `other` game. Harm is often
+    /// a contradiction between two answers, of which only the earlier one is wrong.
+    pub fn ending(&self, other: &Game) -> Vec<String> {
+        let answers =
+            |game: &Game| Vec::from_iter(game.cluster.client.exchanges.iter().map(Exchange::to_string));
+        let others = answers(other);
+        let mut own = answers(self);
+        let refusal = self.turns.last().and_then(|turn| turn.refusal);
+        let last = refusal.map(str::to_owned).or_else(|| own.pop());
+        own.retain(|answer| !others.contains(answer));
+        own.push(last.unwrap_or_else(|| "The client has sent no request.".to_owned()));
+        own.split_off(own.len().saturating_sub(ENDING_MAX))
     }
 
     /// The trace as text, with the commands and the harm as comments. `remarks` come last.

@@ -15,7 +15,7 @@ use crate::watchdog::Deadline;
 use katakv_model_lib::properties;
 use katakv_model_trace::Trace;
 
-/// The search gives up after this many walks.
+/// A user's search gives up after this many walks.
 pub const WALKS_MAX: u64 = 8_000;
 
 /// Once an answer is wrong, the search looks for a better case only up to this many walks.
@@ -64,6 +64,7 @@ impl Futures {
     /// `goes_on` gets the number of walks so far, and may end the search with an error.
     pub fn search(
         &self,
+        walks: u64,
         goes_on: &mut dyn FnMut(u64) -> Result<(), String>,
     ) -> Result<Option<Vec<Command>>, String> {
         if self.wrong.cluster.client.harm.is_some() {
@@ -71,7 +72,7 @@ impl Futures {
             return Ok(Some(vec![Verb::Settle.into()]));
         }
         let mut found: Vec<(Finding, Vec<Command>)> = Vec::new();
-        for seed in 0..WALKS_MAX {
+        for seed in 0..walks {
             goes_on(seed)?;
             let has_enough = |kind| found.iter().filter(|(other, _)| *other == kind).count() == CANDIDATES;
             let has_wrong_answer = found.iter().any(|(kind, _)| *kind < Finding::NoAnswer);

@@ -12,7 +12,7 @@ use katakv_model_lib::{Action, MemNode, NetworkKind, System, properties};
 const FOLLOWING_STEPS_MAX: u16 = 600;
 
 /// Enough for a leader to miss eight heartbeats and step down, and for an election after that.
-const ROUNDS_MAX: usize = 16;
+const ROUNDS_MAX: usize = 12;
 
 const NO_LEADER: &str = "No leader serves, so the request is not sent.";
 const IMPOSSIBLE: &str = "The scope does not allow this here, or its budget is spent.";
@@ -275,7 +275,10 @@ impl Run<'_> {
                 if matches!(reply, Reply::Value { .. }) || session::is_final(&request, &reply) {
                     return Some((id, reply));
                 }
-                let is_member = properties::is_member(&self.cluster.state, id);
+                let is_member = self
+                    .cluster
+                    .leader()
+                    .is_some_and(|leader| leader.members().counts(id));
                 if self.cluster.owes_answers() && self.cluster.is_reachable(id) && is_member {
                     let why = format!("{id} is connected, but refuses the get");
                     self.cluster.client.suffer(Harm::NoAnswer(why));

@@ -103,7 +103,7 @@ fn simpler(commands: &[Command]) -> Vec<Vec<Command>> {
             all.push(without_both);
         }
         let plainer = match command.verb {
-            Verb::Put(AckLevel::Leader) => Command {
+            Verb::Put(AckLevel::Leader) if command.node.is_none() => Command {
                 verb: PUT,
                 ..*command
             },

@@ -50,14 +50,14 @@ fn counterexample(mutant: &'static Mutant) -> Trace {
 fn after(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
     let mut deadline = Deadline::new(Scope::BASE.stop);
     let start = Futures::new(path, &mut deadline)?;
-    let commands = start.search(&mut |_| deadline.check())?;
+    let commands = start.search(WALKS_MAX, &mut |_| deadline.check())?;
     let Futures { wrong, sound } = start.after(&commands.unwrap_or_default(), &mut deadline)?;
     if !with_steps || wrong.cluster.client.harm.is_none() {
         return Ok(wrong.cluster.client.harm.map(|harm| harm.to_string()));
     }
     let answers = [
-        format!("With the bug: {}", wrong.last_answer()),
-        format!("Without it:   {}", sound.last_answer()),
+        format!("With the bug:\n  {}", wrong.ending(&sound).join("\n  ")),
+        format!("Without the bug:\n  {}", sound.ending(&wrong).join("\n  ")),
     ];
     wrong.text(&answers).map(Some)
 }

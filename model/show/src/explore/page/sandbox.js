@@ -118,7 +118,7 @@ async function findHarm(from, tell) {
   tell("Searching.");
   try {
     const { commands, walks } = await askGame({ want: "harm" }, from, { signal, progress });
-    tell(commands ? "" : `No harm to the client was found in ${walks} random continuations. That proves nothing.`);
+    tell(commands ? "" : `No harm to the client was found in ${grouped(walks)} random continuations. That proves nothing.`);
     if (commands) play(commands, from);
   } catch (error) {
     if (searching.signal === signal) tell(signal.aborted ? "The search was stopped." : sentence(error));

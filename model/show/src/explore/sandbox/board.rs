@@ -60,7 +60,7 @@ fn markup(game: &Game, paused_at: Option<u16>, lesson: &str) -> String {
     let caption = match (paused_at, game.cluster.leader()) {
         _ if let Some(refusal) = game.turns.last().and_then(|turn| turn.refusal) => refusal.to_owned(),
         (Some(_), _) => format!("Paused after step {}", stage::step_text(game, steps)),
-        (None, Some(leader)) => format!("{} leads. Time stands still until you act.", leader.id()),
+        (None, Some(leader)) => format!("{} leads. No timer fires until you let it.", leader.id()),
         (None, None) => "Nobody leads. “Run until quiet” lets the timers fire.".to_owned(),
     };
     let parts = stage::parts(game, &game.cluster, None, &caption);

@@ -95,9 +95,9 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
             sides(|side| paragraphs("answer", answers[side].iter().map(String::as_str))),
         );
     }
-    let ending = |game: &Game| {
+    let ending = |game: &Game, other| {
         let class = game.cluster.client.harm.as_ref().map_or("holds", |_| "broken");
-        paragraphs(class, [&*game.last_answer()])
+        paragraphs(class, [&*game.ending(other).join("\n")])
     };
     Ok(format!(
         include_str!("futures.html"),
@@ -108,8 +108,8 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         alike = alike.get(1..).unwrap_or_default().join(" · "),
         common = picture(0, 0..fork),
         sections = sections,
-        wrong = ending(wrong),
-        sound = ending(sound),
+        wrong = ending(wrong, sound),
+        sound = ending(sound, wrong),
     ))
 }
 

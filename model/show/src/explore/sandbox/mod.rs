@@ -17,7 +17,6 @@ mod stage;
 
 use super::address::{Setting, World};
 use katakv_model_lib::System;
-use katakv_model_lib::process::text::grouped;
 use katakv_model_search::play::harm::{Futures, WALKS_MAX};
 use katakv_model_search::play::{self, Command, Game};
 use katakv_model_search::watchdog::Deadline;
@@ -93,7 +92,7 @@ impl Play {
             }
             Want::Harm => {
                 let futures = Futures::new(&start, deadline)?.after(&commands, deadline)?;
-                let found = futures.search(&mut |walks| {
+                let found = futures.search(WALKS_MAX, &mut |walks| {
                     if walks % WALKS_PER_REPORT == 0 && !progress(json!({ "walks": walks })) {
                         return Err("the search was stopped".to_owned());
                     }
@@ -101,7 +100,7 @@ impl Play {
                 })?;
                 match found {
                     Some(more) => json!({ "commands": Command::join(&[commands, more].concat()) }),
-                    None => json!({ "walks": grouped(WALKS_MAX as usize) }),
+                    None => json!({ "walks": WALKS_MAX }),
                 }
             }
         })

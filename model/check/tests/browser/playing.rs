@@ -1,0 +1,129 @@
+//! The sandbox, the lessons and "Run on to the harm", from the server and from the file.
+
+use crate::SIDEWAYS;
+use crate::asking::Page;
+
+const TAB: char = '\u{e004}';
+const ENTER: char = '\u{e007}';
+
+impl Page<'_> {
+    pub fn plays(&self) {
+        for (width, height) in [(390, 844), (1366, 768)] {
+            self.browser.look(width, height, false);
+            self.browser.reduce_motion();
+            self.four_clicks_read_a_value_from_the_next_leader(width);
+            self.a_counterexample_runs_on_to_its_harm(width);
+        }
+        self.each_lesson_ends_in_harm_and_in_the_sandbox();
+        self.a_bug_is_switched_on_and_found();
+        self.a_long_game_opens_among_staterights_steps();
+        self.browser.look(1366, 768, false);
+        self.the_keyboard_pauses_steps_and_undoes();
+    }
+
+    /// Clicks, and waits until one of the elements `shown` has `text`.
+    fn after(&self, clicked: &str, shown: &str, text: &str) {
+        self.browser.click(clicked);
+        self.shows(shown, text);
+    }
+
+    fn fits(&self, name: &str, width: u32) {
+        assert_eq!(self.browser.value(SIDEWAYS), false, "{name} at {width}");
+        self.browser.keep(&format!("{}-{name}-{width}", self.host));
+    }
+
+    fn four_clicks_read_a_value_from_the_next_leader(&self, width: u32) {
+        self.open("");
+        self.shows("title", "KataKV");
+        self.shows("#start > p", "Raft's term");
+        let cards = "[...document.querySelectorAll('.card')]";
+        let in_view = format!("{cards}.filter((it) => it.getBoundingClientRect().bottom < innerHeight)");
+        assert_eq!(self.browser.value(&format!("{in_view}.length")), 4);
+        self.after("#put-quorum", ".client", "session token: e1:2");
+        self.after("[data-do=kill-n0]", "#n0", "down");
+        self.after("#wait", "#n2", "leader, serves");
+        self.after("[data-do=get-n2]", ".client", "n2: v0");
+        self.open(self.browser.value("location.hash").as_str().expect("it is text"));
+        self.shows(".client", "n2: v0");
+        self.fits("sandbox", width);
+    }
+
+    fn a_counterexample_runs_on_to_its_harm(&self, width: u32) {
+        self.open("#/steps?open=vote-without-freshness");
+        self.fits("counterexample", width);
+        self.after(".run-on", ".harm", "An acknowledged write is gone");
+        self.shows(".ending .broken", "LOST");
+        self.shows(".ending .holds", "v0");
+        assert_eq!(self.count(".common:not([open])"), 1);
+        assert_eq!(self.count("details[open] .picture"), 2);
+        self.fits("harm", width);
+        self.after("#futures", ".client", "LOST");
+    }
+
+    fn each_lesson_ends_in_harm_and_in_the_sandbox(&self) {
+        self.open("");
+        self.browser.click(".questions a");
+        for lesson in 1..=7 {
+            self.shows(".lesson.correct h2", &format!("{lesson}. "));
+            while self.count(".lesson.wrong") == 0 {
+                self.shows(".verdict .holds", "No step");
+                let link = self.browser.value("element('#onward').href");
+                self.browser.click("#onward");
+                self.browser
+                    .wait_for(&format!("element('#onward').href !== {link}"));
+            }
+            self.shows(".verdict .harm", "");
+            self.fits(&format!("lesson-{lesson}"), 1366);
+            self.after("#put-all", ".turns", "Put (all)");
+            self.browser.click("#onward");
+        }
+    }
+
+    fn a_bug_is_switched_on_and_found(&self) {
+        self.open("#/play?do=isolate-n2_put-quorum");
+        self.after(
+            "option[value*=no-token-check]",
+            ".verdict .broken",
+            "read your writes",
+        );
+        self.after("#break", ".harm", "A read is stale");
+        self.after("#futures", ".ending .holds", "n0: v0");
+        self.open("#/play?do=%3Cimg%3E");
+        self.shows("#problem", "“<img>” is no action");
+    }
+
+    fn a_long_game_opens_among_staterights_steps(&self) {
+        self.open(&format!("#/play?do={}", "timeout_".repeat(14)));
+        self.after("#as-steps", "#place", "step 70 of 70");
+        self.after("#first", "#place", "step 0 of 70");
+        self.shows("nav ul a", "n2 hears no leader");
+        self.after("#next", ".is-selected-state", "n0 sends heartbeats");
+        self.after("#play-on", ".packet", "Heartbeat");
+    }
+
+    fn the_keyboard_pauses_steps_and_undoes(&self) {
+        let press = |id: &str| {
+            while self.browser.value("document.activeElement.id") != id {
+                self.browser.press(TAB);
+            }
+            self.browser.press(ENTER);
+        };
+        self.open("");
+        press("pause");
+        press("put-quorum");
+        self.shows(".caption", "Paused after step 1.");
+        assert_eq!(self.browser.value("document.activeElement.id"), "put-quorum");
+        assert_eq!(self.count(".packet"), 2);
+        self.after("#step", ".caption", "Paused after step 2.");
+        // An observer sees every frame, however slow the machine is.
+        self.browser.value(
+            "new MutationObserver(() => window.hasMoved ||= \
+             document.querySelector('.arrives')?.getAnimations().length > 0)\
+             .observe(element('#sandbox'), {childList: true, subtree: true})",
+        );
+        self.after("#pause", ".caption", "n0 leads");
+        assert_eq!(self.browser.value("window.hasMoved"), true);
+        press("undo");
+        self.shows(".client", "session token: empty");
+    }
+}

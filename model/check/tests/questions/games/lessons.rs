@@ -1,0 +1,161 @@
+//! The trace of each lesson contains its event, and its wrong design ends in harm.
+
+use super::game;
+use crate::reference::explorer;
+use katakv_core::NodeId;
+use katakv_model::Action;
+use katakv_model_search::play::Game;
+use serde_json::json;
+use std::collections::HashMap;
+
+/// The game of each scene, played from the address that the page gets. Also returns the last link.
+fn scenes(lesson: usize) -> (Vec<Game>, String) {
+    let mut games = Vec::new();
+    loop {
+        let answer = &explorer(json!({"ask": "lesson", "lesson": lesson, "scene": games.len()}))["answer"];
+        let text = |key: &str| answer[key].as_str().expect("the scene exists");
+        let query = text("address").trim_start_matches("#/play/0?");
+        let query: HashMap<_, _> = url::form_urlencoded::parse(query.as_bytes()).collect();
+        let mutant = query.get("mutant").map(|name| &**name);
+        // The animation begins with the first command of the scene.
+        let earlier = games
+            .last()
+            .filter(|_| mutant.is_none())
+            .map_or(0, |it: &Game| it.turns.len());
+        assert_eq!(
+            answer["frames"][0]["commands"].to_string().matches('_').count(),
+            earlier
+        );
+        games.push(game(&query["scope"], mutant, &query["do"]));
+        let link = text("markup")
+            .split("id=\"onward\" href=\"")
+            .nth(1)
+            .expect("each scene has a link");
+        let link = link.split('<').next().unwrap_or_default();
+        if mutant.is_some() {
+            return (games, link.to_owned());
+        }
+        assert!(link.starts_with(&format!("#/play?lesson={lesson}&amp;scene={}\"", games.len())));
+        let next = explorer(json!({"ask": "lesson", "lesson": lesson, "scene": games.len()}));
+        assert_eq!(
+            link.ends_with("wrong design"),
+            next["answer"]["address"].to_string().contains("mutant")
+        );
+    }
+}
+
+/// Checks that the correct game has these `events` in order, and that the wrong one does this `harm`.
+/// Returns the correct game.
+fn lesson(number: usize, events: &[&str], harm: &str) -> Game {
+    let (games, link) = scenes(number);
+    assert_eq!(link.contains(&format!("lesson={}", number + 1)), number < 7);
+    let [.., correct, wrong] = &games[..] else {
+        panic!("the correct protocol comes first")
+    };
+    assert_eq!((correct.violated_at, &correct.cluster.client.harm), (None, &None));
+    let lines = Vec::from_iter(correct.turns.iter().flat_map(|turn| {
+        let steps = turn
+            .steps
+            .clone()
+            .map(|step| correct.trace.steps[step - 1].to_string());
+        steps.chain(turn.answers())
+    }));
+    let mut rest = lines.iter();
+    for event in events {
+        assert!(rest.any(|line| line.contains(event)), "{event}: {lines:#?}");
+    }
+    let suffered = format!("{:?}", wrong.cluster.client.harm);
+    assert!(suffered.contains(harm), "{suffered}");
+    correct.clone()
+}
+
+const GONE: &str = "An acknowledged write is gone";
+
+#[test]
+fn the_leader_crashes_right_after_acknowledging() {
+    let game = lesson(1, &["n0: acknowledged", "n0 crashes", "n1: v0"], GONE);
+    let acknowledged = game.states.iter().position(|state| !state.ledger.acks.is_empty());
+    assert!(matches!(
+        game.trace.steps[acknowledged.unwrap()],
+        Action::Crash { .. }
+    ));
+}
+
+#[test]
+fn the_window_of_a_slow_follower_fills_and_slides() {
+    let game = lesson(
+        2,
+        &["acknowledged as e1:4", "n2 syncs", "n0 → n2: Append e1 prev e1:3"],
+        GONE,
+    );
+    let mut windows = Vec::from_iter(game.states.iter().map(|state| {
+        let (_, slow) = state.replica(NodeId(0)).node().followers().last().unwrap();
+        Vec::from_iter(slow.in_flight.iter().map(|index| index.0))
+    }));
+    windows.dedup();
+    assert_eq!(json!(windows), json!([[], [2], [2, 3], [3, 4], [4], []]));
+}
+
+#[test]
+fn heartbeats_stop_and_a_timer_fires() {
+    let events = [
+        "n0 sends heartbeats",
+        "n0 → n1",
+        "n1 hears no leader",
+        "Vote e2",
+        "e1:2 unknown",
+    ];
+    lesson(3, &events, "NoAnswer");
+}
+
+#[test]
+fn the_stale_follower_campaigns_first() {
+    let events = [
+        "acknowledged as e1:2",
+        "n0 crashes",
+        "n2 → n1: RequestVote e2 last e1:1",
+        "n2 → n1: Vote e3",
+        "n2: v0",
+    ];
+    lesson(4, &events, GONE);
+}
+
+#[test]
+fn one_write_survives_and_the_client_is_told_of_the_other() {
+    let events = [
+        "acknowledged as e1:2",
+        "acknowledged as e1:3",
+        "n0 crashes",
+        "e1:3 → n1: LOST",
+        "n1: v0",
+    ];
+    let game = lesson(5, &events, GONE);
+    assert_eq!(
+        game.cluster
+            .state
+            .replica(NodeId(0))
+            .node()
+            .store()
+            .in_quarantine()
+            .len(),
+        1
+    );
+}
+
+#[test]
+fn the_client_asks_a_follower_that_is_behind() {
+    lesson(
+        6,
+        &["n2: refused: not caught up", "n0: v0", "n2: v0"],
+        "A read is stale",
+    );
+}
+
+#[test]
+fn the_replica_is_down_and_another_answers() {
+    lesson(
+        7,
+        &["n1: v0", "n1 crashes", "n1 is down", "n0: v0"],
+        "A read is stale",
+    );
+}

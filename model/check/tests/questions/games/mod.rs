@@ -1,0 +1,174 @@
+//! Games of high-level commands: their steps, the harm that they find, and the sandbox that shows them.
+
+mod golden;
+mod lessons;
+
+use crate::reference::explorer;
+use crate::{COUNTEREXAMPLE, read, run, scope};
+use katakv_model::{Scope, Trace};
+use katakv_model_lib::scopes::{self, playable};
+use katakv_model_search::play::harm::Futures;
+use katakv_model_search::play::{Command, Game};
+use katakv_model_search::watchdog::Deadline;
+use serde_json::{Value, json};
+
+fn futures(path: &Trace, commands: &str) -> Futures {
+    let deadline = &mut Deadline::new(Scope::BASE.stop);
+    let commands = Command::parse_all(commands).expect("they are commands");
+    let futures = Futures::new(path, deadline).and_then(|start| start.after(&commands, deadline));
+    futures.expect("the game is within the limits")
+}
+
+fn game(scope: &str, mutant: Option<&str>, commands: &str) -> Game {
+    futures(&Trace::new(scope, mutant, Vec::new()), commands).wrong
+}
+
+/// A request about a game in the sandbox.
+pub fn request(want: &str, mutant: Option<&str>, commands: &str) -> Value {
+    let setting = json!({"scope": "sandbox", "mutant": mutant});
+    json!({"ask": "play", "want": want, "commands": commands, "setting": setting, "path": [0], "width": 500})
+}
+
+#[test]
+fn every_scope_has_a_playable_one_that_its_name_describes() {
+    for playable in scopes::all().into_iter().map(playable) {
+        assert_eq!(scope(playable.name).fields(), playable.fields());
+        assert!(playable.shows.is_empty() && playable.unsteady.is_empty() && !playable.recoverability);
+    }
+    let name = |name| playable(scope(name)).name;
+    assert_eq!(name("production with client=none,no_ops=true"), "sandbox");
+    assert_eq!(name("sandbox with writes=1"), "sandbox with writes=1");
+    assert_eq!(
+        name(
+            "production with client=none,compactions=9,expiries=1,losses=1,reads=1,retries=1,\
+             start=Registered,ticks=1,transactions=2,transfers=1"
+        ),
+        "sandbox with compactions=9,expiries=8,losses=[8,[Disk]],reads=8,retries=8,start=Registered,\
+         ticks=8,transactions=2,transfers=8,writes=6"
+    );
+    for bound in ["writes=201", "increments=true", "reads=1", "start=Registered"] {
+        assert!(scopes::with(scope("sandbox"), bound).is_err(), "{bound}");
+    }
+}
+
+/// Otherwise the client would cry wolf, and every harm of a mutant would be in doubt.
+#[test]
+fn the_sound_protocol_harms_no_client() {
+    for scope in [
+        "sandbox",
+        "votes",
+        "retries",
+        "expiry",
+        "quarantine",
+        "transactions",
+        "rebuild",
+        "move",
+    ] {
+        let start = futures(&Trace::new(scope, None, Vec::new()), "");
+        let found = start.search(400, &mut |_| Ok(())).unwrap();
+        assert_eq!(found.map(|commands| Command::join(&commands)), None, "{scope}");
+    }
+}
+
+#[test]
+fn two_leaders_end_in_a_lost_write() {
+    let printed = run(&["mutants", "vote-not-persisted", "--harm"], 0);
+    for words in [
+        "# An acknowledged write is gone",
+        "# With the bug:",
+        "# Without the bug:",
+    ] {
+        assert!(printed.contains(words), "{printed}");
+    }
+    let shortest = Trace::from_text(COUNTEREXAMPLE).unwrap();
+    assert!(read(printed).unwrap()[0].steps.starts_with(&shortest.steps));
+}
+
+#[test]
+fn the_flag_obeys_other_bounds_and_says_when_it_finds_no_harm() {
+    let printed = run(&["mutants", "no-token-check", "--harm", "--with=window=7"], 0);
+    assert!(
+        printed.contains("window=7") && printed.contains("A read is stale"),
+        "{printed}"
+    );
+    let printed = run(&["mutants", "last-publication-wins", "--harm"], 0);
+    assert!(printed.contains("# No harm to a client was found"), "{printed}");
+}
+
+#[test]
+fn the_search_goes_on_from_the_game_and_falls_back_to_a_violation() {
+    let found = explorer(request("harm", Some("no-token-check"), "isolate-n2_put-quorum"));
+    assert_eq!(found["answer"]["commands"], "isolate-n2_put-quorum_get-n2");
+
+    let start = Trace::new("sandbox", Some("pre-vote-against-a-leader"), Vec::new());
+    let search = |commands| futures(&start, commands).search(100, &mut |_| Ok(())).unwrap();
+    let found = Command::join(&search("").unwrap());
+    assert!(futures(&start, &found).wrong.violations()[0].contains("a connected leader stays"));
+    assert_eq!(search(&found), None);
+}
+
+/// An action every three seconds, and a failover or a partition twice a minute.
+#[test]
+fn ten_minutes_of_play_spend_no_budget() {
+    let round = |number: usize| {
+        let (fault, repair) = [("kill", "restart"), ("isolate", "reconnect")][number % 2];
+        format!("put-quorum_{fault}_wait_get-n0_{repair}-n0_{repair}-n1_{repair}-n2_wait_timeout-n1_get-n2_")
+    };
+    let game = game("sandbox", None, &String::from_iter((0..20).map(round)));
+    assert_eq!(game.turns.iter().find_map(|turn| turn.refusal), None);
+    assert_eq!((game.violated_at, &game.cluster.client.harm), (None, &None));
+    assert!(game.turns[199].answers()[0].contains("v19"));
+}
+
+/// The conformance suite replays that file on real nodes.
+#[test]
+fn the_saved_game_is_what_the_sandbox_plays() {
+    let saved = include_str!("../../../../../specs/traces/saved/played-in-the-sandbox.trace");
+    let commands = saved.lines().find_map(|line| line.strip_prefix("# do=")).unwrap();
+    let played = explorer(request("trace", None, commands));
+    assert_eq!(read(played["answer"].as_str().unwrap()), Ok(read(saved).unwrap()));
+}
+
+#[test]
+fn a_wrong_game_gets_an_error_that_needs_no_command_line() {
+    let find = |text| json!({"ask": "find", "text": text, "renews": false, "setting": {"scope": "base"}, "path": [0]});
+    for (request, words) in [
+        (request("board", None, "kill-n9"), "“kill-n9” is no action"),
+        (request("board", None, "wait.x"), "“wait.x” is no action"),
+        (
+            request("board", None, &"get_".repeat(1001)),
+            "at most 1000 actions",
+        ),
+        (request("futures", None, ""), "only one future"),
+        (
+            request("futures", Some("no-owner-check"), &"timeout_".repeat(201)),
+            "at most 1000 steps",
+        ),
+        (
+            json!({"ask": "lesson", "lesson": 0, "scene": 0}),
+            "no such lesson",
+        ),
+        (json!({"ask": "lesson", "lesson": 1, "scene": 3}), "no such scene"),
+        (
+            json!({"ask": "next", "setting": {"scope": "zzz"}}),
+            "the link is complete",
+        ),
+        (find("n0.zzz == 1"), "commit, "),
+        (find("zzz(n0)"), "size"),
+    ] {
+        let error = explorer(request)["error"].to_string();
+        assert!(
+            error.contains(words) && !error.contains("katakv-model"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn a_limit_says_what_it_counts() {
+    let printed = run(&["mutants", "queue-bound-off-by-one", "--trace"], 0);
+    assert!(
+        printed.contains("the number of waiting writes, now 1,"),
+        "{printed}"
+    );
+}
