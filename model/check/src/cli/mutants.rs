@@ -62,8 +62,9 @@ pub(crate) struct Args {
     /// Print which mutants leave the proved protocol, after how many steps, and how many a property needs.
     #[arg(long, conflicts_with_all = ["until", "json", "junit"])]
     refinement: bool,
-    /// Continue each counterexample until a client notices: a write is gone or applied twice, a read is stale, or
-    /// no answer comes. For named mutants, or with --trace, print the whole path. Otherwise print a line each.
+    /// Continue each counterexample until a client notices: a write is gone or applied twice, a read is
+    /// stale, or no answer comes. For named mutants, or with --trace, print the whole path. Otherwise print a
+    /// line each.
     #[arg(long, conflicts_with_all = ["until", "json", "junit", "refinement", "show"])]
     harm: bool,
 }

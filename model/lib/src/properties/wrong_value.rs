@@ -17,7 +17,8 @@ pub fn wrong_value(system: &System, state: &State, id: NodeId, seen: EntryId) ->
         value.as_ref().map_or("no value".into(), ToString::to_string)
     );
 
-    // A write at level leader is promised only while the token names it: the client may have accepted its loss.
+    // A write at level leader is promised only while the token names it: the client may have accepted its
+    // loss.
     let is_promised = |ack: &&Ack| ack.at == seen || (ack.level != AckLevel::Leader && ack.at <= seen);
     let is_of_key = |ack: &&Ack| system.op(ack.write, 0).key() == system.key();
     let newest = state.ledger.acks.iter().filter(is_of_key).rfind(is_promised);

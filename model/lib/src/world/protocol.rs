@@ -132,7 +132,8 @@ pub trait Protocol: Send + Sync {
     }
 }
 
-/// The core answers a question soundly. This replaces its `reply` by the one that properties get from `protocol`.
+/// The core answers a question soundly. This replaces its `reply` by the one that properties get from
+/// `protocol`.
 fn answer_as(protocol: &(impl Protocol + ?Sized), node: &MemNode, question: &RequestBody, reply: &mut Reply) {
     let applied = node.applied();
     match (question, reply) {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
 /// The scope that the Explorer plays in. It is known by its name, because `Scope` can get no further field.
-pub const SANDBOX: &str = "sandbox";
+pub(crate) const SANDBOX: &str = "sandbox";
 
 /// The bounds of one search. Within them a search leaves out only what the reductions argue away
 /// (`specs/model.md`).
@@ -295,8 +295,8 @@ impl Scope {
         self.client.is_some_and(|script| !script.writes.is_empty())
     }
 
-    /// Whether this is the sandbox, or extends it. Such a scope may have more writes, and its session reads may
-    /// carry any position.
+    /// Whether this is the sandbox, or extends it. Such a scope may have more writes, and its session reads
+    /// may carry any position.
     pub(crate) fn is_sandbox(&self) -> bool {
         self.name.split(' ').next() == Some(SANDBOX)
     }

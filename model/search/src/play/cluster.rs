@@ -1,8 +1,8 @@
 //! A state of the model, with the faults that last.
 //!
-//! The model has no such faults, and needs none: each one only delays steps. A stalled disk does not sync, and
-//! the messages to and from an isolated node wait. A killed node takes the model's crash step, which includes
-//! its recovery, and then takes no step until it is restarted.
+//! The model has no such faults, and needs none: each one only delays steps. A stalled disk does not sync,
+//! and the messages to and from an isolated node wait. A killed node takes the model's crash step, which
+//! includes its recovery, and then takes no step until it is restarted.
 
 use super::client::Client;
 use super::command::Verb;

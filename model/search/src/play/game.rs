@@ -187,8 +187,8 @@ impl Game {
         properties::reasons(&self.system, state, properties::violated(&self.system, state))
     }
 
-    /// The client's last answer, after the latest ones that it does not get in the `other` game. Harm is often
-    /// a contradiction between two answers, of which only the earlier one is wrong.
+    /// The client's last answer, after the latest ones that it does not get in the `other` game. Harm is
+    /// often a contradiction between two answers, of which only the earlier one is wrong.
     pub fn ending(&self, other: &Game) -> Vec<String> {
         let answers =
             |game: &Game| Vec::from_iter(game.cluster.client.exchanges.iter().map(Exchange::to_string));

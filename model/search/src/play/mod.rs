@@ -1,7 +1,7 @@
 //! Playing with a cluster by high-level commands, such as "put", "kill n0" and "let time pass".
 //!
-//! Each command expands into ordinary steps of the model. So there is no second simulator, and every game is a
-//! trace. The Explorer's sandbox, its lessons and the search for harm all consist of these commands.
+//! Each command expands into ordinary steps of the model. So there is no second simulator, and every game is
+//! a trace. The Explorer's sandbox, its lessons and the search for harm all consist of these commands.
 //!
 //! | file | what it holds |
 //! |---|---|

@@ -155,7 +155,8 @@ impl Run<'_> {
         }
     }
 
-    /// Lets time pass, in rounds. Each leader sends heartbeats, and then each node that hears no leader times out.
+    /// Lets time pass, in rounds. Each leader sends heartbeats, and then each node that hears no leader times
+    /// out.
     fn wait(&mut self) -> Result<(), &'static str> {
         self.cluster.has_waited = false;
         self.settle();
@@ -265,8 +266,8 @@ impl Run<'_> {
         }
     }
 
-    /// Asks one replica after another, until one answers. As in the model's client, a value counts even if it is
-    /// older than the request: the real client's check for that must not hide the bug of a replica.
+    /// Asks one replica after another, until one answers. As in the model's client, a value counts even if it
+    /// is older than the request: the real client's check for that must not hide the bug of a replica.
     fn ask_in_turn(&mut self, first: NodeId, mut request: RequestBody) -> Option<(NodeId, Reply)> {
         let mut ids = self.cluster.ids();
         ids.sort_by_key(|id| *id < first);

@@ -1,4 +1,5 @@
-//! Random walks over commands, and their shrinking. This only steers the search: `harm.rs` plays each finding again.
+//! Random walks over commands, and their shrinking. This only steers the search: `harm.rs` plays each finding
+//! again.
 
 use super::cluster::Cluster;
 use super::command::{Command, Verb};
@@ -117,7 +118,7 @@ fn simpler(commands: &[Command]) -> Vec<Vec<Command>> {
             },
             _ => *command,
         };
-        let others = [command.limited(None), plainer]
+        let others = [Verb::Settle.into(), command.limited(None), plainer]
             .into_iter()
             .filter(|other| other != command);
         all.extend(others.map(|other| replaced(place, &[other])));

@@ -2,6 +2,7 @@
 
 use super::text::escape;
 use katakv_core::{Entry, EntryId, Epoch, Index, Log, NodeId, Op, Payload, Progress, Role};
+use katakv_model_lib::words::records::without_ids;
 use katakv_model_lib::{MemNode, Replica, State};
 
 pub(crate) const STYLE: &str = include_str!("grid.css");
@@ -12,7 +13,8 @@ const WITH_CONTENT_MAX: u64 = 6;
 /// How many indexes the sandbox shows.
 const LOG_END: u64 = 7;
 
-pub(crate) const LEGEND: &str = "<p class=\"legend\">A colour per epoch. <i class=\"entry epoch1\">synced</i> \
+pub(crate) const LEGEND: &str = "<p class=\"legend\">A colour per epoch. \
+    <i class=\"entry epoch1\">synced</i> \
     <i class=\"entry epoch1 unsynced\">not synced</i> <i class=\"entry epoch1 committed\">committed</i> \
     <i class=\"entry epoch1 committed applied\">applied</i> <i class=\"entry epoch1 compacted\">compacted</i> \
     <i class=\"entry absent sent\">sent, not acknowledged</i></p>";
@@ -52,7 +54,8 @@ impl Grid<'_> {
             format!("<th>{hidden} earlier</th>")
         };
         format!(
-            "<div class=\"grid\"><table><tr style=\"counter-reset:index {hidden}\">{more}{}</tr></table></div>",
+            "<div class=\"grid\"><table><tr style=\"counter-reset:index {hidden}\">\
+             {more}{}</tr></table></div>",
             String::from_iter(cells)
         )
     }
@@ -148,12 +151,13 @@ impl Grid<'_> {
             ("sent", sent == Some(epoch)),
             ("named", self.names(&id.to_string())),
         ]);
-        let whole = escape(&entry.map_or(id.to_string(), Entry::to_string));
+        let whole = escape(&without_ids(&entry.map_or(id.to_string(), Entry::to_string)));
         let short = escape(&String::from_iter(
             entry.filter(|_| has_room).map(|entry| content(&entry.payload)),
         ));
         format!(
-            "<td><i class=\"entry epoch{} {marks}\" title=\"{whole}\"><span>{epoch}</span> {short}</i>{other}</td>",
+            "<td><i class=\"entry epoch{} {marks}\" title=\"{whole}\">\
+             <span>{epoch}</span> {short}</i>{other}</td>",
             epoch.0 % 5
         )
     }

@@ -6,7 +6,7 @@
 //! search is: Stateright writes "Done" and "Safety holds" even if the search was cut off.
 
 use super::address::{Setting, World, percent_encoded};
-use super::{listed, state_panel};
+use super::{listed, state_panel, terms};
 use crate::diagram::{self, Grid, Sight, TraceSteps, escape};
 use katakv_model_lib::{Action, System, properties};
 use katakv_model_mutants as mutants;
@@ -248,8 +248,14 @@ impl Banner {
         };
         let button = if mistakes.is_empty() { "" } else { FUTURES_BUTTON };
         let run_on = if violations.is_empty() { "" } else { HARM_BUTTON };
-        let verdict =
-            run_on.to_owned() + &verdict + button + &told(in_sight) + &more + &self.property_list(&explained);
+        let terms = terms::explained(&[&self.about[..], &verdict].concat());
+        let verdict = run_on.to_owned()
+            + &verdict
+            + button
+            + &told(in_sight)
+            + &more
+            + &paragraphs("terms", terms.as_deref())
+            + &self.property_list(&explained);
         let sight = Sight {
             now: actions.len(),
             next: &next,

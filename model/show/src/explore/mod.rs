@@ -1,13 +1,14 @@
 //! Stateright's Explorer, and what this project adds to its page.
 //!
-//! The page's address holds all that is explored, so [`Explorer::answer`] keeps only a cache between requests.
-//! The server calls that function, and so does the WebAssembly of `model/page`.
+//! The page's address holds all that is explored, so [`Explorer::answer`] keeps only a cache between
+//! requests. The server calls that function, and so does the WebAssembly of `model/page`.
 //!
 //! | file | what it holds |
 //! |---|---|
 //! | `address` | the model and the path that an address names |
 //! | `start` | the start page, and the traces that it offers |
 //! | `banner`, `state_panel`, `view.html` | how a state is shown |
+//! | `terms` | the meanings of our own words |
 //! | `listed` | which properties are listed by name |
 //! | `sandbox/` | games of high-level actions, the lessons, and "Run on to the harm" |
 //! | `search` | "Find from here" |
@@ -28,6 +29,7 @@ mod search;
 pub mod server;
 mod start;
 mod state_panel;
+mod terms;
 
 pub use address::Setting;
 pub use banner::View;

@@ -159,3 +159,9 @@ fn the_replica_is_down_and_another_answers() {
         "A read is stale",
     );
 }
+
+#[test]
+fn the_start_page_links_to_each_lesson() {
+    let page = explorer(json!({"ask": "start"})).to_string();
+    assert_eq!(page.matches("#/play?lesson=").count(), 7);
+}

@@ -3,13 +3,15 @@
 mod golden;
 mod lessons;
 
-use crate::reference::explorer;
+use crate::reference::{address, explorer};
 use crate::{COUNTEREXAMPLE, read, run, scope};
+use katakv_model::search::expression::Cel;
 use katakv_model::{Scope, Trace};
 use katakv_model_lib::scopes::{self, playable};
 use katakv_model_search::play::harm::Futures;
 use katakv_model_search::play::{Command, Game};
 use katakv_model_search::watchdog::Deadline;
+use katakv_model_show::explore::Explorer;
 use serde_json::{Value, json};
 
 fn futures(path: &Trace, commands: &str) -> Futures {
@@ -131,7 +133,8 @@ fn the_saved_game_is_what_the_sandbox_plays() {
 
 #[test]
 fn a_wrong_game_gets_an_error_that_needs_no_command_line() {
-    let find = |text| json!({"ask": "find", "text": text, "renews": false, "setting": {"scope": "base"}, "path": [0]});
+    let base = json!({"scope": "base"});
+    let find = |text| json!({"ask": "find", "text": text, "renews": false, "setting": base, "path": [0]});
     for (request, words) in [
         (request("board", None, "kill-n9"), "“kill-n9” is no action"),
         (request("board", None, "wait.x"), "“wait.x” is no action"),
@@ -171,4 +174,59 @@ fn a_limit_says_what_it_counts() {
         printed.contains("the number of waiting writes, now 1,"),
         "{printed}"
     );
+}
+
+#[test]
+fn a_counterexample_explains_its_words_and_shows_no_ids() {
+    let text = include_str!("../../../../../specs/traces/mutants/promoted-when-appended.trace");
+    let opened = explorer(json!({"ask": "read", "name": "", "text": text}));
+    let (scope, path) = address(&opened["answer"]);
+    let setting = json!({"scope": scope, "mutant": "promoted-when-appended"});
+    let ask = |ask| explorer(json!({"ask": ask, "setting": setting, "path": path, "now": 10, "width": 900}));
+    let view = ask("view")["answer"].to_string();
+    let (shown, _) = view.split_once("banner below").unwrap();
+    for words in [
+        "A learner is a new",
+        "The correct answer is no.",
+        "promote the learner",
+        "run-on",
+    ] {
+        assert!(shown.contains(words), "{words}: {shown}");
+    }
+    assert!(
+        !shown.contains("The quarantine") && !shown.contains("rebuild 1"),
+        "{shown}"
+    );
+    assert!(ask("taken")["answer"][9].to_string().contains("n1 syncs"));
+}
+
+#[test]
+fn the_page_sees_the_progress_of_a_search_and_can_stop_it() {
+    let explorer = Explorer {
+        language: &Cel(&[]),
+        saved: |_| None,
+    };
+    let mut lines = Vec::new();
+    explorer.answer(&request("harm", None, "").to_string(), &mut |line| {
+        lines.push(line.to_owned());
+        lines.len() < 2
+    });
+    assert_eq!(
+        lines[1..],
+        [
+            r#"{"progress":{"walks":50}}"#,
+            r#"{"error":"the search was stopped"}"#
+        ]
+    );
+}
+
+#[test]
+fn a_narrow_picture_has_a_line_for_each_message_in_flight() {
+    let setting = json!({"scope": "base"});
+    for (width, lines, is_shortened) in [(390, 2, true), (480, 2, false), (560, 1, true), (900, 1, false)] {
+        let request = json!({"ask": "view", "setting": setting, "path": [0, 0, 0], "now": 2, "width": width});
+        let view = explorer(request).to_string();
+        let shown = (view.matches(">in flight ").count(), view.contains("…</tspan>"));
+        assert_eq!(shown, (lines, is_shortened), "{width}");
+    }
 }

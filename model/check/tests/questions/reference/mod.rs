@@ -16,7 +16,7 @@ use katakv_model_search::random_walks;
 use naive::Graph;
 use predicates::Predicate;
 use queries::Case;
-pub use queries::explorer;
+pub use queries::{address, explorer};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

@@ -297,7 +297,7 @@ pub fn explorer(request: Value) -> Value {
 }
 
 /// The scope and the path of an address.
-fn address(address: &Value) -> (String, Vec<usize>) {
+pub fn address(address: &Value) -> (String, Vec<usize>) {
     let (path, query) = address
         .as_str()
         .and_then(|it| it.split_once('?'))

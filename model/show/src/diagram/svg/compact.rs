@@ -18,6 +18,8 @@ const NUMBERS: i32 = 44;
 const LANE: i32 = 42;
 /// The width of a letter in wide fonts.
 const LETTER: i32 = 7;
+/// The least room for the link to a message in flight.
+const LINK_LETTERS: usize = 26;
 const HEADS: i32 = 18;
 
 /// From where a path is seen.
@@ -127,10 +129,11 @@ fn lines(
                 .map(|line| (class, escape(line))),
         );
     }
+    let links_per_line = (letters / LINK_LETTERS).clamp(1, 2);
     let links = Vec::from_iter(sent().filter_map(|sent| {
         let words = shortened(
             &format!("to {}: {}", sent.names[1], sent.label()),
-            letters / 2 - 7,
+            (letters - 14) / links_per_line,
         );
         Some(format!(
             "<tspan data-choice=\"{}\">{}</tspan>",
@@ -140,7 +143,7 @@ fn lines(
     }));
     lines.extend(
         links
-            .chunks(2)
+            .chunks(links_per_line)
             .map(|links| ("notes", format!("in flight {}", links.join(" · ")))),
     );
     lines
@@ -151,7 +154,8 @@ pub(crate) fn compact(trace_steps: &TraceSteps, sight: &Sight<'_>) -> [String; 2
     excerpt(trace_steps, sight, 0..trace_steps.steps.len())
 }
 
-/// The same with only these `rows`. The others have no height, so their messages cross the edge of the picture.
+/// The same with only these `rows`. The others have no height, so their messages cross the edge of the
+/// picture.
 pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<usize>) -> [String; 2] {
     let lanes = Lanes::of(trace_steps);
     let width = sight.width.max(lanes.end() + TEXT_MIN);
@@ -247,7 +251,10 @@ impl Svg {
             let leaves = if rows.contains(&sent.sent) { leaves } else { 0 };
             let choice = sight.choice(trace_steps, sent);
             let link = String::from_iter(choice.map(|choice| format!(" data-choice=\"{choice}\"")));
-            self.put(format_args!("<g{link}><title>{}</title>", escape(&sent.text())));
+            self.put(format_args!(
+                "<g{link}><title>{}</title>",
+                escape(&without_ids(&sent.text()))
+            ));
             for delivered in &sent.delivered {
                 let arrives = if sent.is_at_once() {
                     leaves

@@ -214,5 +214,5 @@ document.head.insertAdjacentHTML("beforeend", '<link rel="icon" href="data:," />
 element(".main-flex-right > .hscroll").remove();
 element(".main-flex-right").prepend(element("#panel"));
 element(".header h1 a").setAttribute("href", "#");
-element(".header").insertAdjacentHTML("beforeend", '<a class="home" href="#">KataKV: start page</a>');
+element(".header").append(element(".home"));
 addEventListener("DOMContentLoaded", () => begin().catch(showProblem));

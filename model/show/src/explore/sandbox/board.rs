@@ -66,19 +66,27 @@ fn markup(game: &Game, paused_at: Option<u16>, lesson: &str) -> String {
     let parts = stage::parts(game, &game.cluster, None, &caption);
     let nodes = game.cluster.ids().into_iter().zip(&parts[1..]).map(|(id, part)| {
         let buttons = buttons(game, id);
-        format!("<div class=\"card\" id=\"{id}\"><div data-part>{part}</div><div class=\"buttons\">{buttons}</div></div>")
+        format!(
+            "<div class=\"card\" id=\"{id}\"><div data-part>{part}</div>\
+             <div class=\"buttons\">{buttons}</div></div>"
+        )
     });
     let stepped = match paused_at {
         Some(limit) => with_limit(&commands, Some(limit + 1)),
         None => with_limit(&[&commands[..], &[Verb::Wait.into()]].concat(), Some(1)),
     };
     let mutant = game.trace.mutant.as_deref().and_then(mutants::find);
-    let bug = mutant.map(|Mutant { name, description, .. }| {
-        format!(
-            "<p class=\"bug\"><b>The bug:</b> {}. <a href=\"#/steps?open={name}\">Open it step by step</a></p>",
-            escape(description)
-        )
-    });
+    let bug = mutant.map(
+        |Mutant {
+             name, description, ..
+         }| {
+            format!(
+                "<p class=\"bug\"><b>The bug:</b> {}. \
+             <a href=\"#/steps?open={name}\">Open it step by step</a></p>",
+                escape(description)
+            )
+        },
+    );
     format!(
         include_str!("board.html"),
         lesson = lesson,

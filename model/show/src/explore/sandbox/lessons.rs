@@ -1,4 +1,5 @@
-//! Seven games with captions. Each plays the correct protocol, and then the obvious wrong design up to its harm.
+//! Seven games with captions. Each plays the correct protocol, and then the obvious wrong design up to its
+//! harm.
 
 use super::board::{self, Extent};
 use crate::diagram::escape;
@@ -56,9 +57,16 @@ impl Lesson {
 
 /// The rows of the start page's table.
 pub(in crate::explore) fn rows() -> String {
-    String::from_iter((1..).zip(&*LESSONS).map(|(number, Lesson { question, event, .. })| {
-        format!("<tr><th><a href=\"#/play?lesson={number}\">{number}. {question}</a></th><td>{event}</td></tr>")
-    }))
+    String::from_iter(
+        (1..)
+            .zip(&*LESSONS)
+            .map(|(number, Lesson { question, event, .. })| {
+                format!(
+                    "<tr><th><a href=\"#/play?lesson={number}\">{number}. {question}</a></th>\
+             <td>{event}</td></tr>"
+                )
+            }),
+    )
 }
 
 /// The board of a scene, with the address of its game. Lessons are counted from 1.

@@ -52,8 +52,8 @@ enum Want {
     Steps,
 }
 
-/// The system of the latest game, and the name of its mutant. Each request plays its whole game again, and the
-/// caches of this system know all but the newest steps. Answers do not depend on it.
+/// The system of the latest game, and the name of its mutant. Each request plays its whole game again, and
+/// the caches of this system know all but the newest steps. Answers do not depend on it.
 static LATEST: Mutex<Option<(Arc<System>, Option<String>)>> = Mutex::new(None);
 
 fn played(path: &Trace, commands: &[Command], deadline: &mut Deadline) -> Result<Game, String> {
