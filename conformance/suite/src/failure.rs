@@ -239,7 +239,7 @@ impl fmt::Display for Failure {
             }
         }
         if !self.stop.stderr.is_empty() {
-            writeln!(f, "\nThe end of its stderr:")?;
+            writeln!(f, "\nIts stderr:")?;
         }
         self.stop
             .stderr

@@ -14,8 +14,9 @@ use std::time::{Duration, Instant};
 /// What a node may print on stdout in one case: 16 MiB.
 const PRINTED_BYTES_MAX: usize = 16 << 20;
 
-/// How much of the end of its stderr is kept.
-const STDERR_BYTES_MAX: usize = 4096;
+/// How much of stderr is kept. Go and Java name the cause of a crash first, and Python names it last.
+const STDERR_HEAD_BYTES: usize = 2048;
+const STDERR_TAIL_BYTES: usize = 4096;
 
 /// How long a process has to exit by itself.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -57,9 +58,11 @@ pub struct Process {
     /// Of stdout, what is not returned yet.
     unread: Vec<u8>,
     printed_bytes: usize,
-    stderr: Vec<u8>,
-    /// How many of the last bytes of stderr `take_stderr` has not returned.
-    untaken_bytes: usize,
+    /// The end of stderr in this case.
+    stderr_tail: Vec<u8>,
+    /// The beginning and the length of what the process has written to stderr since its last input.
+    stderr_head: Vec<u8>,
+    stderr_bytes: usize,
 }
 
 impl Program {
@@ -80,8 +83,9 @@ impl Program {
             unwritten: VecDeque::new(),
             unread: Vec::new(),
             printed_bytes: 0,
-            stderr: Vec::new(),
-            untaken_bytes: 0,
+            stderr_tail: Vec::new(),
+            stderr_head: Vec::new(),
+            stderr_bytes: 0,
         };
         for pipe in process.pipes(true) {
             ioctl_fionbio(pipe, true)?;
@@ -93,7 +97,7 @@ impl Program {
 impl Process {
     pub fn begin_case(&mut self) {
         self.printed_bytes = 0;
-        self.stderr.clear();
+        self.stderr_tail.clear();
     }
 
     /// From here on, the node may print as much as in a case.
@@ -109,6 +113,8 @@ impl Process {
 
     /// The line is written while answers are awaited. So many can be sent ahead, and no pipe blocks.
     pub fn send(&mut self, line: &str) {
+        self.stderr_head.clear();
+        self.stderr_bytes = 0;
         self.unwritten.extend(line.as_bytes());
         self.unwritten.push_back(b'\n');
     }
@@ -151,17 +157,24 @@ impl Process {
         }
     }
 
-    /// The end of what it has written to stderr in this case.
+    /// The end of stderr in this case. If the output since the last input is longer than that, its beginning
+    /// comes first.
     pub fn stderr(&mut self) -> String {
         self.read_stderr();
-        String::from_utf8_lossy(&self.stderr).into_owned()
+        let before_tail = self.stderr_bytes.saturating_sub(STDERR_TAIL_BYTES);
+        let head = &self.stderr_head[..before_tail.min(STDERR_HEAD_BYTES)];
+        let gap = match before_tail - head.len() {
+            0 => String::new(),
+            omitted => format!("\n[{omitted} bytes omitted]\n"),
+        };
+        String::from_utf8_lossy(&[head, gap.as_bytes(), &self.stderr_tail].concat()).into_owned()
     }
 
-    /// The end of what it has written to stderr since the last call.
-    pub fn take_stderr(&mut self) -> String {
+    /// The end of what the process has written to stderr since its last input.
+    pub fn recent_stderr(&mut self) -> String {
         self.read_stderr();
-        let untaken = std::mem::take(&mut self.untaken_bytes);
-        String::from_utf8_lossy(&self.stderr[self.stderr.len().saturating_sub(untaken)..]).into_owned()
+        let first = self.stderr_tail.len().saturating_sub(self.stderr_bytes);
+        String::from_utf8_lossy(&self.stderr_tail[first..]).into_owned()
     }
 
     /// Ends its input, so that it can exit in good order and write its coverage or profile.
@@ -189,9 +202,13 @@ impl Process {
     }
 
     fn read_stderr(&mut self) {
-        self.untaken_bytes += read_available(&mut self.child.stderr, &mut self.stderr);
-        self.stderr
-            .drain(..self.stderr.len().saturating_sub(STDERR_BYTES_MAX));
+        let mut new = Vec::new();
+        self.stderr_bytes += read_available(&mut self.child.stderr, &mut new);
+        self.stderr_head.extend(&new);
+        self.stderr_head.truncate(STDERR_HEAD_BYTES);
+        self.stderr_tail.extend(&new);
+        let excess = self.stderr_tail.len().saturating_sub(STDERR_TAIL_BYTES);
+        self.stderr_tail.drain(..excess);
     }
 
     fn exit_status(&mut self) -> Option<ExitStatus> {

@@ -91,7 +91,7 @@ pub struct Alarm {
     pub inputs: Vec<String>,
     /// What that process has answered to the last input: nothing, one line, or two that differ.
     pub answers: Vec<String>,
-    /// The end of its stderr.
+    /// The head and the tail of its stderr.
     pub stderr: String,
 }
 
@@ -112,16 +112,19 @@ impl Alarm {
         self.kind == other.kind && self.symptom() == other.symptom()
     }
 
+    /// The line of stderr that probably says why the process has exited.
+    pub fn cause(&self) -> Option<&str> {
+        let lines = || self.stderr.trim_end().lines();
+        let of_go = lines().find(|line| line.starts_with("panic: ") || line.starts_with("fatal error: "));
+        // Rust ends each panic with the same note.
+        let last = lines().rfind(|line| !line.starts_with("note:"));
+        of_go.or(last).filter(|_| self.kind == Kind::Exits)
+    }
+
     fn symptom(&self) -> String {
         let words = match self.kind {
             Kind::Garbles => Some(self.why.as_str()),
-            // Rust ends each panic with the same note.
-            Kind::Exits => self
-                .stderr
-                .trim_end()
-                .lines()
-                .rfind(|line| !line.starts_with("note:")),
-            _ => None,
+            _ => self.cause(),
         };
         words.unwrap_or_default().replace(char::is_numeric, "")
     }

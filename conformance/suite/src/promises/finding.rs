@@ -187,7 +187,7 @@ impl fmt::Display for Finding {
             writeln!(f, "  < {}", printable(answer))?;
         }
         if !stderr.is_empty() {
-            writeln!(f, "\nThe end of its stderr:")?;
+            writeln!(f, "\nIts stderr:")?;
         }
         stderr
             .lines()

@@ -120,9 +120,6 @@ impl Nodes {
                 Some(exchange),
             )?;
         }
-        if self.logs.is_some() && !repeated.is_empty() {
-            process.take_stderr();
-        }
         process.send(input);
         let former = self
             .former
@@ -130,7 +127,7 @@ impl Nodes {
             .map(|place| Arc::clone(&self.exchanges[*place]));
         let exchange = self.receive(&mut process, node, previous, input, former.as_ref())?;
         if let Some(logs) = &mut self.logs {
-            let log = process.take_stderr();
+            let log = process.recent_stderr();
             self.bytes += log.len();
             logs.insert(exchange.place, log);
         }

@@ -17,6 +17,7 @@ use super::story::sentence;
 use super::verdict::Effort;
 use super::world::World;
 use crate::lines::Level;
+use crate::printed::printable;
 use crate::process::Program;
 use katakv_model_lib::process::terminal::{Progress, note};
 use katakv_model_lib::process::text::grouped;
@@ -186,9 +187,13 @@ impl<'a> Search<'a> {
         }
         self.progress.clear();
         let steps = grouped(self.effort.steps);
+        let cause = alarm
+            .cause()
+            .map(|line| format!(" Its stderr: {}", printable(line)));
         note(format_args!(
-            "Found after {steps} steps, and the search goes on: {}",
-            sentence(alarm)
+            "Found after {steps} steps, and the search goes on: {}{}",
+            sentence(alarm),
+            cause.unwrap_or_default()
         ));
         self.found.push(*raised);
         Ok(())

@@ -169,3 +169,22 @@ fn spelling_and_order_may_differ_from_process_to_process() {
     let (text, json) = search(&program, 1000);
     assert_eq!(json["result"], "nothing found", "{text}");
 }
+
+#[test]
+fn the_cause_of_a_crash_is_shown_between_a_long_log_and_a_long_stack_dump() {
+    for cause in ["panic: no such entry", "fatal error: deadlock"] {
+        let source = format!(
+            r#"while read line; do case $line in
+                 *start*) seq 2000 >&2; echo '{{"seq":0}}';;
+                 *) echo {cause} >&2; seq 10001 12000 >&2; exit 2;;
+               esac; done"#
+        );
+        let verdict = plan(0, 1).search(&script("sh", &source)).unwrap();
+        assert_eq!(verdict.findings[0].alarm.cause(), Some(cause));
+        let (text, _) = told(&verdict);
+        let omitted = cause.len() + 1 + 12_000 - 2048 - 4096;
+        assert!(text.contains(&format!("stderr:\n  {cause}\n  10001\n")), "{text}");
+        assert!(text.contains(&format!("[{omitted} bytes omitted]")), "{text}");
+        assert!(text.contains("  12000\n"), "{text}");
+    }
+}
