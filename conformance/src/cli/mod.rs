@@ -79,7 +79,11 @@ pub fn exit_code(result: anyhow::Result<bool>) -> ExitCode {
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
             note(format_args!("katakv-conformance: {error:#}"));
-            ExitCode::FAILURE
+            if error.is::<katakv_suite::promises::UsageError>() {
+                ExitCode::from(2)
+            } else {
+                ExitCode::FAILURE
+            }
         }
     }
 }

@@ -32,7 +32,7 @@ pub struct Promises {
     /// Go on after a finding, and report each different one once.
     #[arg(long, group = "search")]
     keep_going: bool,
-    /// Give a limit this one value, such as batch_bytes=50. May be repeated.
+    /// Give a limit one value of its type, such as batch_bytes=50 or pre_vote=false. May be repeated.
     #[arg(long = "limit", group = "search", value_name = "NAME=VALUE", value_parser = setting)]
     limits: Vec<(String, Value)>,
     /// Replace an offer of the node, such as replicas=5 or levels=quorum,all. May be repeated.

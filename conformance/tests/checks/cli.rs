@@ -459,11 +459,13 @@ fn a_node_is_tested_by_its_promises() {
         "--without progress --",
         "--explore --",
         "--promises --limit window --",
+        "--promises --limit pre_vote=False --",
+        "--promises --offer links=tcp --",
         "--replay finding.json --keep-going --",
         "--promises --stage 1 --",
         "--promises --seconds 0 --",
         "--promises --replay finding.json --steps 1 --",
     ] {
-        assert_eq!(test(wrong, &["false"]).0, 2, "{wrong}");
+        assert_eq!(test(wrong, &ours).0, 2, "{wrong}");
     }
 }

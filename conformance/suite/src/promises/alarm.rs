@@ -64,8 +64,9 @@ pub enum Kind {
     /// The node prints what is no answer.
     Garbles,
     NotDeterministic,
-    /// The program or the user's flags allow no search.
     CannotStart,
+    /// The user has replaced an offer by something invalid.
+    InvalidOffer,
 }
 
 impl Kind {
@@ -76,7 +77,7 @@ impl Kind {
             Kind::Hangs => "hangs",
             Kind::Garbles => "no-answer",
             Kind::NotDeterministic => "not-deterministic",
-            Kind::CannotStart => "cannot-start",
+            Kind::CannotStart | Kind::InvalidOffer => "cannot-start",
         }
     }
 }

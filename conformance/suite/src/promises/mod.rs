@@ -48,5 +48,5 @@ mod world;
 pub use alarm::Guarantee;
 pub use explore::explore;
 pub use finding::Finding;
-pub use plan::Plan;
+pub use plan::{Plan, UsageError};
 pub use verdict::Verdict;

@@ -6,7 +6,8 @@ use crate::printed::printable;
 use katakv_model_lib::process::text::joined;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
 
 /// A cluster begins with at least three replicas, and never has more than five.
 pub const REPLICAS_MIN: u8 = 3;
@@ -150,16 +151,35 @@ impl Offers {
         Ok(offers)
     }
 
-    /// Leaves the limit `name` only this value. The node need not have offered the value.
+    /// Leaves the limit `name` only this value. The node need not have offered the value, but one of its type.
     pub fn fix_limit(&mut self, name: &str, value: &Value) -> Result<(), String> {
         let known = self.all_limits();
-        if !known.contains_key(name) {
+        let Some(offered) = known.get(name) else {
             let names = printable(&joined(known.keys(), ", "));
             return Err(format!(
                 "the node has no limit {name:?}. Give --limit one of these: {names}"
             ));
+        };
+        let is_negative = value.as_i64().is_some_and(i64::is_negative);
+        if is_negative && !self.limits.contains_key(name) {
+            return Err(format!("--limit {name} cannot be negative"));
         }
-        self.limits.insert(name.to_owned(), vec![value.clone()]);
+        let has_type_of = |other: &Value| match (value, other) {
+            (Value::Number(_), Value::Number(_)) => other.is_f64() || !value.is_f64(),
+            _ => discriminant(value) == discriminant(other),
+        };
+        let value = if offered.iter().any(has_type_of) {
+            value.clone()
+        } else if offered.iter().any(Value::is_string) {
+            // The command line cannot tell the text "2" from the number.
+            value.to_string().into()
+        } else {
+            let examples = joined(BTreeSet::from_iter(offered.iter().map(Value::to_string)), " or ");
+            return Err(printable(&format!(
+                "--limit {name}: {value} has the wrong type. Give one value, such as {examples}"
+            )));
+        };
+        self.limits.insert(name.to_owned(), vec![value]);
         Ok(())
     }
 

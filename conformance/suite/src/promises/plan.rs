@@ -32,8 +32,13 @@ pub struct Plan {
     pub keeps_going: bool,
 }
 
+/// A limit or an offer that the user has given does not fit the node.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct UsageError(String);
+
 impl Plan {
-    /// The search fails if the program cannot be started, or lacks an offer or a limit that the plan names.
+    /// The search fails if the program cannot be started, or with a [`UsageError`].
     pub fn search(&self, program: &Program) -> anyhow::Result<Verdict> {
         self.verdict(program, &self.offers, Search::run)
     }
@@ -59,11 +64,12 @@ impl Plan {
             Ok(declared) => {
                 offers = declared;
                 for (name, value) in &self.limits {
-                    offers.fix_limit(name, value).map_err(anyhow::Error::msg)?;
+                    offers.fix_limit(name, value).map_err(UsageError)?;
                 }
                 run(&mut search, &offers).err()
             }
             Err(alarm) if alarm.kind == Kind::CannotStart => anyhow::bail!(alarm.why),
+            Err(alarm) if alarm.kind == Kind::InvalidOffer => anyhow::bail!(UsageError(alarm.why)),
             Err(alarm) => Some(Box::new((
                 Path::new(&Setup::plain(&offers, &self.without), Vec::new()),
                 alarm,

@@ -103,7 +103,7 @@ pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Resul
     let offers = declared.with(replaced).map_err(|why| {
         let why = printable(&why);
         Alarm::new(
-            Kind::CannotStart,
+            Kind::InvalidOffer,
             format!("cannot replace an offer: {why}. See specs/promises.md"),
         )
     })?;

@@ -3,6 +3,7 @@
 use super::designs::{assert_nothing_found, offering};
 use super::*;
 use crate::promises::Guarantee;
+use crate::promises::offers::Offers;
 
 #[test]
 fn the_user_fixes_limits_and_replaces_offers() {
@@ -10,7 +11,7 @@ fn the_user_fixes_limits_and_replaces_offers() {
         "        self.barrier = len",
         "        assert self.limits['own'] != 7\n        self.barrier = len",
     ];
-    let program = offering("{'limits': {'own': ['usual']}}", &[fails]);
+    let program = offering("{'limits': {'own': [1]}}", &[fails]);
     let search = |limits: Value, offers: Value| {
         let plan = Plan {
             limits: serde_json::from_value(limits).unwrap(),
@@ -42,6 +43,32 @@ fn the_user_fixes_limits_and_replaces_offers() {
     ] {
         let error = search(limits, offers).err().unwrap().to_string();
         assert!(error.contains(words), "{error}");
+    }
+}
+
+#[test]
+fn a_fixed_limit_has_the_type_of_an_offered_value() {
+    let limits = json!({"count": [1], "share": [0.5], "name": ["a"], "optional": [null, 1]});
+    for (name, given, passed) in [
+        ("pre_vote", json!(true), Some(json!(true))),
+        ("pre_vote", json!("False"), None),
+        ("pre_vote", json!(0), None),
+        ("window", json!("1,2"), None),
+        ("window", json!(1.5), None),
+        ("window", json!(-1), None),
+        ("count", json!(-1), Some(json!(-1))),
+        ("share", json!(1), Some(json!(1))),
+        ("share", json!(0.1), Some(json!(0.1))),
+        ("name", json!(2), Some(json!("2"))),
+        ("optional", json!(2), Some(json!(2))),
+    ] {
+        let mut offers: Offers = serde_json::from_value(json!({"limits": limits})).unwrap();
+        let fixed = offers.fix_limit(name, &given).ok();
+        assert_eq!(
+            fixed.map(|()| offers.first_limits()[name].clone()),
+            passed,
+            "{name}={given}"
+        );
     }
 }
 
