@@ -243,6 +243,8 @@ pub struct Setup {
     pub limits: Map<String, Value>,
     /// Decides the random numbers of the replicas, and their timeouts after the faults have ended.
     pub seed: u32,
+    /// Whether each incarnation of a replica gets a seed of its own. Only old findings turn this off.
+    pub unique_seeds: bool,
     /// The promises that are not judged.
     pub without: Vec<Guarantee>,
 }
@@ -255,6 +257,7 @@ impl Setup {
             replicas: offers.replicas[0],
             limits: offers.first_limits(),
             seed: 0,
+            unique_seeds: true,
             without: without.into(),
         }
     }

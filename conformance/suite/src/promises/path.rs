@@ -35,6 +35,10 @@ pub struct Path {
     pub offers: Map<String, Value>,
     #[serde(default)]
     pub seed: u32,
+    /// Up to 0.5.0, a replica that restarted without a new record got the same seed again. The findings of
+    /// those releases may depend on that.
+    #[serde(default)]
+    pub unique_seeds: bool,
     #[serde(default)]
     pub without: Vec<Guarantee>,
     pub steps: Vec<Action>,
@@ -67,6 +71,7 @@ impl Path {
             limits: setup.limits.clone(),
             offers: setup.offers.replaced.clone(),
             seed: setup.seed,
+            unique_seeds: setup.unique_seeds,
             without: setup.without.clone(),
             steps,
             recovery: None,
@@ -108,6 +113,7 @@ impl Path {
             replicas: self.replicas,
             limits,
             seed: self.seed,
+            unique_seeds: self.unique_seeds,
             without: self.without.clone(),
         }))
     }
@@ -159,6 +165,7 @@ impl Path {
             ("limits", json(&self.limits)),
             ("offers", json(&self.offers)),
             ("seed", json(&self.seed)),
+            ("unique_seeds", json(&self.unique_seeds)),
             ("without", json(&self.without)),
             ("steps", format!("[{steps}\n  ]")),
             ("recovery", json(&self.recovery)),
@@ -181,15 +188,22 @@ impl Path {
 
     fn from_text(text: &str) -> anyhow::Result<Path> {
         #[derive(Deserialize)]
-        struct Versioned {
+        struct Header {
             format: u32,
+            about: Option<Value>,
+            seed: Option<Value>,
+            unique_seeds: Option<bool>,
         }
-        let Versioned { format } = serde_json::from_str(text)?;
+        let header: Header = serde_json::from_str(text)?;
+        let format = header.format;
         ensure!(
             format == FORMAT,
             "it has format {format}, and this release reads format {FORMAT}"
         );
-        let path: Path = serde_json::from_str(text)?;
+        let mut path: Path = serde_json::from_str(text)?;
+        // Every release has saved these two keys. A path without them was written by hand.
+        let is_saved = header.about.is_some() && header.seed.is_some();
+        path.unique_seeds = header.unique_seeds.unwrap_or(!is_saved);
         ensure!(is_cluster_size(path.replicas), "`replicas` must be 3, 4 or 5");
         let mut last = path.replicas - 1;
         for (number, step) in (1..).zip(&path.steps) {

@@ -30,6 +30,8 @@ pub struct World {
     pub sent: usize,
     /// How many steps were taken.
     pub steps: usize,
+    /// The seeds of all starts so far.
+    seeds: BTreeSet<u64>,
 }
 
 #[derive(Clone, Default)]
@@ -98,7 +100,7 @@ pub fn records(answers: &[(Arc<Exchange>, Heard)]) -> impl Iterator<Item = &Payl
 /// What the program declares at its first start, with the offers that the user has `replaced`.
 pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Result<Offers, Alarm> {
     let setup = Setup::plain(&Offers::default(), &[]);
-    let exchange = nodes.ask(0, None, &start_fields(&setup, 0, &[]))?;
+    let exchange = nodes.ask(0, None, &start_fields(&setup, 0, &[], &mut BTreeSet::new()))?;
     let declared = exchange.answer.offers.clone().unwrap_or_default();
     let offers = declared.with(replaced).map_err(|why| {
         let why = printable(&why);
@@ -112,7 +114,13 @@ pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Resul
     Ok(offers)
 }
 
-fn start_fields(setup: &Setup, node: u8, disk: &[(Arc<Exchange>, Heard)]) -> String {
+/// The input that starts `node`. Its seed is added to the `seeds` that are used up.
+fn start_fields(
+    setup: &Setup,
+    node: u8,
+    disk: &[(Arc<Exchange>, Heard)],
+    seeds: &mut BTreeSet<u64>,
+) -> String {
     let peers = joined((0..setup.replicas).filter(|peer| *peer != node), ",");
     let joins = if node < setup.replicas {
         ""
@@ -121,7 +129,17 @@ fn start_fields(setup: &Setup, node: u8, disk: &[(Arc<Exchange>, Heard)]) -> Str
     };
     let limits = json(&setup.limits);
     // Every language has exact integers of 31 bits.
-    let seed = mix([setup.seed.into(), node.into(), disk.len() as u64]) >> 33;
+    let draw = |attempt: u64| {
+        mix([
+            u64::from(setup.seed) + (attempt << 32),
+            node.into(),
+            disk.len() as u64,
+        ]) >> 33
+    };
+    let seed = (0..)
+        .map(draw)
+        .find(|seed| seeds.insert(*seed) || !setup.unique_seeds);
+    let seed = seed.expect("a path has fewer starts than there are seeds");
     let records = joined(records(disk).map(|record| &record.text), ",");
     let replica = format!(r#""id":{node},"peers":[{peers}],"limits":{limits},"seed":{seed}"#);
     format!(r#""type":"start",{replica}{joins},"records":[{records}]"#)
@@ -138,6 +156,7 @@ impl World {
             network: Vec::new(),
             sent: 0,
             steps: 0,
+            seeds: BTreeSet::new(),
         }
     }
 
@@ -354,7 +373,7 @@ impl World {
         replica.disk.truncate(replica.synced);
         replica.timers.clear();
         replica.last = None;
-        let fields = start_fields(&self.setup, node, &replica.disk);
+        let fields = start_fields(&self.setup, node, &replica.disk, &mut self.seeds);
         self.ask(nodes, node, &fields)
     }
 

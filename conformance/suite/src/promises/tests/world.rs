@@ -5,6 +5,7 @@ use crate::lines::Level;
 use crate::promises::action::{Action, Write};
 use crate::promises::nodes::Nodes;
 use crate::promises::offers::Setup;
+use crate::promises::path::Path;
 use crate::promises::payload::Payload;
 use crate::promises::world::{World, ask_for_offers, records};
 use std::sync::Arc;
@@ -122,6 +123,31 @@ fn a_crash_keeps_the_synced_records_and_some_others() {
     assert_eq!(cluster.last_record(0).as_array().unwrap().len(), 5);
     assert_eq!(records(&cluster.world.replica(0).disk).count(), 6);
     assert_eq!(cluster.world.replica(0).unsynced(), 1);
+}
+
+#[test]
+fn each_incarnation_has_its_own_seed_except_in_an_old_finding() {
+    let Cluster { world, mut nodes } = cluster("{'messages': [{'to': 0, 'message': event['seed']}]}");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut seeds_of_n0 = |keys: &str| {
+        let crashes = json!(vec![Action::Crash { node: 0, keep: 0 }; 2]);
+        std::fs::write(&file, format!(r#"{{"format": 1, {keys}, "steps": {crashes}}}"#)).unwrap();
+        // Saving a path again must not change its seeds.
+        std::fs::write(&file, Path::read(file.path()).unwrap().to_text("")).unwrap();
+        let replayed = Path::read(file.path())
+            .unwrap()
+            .replay(&mut nodes, &world.setup.offers, 0.0);
+        let sent = replayed.world.network.iter().filter(|letter| letter.from == 0);
+        Vec::from_iter(sent.map(|letter| letter.message.text.clone()))
+    };
+    // Saved findings depend on these numbers.
+    let unique = ["S0", "S1", "S2"];
+    assert_eq!(seeds_of_n0(r#""seed": 0"#), unique);
+    assert_eq!(seeds_of_n0(r#""about": "by hand""#), unique);
+    assert_eq!(
+        seeds_of_n0(r#""about": "saved by 0.5.0", "seed": 0"#),
+        [unique[0]; 3]
+    );
 }
 
 #[test]
