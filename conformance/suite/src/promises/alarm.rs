@@ -1,6 +1,8 @@
 //! The promises, and what else ends a search.
 
+use super::nodes::Exchange;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// What a node promises, whatever its design. Flags and verdicts call it a promise; in the core, a `Promise`
 /// is what a replica must remember.
@@ -94,6 +96,8 @@ pub struct Alarm {
     pub answers: Vec<String>,
     /// The head and the tail of its stderr.
     pub stderr: String,
+    /// All exchanges of the execution that has raised the alarm. The node may never repeat them.
+    pub history: Box<[Arc<Exchange>]>,
 }
 
 impl Alarm {
@@ -104,6 +108,7 @@ impl Alarm {
             inputs: Vec::new(),
             answers: Vec::new(),
             stderr: String::new(),
+            history: Box::default(),
         }
     }
 

@@ -1,4 +1,6 @@
-//! A finding: shrunk, confirmed by new processes, told and saved.
+//! A finding: shrunk, replayed by new processes, told and saved.
+//!
+//! One execution that breaks a guarantee proves the bug, so a finding stands even if no replay repeats it.
 
 use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
@@ -17,10 +19,14 @@ use std::{fmt, fs};
 /// How many of the last inputs of a process are shown.
 const INPUTS_MAX: usize = 4;
 
+/// How often a path is replayed if the node is not deterministic.
+pub const REPLAYS: usize = 10;
+
 const NOT_DETERMINISTIC: &str = "\
 The same inputs since `start` must give the same answers, in any process. Look for a clock, for random numbers
 that do not come from the `seed` of `start`, for the order of a hash table, for threads, and for state that
-outlives `start`.";
+outlives `start`. If you cannot avoid those, add \"deterministic\": false to the node's offers, or pass
+--offer deterministic=false. The search then drops the walks that diverge.";
 
 const ONLY_SLOW: &str =
     "Later processes have taken the same steps in time, so the machine may have been busy. Raise --timeout.";
@@ -29,15 +35,49 @@ const ONLY_SLOW: &str =
 pub struct Finding {
     pub(super) alarm: Alarm,
     pub(super) path: Path,
-    /// There is none if new processes do not repeat the alarm.
+    /// There is none for a divergence, or for a timeout that no replay repeats.
     story: Option<Story>,
     /// The length of the path before it was shrunk.
     walked: usize,
+    /// How often new processes have taken the path, and how often that has raised the alarm again.
+    tried: usize,
+    repeated: usize,
 }
 
 impl Finding {
-    /// The shortest path that was found to `alarm`, as new processes take it.
-    pub(super) fn shrunk(nodes: &mut Nodes, offers: &Offers, path: Path, alarm: Alarm) -> Finding {
+    /// The finding for an `alarm` at the end of `path`.
+    pub(super) fn new(
+        nodes: &mut Nodes,
+        offers: &Offers,
+        path: &Path,
+        alarm: &Alarm,
+        shrinks: bool,
+    ) -> Finding {
+        let make = if shrinks {
+            Finding::shrunk
+        } else {
+            Finding::replayed
+        };
+        let finding = make(nodes, offers, path, alarm);
+        let varies = nodes.has_diverged || !finding.is_reproducible();
+        if !(offers.deterministic && varies && finding.story.is_some()) {
+            return finding;
+        }
+        // The node has not declared its nondeterminism. The saved path does, for later replays.
+        let mut offers = offers.clone();
+        offers.deterministic = false;
+        offers.replaced.insert("deterministic".to_owned(), false.into());
+        let path = Path {
+            offers: offers.replaced.clone(),
+            ..path.clone()
+        };
+        nodes.has_diverged = true;
+        nodes.expect_nondeterminism();
+        make(nodes, &offers, &path, alarm)
+    }
+
+    /// The shortest path that was found to `alarm` and that new processes repeat, or else `path` itself.
+    fn shrunk(nodes: &mut Nodes, offers: &Offers, path: &Path, alarm: &Alarm) -> Finding {
         // With a short time limit an attempt is cheap, but may end at a path on which the node is merely slow.
         let time_limits: &[f64] = match alarm.kind {
             Kind::NotDeterministic => &[],
@@ -46,43 +86,49 @@ impl Finding {
             _ => &[TIME_LIMIT],
         };
         for time_limit in time_limits {
-            let shorter = shrink(nodes, offers, &path, alarm.kind, *time_limit);
-            let mut finding = Finding::told(nodes, offers, shorter, alarm.clone());
-            if finding.alarm.kind == alarm.kind && finding.is_reproducible() {
+            let shorter = shrink(nodes, offers, path, alarm.kind, *time_limit);
+            let mut finding = Finding::replayed(nodes, offers, &shorter, alarm);
+            if finding.is_reproducible() {
                 finding.walked = path.steps.len();
                 return finding;
             }
         }
-        Finding::told(nodes, offers, path, alarm)
+        Finding::replayed(nodes, offers, path, alarm)
     }
 
-    /// Lets new processes take `path`, which has led to the `first` alarm.
-    pub(super) fn told(nodes: &mut Nodes, offers: &Offers, mut path: Path, first: Alarm) -> Finding {
-        let walked = path.steps.len();
-        nodes.keep_logs();
-        let story = (first.kind != Kind::NotDeterministic).then(|| Story::of(nodes, offers, &path));
-        if let Some(story) = &story {
-            path.steps.truncate(story.steps.len() - 1);
+    /// Lets new processes take `path`. The finding shows their last execution that raises an alarm like the
+    /// `first` one, or else the execution that has raised the first.
+    fn replayed(nodes: &mut Nodes, offers: &Offers, path: &Path, first: &Alarm) -> Finding {
+        let tried = match first.kind {
+            Kind::NotDeterministic => 0,
+            _ if offers.deterministic => 1,
+            // Each of these replays waits for a long time limit.
+            Kind::Hangs | Kind::Breaks(Guarantee::Progress) => 3,
+            _ => REPLAYS,
+        };
+        let mut finding = Finding {
+            alarm: first.clone(),
+            path: path.clone(),
+            story: None,
+            walked: path.steps.len(),
+            tried,
+            repeated: 0,
+        };
+        for _ in 0..tried {
+            nodes.keep_logs();
+            let replayed = path.replay(nodes, offers, TIME_LIMIT);
+            if let Some(alarm) = replayed.alarm.filter(|alarm| alarm.kind == first.kind) {
+                finding.repeated += 1;
+                finding.alarm = alarm;
+                finding.path = replayed.taken;
+            }
+            nodes.tidy();
         }
-        let repeated = story.as_ref().and_then(|story| story.alarm.clone());
-        let is_repeated = repeated
-            .as_ref()
-            .is_some_and(|alarm| alarm.kind != Kind::NotDeterministic);
-        let alarm = repeated.unwrap_or_else(|| match first.kind {
-            // How long an answer takes is no part of it.
-            Kind::NotDeterministic | Kind::Hangs => first,
-            _ => Alarm {
-                kind: Kind::NotDeterministic,
-                why: format!("New processes take the same steps without this: {}", first.why),
-                ..first
-            },
-        });
-        Finding {
-            story: story.filter(|_| is_repeated),
-            alarm,
-            path,
-            walked,
+        if finding.is_reproducible() || !matches!(first.kind, Kind::NotDeterministic | Kind::Hangs) {
+            let mut recorded = nodes.playback(&finding.alarm);
+            finding.story = Some(Story::of(&mut recorded, offers, &finding.path));
         }
+        finding
     }
 
     pub(super) fn guarantee(&self) -> Option<Guarantee> {
@@ -92,9 +138,9 @@ impl Finding {
         }
     }
 
-    /// Whether the steps can be taken again.
+    /// Whether a replay has raised the alarm again.
     pub fn is_reproducible(&self) -> bool {
-        self.story.is_some()
+        self.repeated > 0
     }
 
     fn title(&self) -> String {
@@ -111,6 +157,7 @@ impl Finding {
             "steps": self.path.steps.len(),
             "steps_before_shrinking": self.walked,
             "reproducible": self.is_reproducible(),
+            "replays": {"tried": self.tried, "repeated": self.repeated},
             "answers": self.alarm.answers,
             "stderr": self.alarm.stderr,
             "path": self.path,
@@ -132,7 +179,7 @@ impl Finding {
             .story
             .as_ref()
             .map(|story| story.drawn(&self.title(), &about));
-        let path = self.is_reproducible().then(|| self.path.to_text(&summary));
+        let path = self.story.is_some().then(|| self.path.to_text(&summary));
         let stdin = (!inputs.is_empty()).then(|| inputs.join("\n") + "\n");
         let write = |extension: &str, text: Option<String>| {
             let Some(text) = text else { return anyhow::Ok(None) };
@@ -166,6 +213,19 @@ impl fmt::Display for Finding {
             ..
         } = &self.alarm;
         writeln!(f, "{}", sentence(&self.alarm))?;
+        if self.story.is_some() {
+            let Finding { repeated, tried, .. } = self;
+            writeln!(
+                f,
+                "New processes have repeated this in {repeated} of {tried} replays."
+            )?;
+            if repeated < tried {
+                writeln!(
+                    f,
+                    "The node is not deterministic. This finding is of one real execution."
+                )?;
+            }
+        }
         match &self.story {
             Some(story) if story.steps.len() > 1 => {
                 write!(f, "\n{}\n{}", self.path.limits_in_words(), story.lines())?

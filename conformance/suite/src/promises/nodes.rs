@@ -3,6 +3,10 @@
 //! A process cannot be copied. To go on from an earlier state, it gets the same inputs again. It must give
 //! the same answers, so each such replay also tests that the node is deterministic. A step that is known
 //! needs no process.
+//!
+//! A process gets a new input only after it has itself given every earlier answer of that incarnation. So
+//! the judge sees one real execution even if the node is not deterministic: a process that answers
+//! differently has diverged, and its answer reaches neither the judge nor another replica.
 
 use super::alarm::{Alarm, Kind};
 use super::answer::Answer;
@@ -12,7 +16,7 @@ use crate::process::{Broken, Process, Program};
 use katakv_model_lib::process::terminal::note;
 use katakv_model_lib::world::digest::digest;
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// From so many bytes of lines on, the exchanges should be forgotten.
@@ -21,10 +25,18 @@ const KEPT_BYTES_MAX: usize = 32 << 20;
 /// One path must not print more: 1 GiB.
 const PRINTED_BYTES_MAX: usize = 1 << 30;
 
+/// The place of a process whose state follows no exchange that is kept.
+const NOWHERE: usize = usize::MAX;
+
 /// Names an exchange: the place of the one before it, and the digest of its input.
 type Key = (Option<usize>, u64);
 
+fn key(previous: Option<usize>, input: &str) -> Key {
+    (previous, digest(&input))
+}
+
 /// A line to a replica, and its line back.
+#[derive(Debug)]
 pub struct Exchange {
     /// Its place among all that are kept, and that of the one before it in the same life.
     place: usize,
@@ -33,6 +45,8 @@ pub struct Exchange {
     input: String,
     line: String,
     pub answer: Answer,
+    /// What the process has written to stderr before this answer, if logs are kept.
+    pub log: OnceLock<String>,
 }
 
 pub struct Nodes {
@@ -40,13 +54,17 @@ pub struct Nodes {
     /// Each with the place of its last exchange.
     processes: [Option<(Process, usize)>; REPLICAS_MAX],
     exchanges: Vec<Arc<Exchange>>,
-    /// The place of each exchange.
-    known: HashMap<Key, usize>,
+    known: HashMap<Key, Arc<Exchange>>,
     /// What processes that have ended have answered. Their successors are asked again.
-    former: HashMap<Key, usize>,
+    former: HashMap<Key, Arc<Exchange>>,
     bytes: usize,
-    /// For the place of each exchange, what the process has written to stderr in it. A search keeps none.
-    logs: Option<HashMap<usize, String>>,
+    keeps_logs: bool,
+    /// If not, no answer is reused: a process would have to repeat it before the path could go on.
+    is_deterministic: bool,
+    /// Whether a process has answered the same inputs differently than before.
+    pub has_diverged: bool,
+    /// Set in a [playback](Nodes::playback): the alarm with which the recorded execution ends.
+    recorded_alarm: Option<Alarm>,
     /// Whether the order of the messages to one replica counts.
     pub keep_order: bool,
     /// How long an answer may take, if that is less than the program's timeout. The first answer of a process
@@ -63,10 +81,31 @@ impl Nodes {
             known: HashMap::new(),
             former: HashMap::new(),
             bytes: 0,
-            logs: None,
+            keeps_logs: false,
+            is_deterministic: true,
+            has_diverged: false,
+            recorded_alarm: None,
             keep_order: false,
             hurry: None,
         }
+    }
+
+    /// Replicas that answer from the history of `alarm`, without any process.
+    pub fn playback(&self, alarm: &Alarm) -> Nodes {
+        let keyed =
+            |exchange: &Arc<Exchange>| (key(exchange.previous, &exchange.input), Arc::clone(exchange));
+        Nodes {
+            known: alarm.history.iter().map(keyed).collect(),
+            recorded_alarm: Some(alarm.clone()),
+            ..Nodes::new(&self.program)
+        }
+    }
+
+    /// From now on a process takes every step. Its logs are kept, since a finding may not happen again.
+    pub fn expect_nondeterminism(&mut self) {
+        self.is_deterministic = false;
+        self.keeps_logs = true;
+        self.forget();
     }
 
     /// What `node` answers after the exchange `previous`, or at a start. `fields` are those of the input,
@@ -79,11 +118,14 @@ impl Nodes {
     ) -> Result<Arc<Exchange>, Alarm> {
         let seq = previous.map_or(0, |previous| previous.seq + 1);
         let previous = previous.map(|previous| previous.place);
-        let key = (previous, digest(&fields));
-        if let Some(place) = self.known.get(&key) {
-            return Ok(Arc::clone(&self.exchanges[*place]));
-        }
         let input = format!("{{\"seq\":{seq},{fields}}}");
+        let key = key(previous, &input);
+        if let Some(exchange) = self.known.get(&key) {
+            return Ok(Arc::clone(exchange));
+        }
+        if let Some(alarm) = &self.recorded_alarm {
+            return Err(alarm.clone());
+        }
         match self.ask_process(node, key, &input) {
             // The machine may have been busy. A node that hangs does so in a new process, too.
             Err(alarm) if alarm.kind == Kind::Hangs && self.hurry.is_none() => {
@@ -100,48 +142,52 @@ impl Nodes {
     fn ask_process(&mut self, node: u8, key: Key, input: &str) -> Result<Arc<Exchange>, Alarm> {
         let (previous, _) = key;
         let (mut process, at) = self.process(node)?;
-        let repeated = if at == previous {
-            Vec::new()
-        } else {
-            self.life(previous)
-        };
         if previous.is_none() || at != previous {
             process.begin_case();
-        }
-        for exchange in &repeated {
-            process.send(&exchange.input);
-        }
-        for exchange in &repeated {
-            self.receive(
-                &mut process,
-                node,
-                exchange.previous,
-                &exchange.input,
-                Some(exchange),
-            )?;
+            if let Err(alarm) = self.restore(&mut process, node, previous) {
+                if alarm.kind == Kind::NotDeterministic && !self.is_deterministic {
+                    self.processes[usize::from(node)] = Some((process, NOWHERE));
+                }
+                return Err(alarm);
+            }
         }
         process.send(input);
-        let former = self
-            .former
-            .get(&key)
-            .map(|place| Arc::clone(&self.exchanges[*place]));
+        let former = self.former.get(&key).cloned();
         let exchange = self.receive(&mut process, node, previous, input, former.as_ref())?;
-        if let Some(logs) = &mut self.logs {
-            let log = process.recent_stderr();
-            self.bytes += log.len();
-            logs.insert(exchange.place, log);
+        if self.keeps_logs {
+            self.bytes += exchange.log.get_or_init(|| process.recent_stderr()).len();
         }
         if former.is_none() {
             self.bytes += exchange.input.len() + exchange.line.len();
             self.exchanges.push(Arc::clone(&exchange));
         }
-        self.known.insert(key, exchange.place);
+        if self.is_deterministic {
+            self.known.insert(key, Arc::clone(&exchange));
+        }
         self.processes[usize::from(node)] = Some((process, exchange.place));
         Ok(exchange)
     }
 
+    /// Takes `process` to the state after the exchange `last`. A deterministic node gets all inputs at once,
+    /// which is faster. Any other must get no input after it has diverged.
+    fn restore(&mut self, process: &mut Process, node: u8, last: Option<usize>) -> Result<(), Alarm> {
+        let batch_size = if self.is_deterministic { usize::MAX } else { 1 };
+        for batch in self.life(last).chunks(batch_size) {
+            for exchange in batch {
+                process.send(&exchange.input);
+            }
+            for exchange in batch {
+                self.receive(process, node, exchange.previous, &exchange.input, Some(exchange))?;
+            }
+        }
+        Ok(())
+    }
+
     /// The alarm for an answer that can be read, but makes no sense where it stands.
     pub fn refuse(&self, node: u8, exchange: &Exchange, why: String) -> Alarm {
+        if let Some(alarm) = &self.recorded_alarm {
+            return alarm.clone();
+        }
         let mut alarm = self.alarm(node, exchange.previous, &exchange.input, &Broken::Garbles(why));
         alarm.answers.push(exchange.line.clone());
         alarm
@@ -156,13 +202,7 @@ impl Nodes {
     /// From now on the stderr of each exchange is kept. New processes answer, so no exchange lacks it.
     pub fn keep_logs(&mut self) {
         self.renew();
-        self.logs = Some(HashMap::new());
-    }
-
-    /// What the process has written to stderr before it gave this answer.
-    pub fn log(&self, exchange: &Exchange) -> &str {
-        let log = self.logs.as_ref().and_then(|logs| logs.get(&exchange.place));
-        log.map_or("", String::as_str)
+        self.keeps_logs = true;
     }
 
     /// Frees the memory, if much is used. No earlier exchange may be continued afterwards.
@@ -177,11 +217,14 @@ impl Nodes {
         self.exchanges.clear();
         self.known.clear();
         self.former.clear();
-        self.logs.iter_mut().for_each(HashMap::clear);
         self.bytes = 0;
         for (_, at) in self.processes.iter_mut().flatten() {
-            *at = usize::MAX;
+            *at = NOWHERE;
         }
+    }
+
+    pub fn is_deterministic(&self) -> bool {
+        self.is_deterministic
     }
 
     pub fn is_full(&self) -> bool {
@@ -215,7 +258,7 @@ impl Nodes {
 
     /// Reads the answer to `input`. If there is an `earlier` one, the two must say the same.
     fn receive(
-        &self,
+        &mut self,
         process: &mut Process,
         node: u8,
         previous: Option<usize>,
@@ -245,14 +288,17 @@ impl Nodes {
         let answer = parsed.map_err(|why| failed(process, Broken::Garbles(why), Some(line.clone())))?;
         match earlier {
             Some(earlier) if earlier.answer == answer => Ok(Arc::clone(earlier)),
-            Some(earlier) => Err(Alarm {
-                inputs: self.inputs(previous, input),
-                answers: vec![earlier.line.clone(), line],
-                ..Alarm::new(
-                    Kind::NotDeterministic,
-                    format!("n{node} has got the same inputs twice, and has answered in two ways"),
-                )
-            }),
+            Some(earlier) => {
+                self.has_diverged = true;
+                Err(Alarm {
+                    inputs: self.inputs(previous, input),
+                    answers: vec![earlier.line.clone(), line],
+                    ..Alarm::new(
+                        Kind::NotDeterministic,
+                        format!("n{node} has got the same inputs twice, and has answered in two ways"),
+                    )
+                })
+            }
             None => Ok(Arc::new(Exchange {
                 place: self.exchanges.len(),
                 previous,
@@ -260,6 +306,7 @@ impl Nodes {
                 input: input.to_owned(),
                 line,
                 answer,
+                log: OnceLock::new(),
             })),
         }
     }

@@ -42,6 +42,8 @@ pub struct Offers {
     pub replicas: Vec<u8>,
     /// Whether replicas can join, and can be asked for other members.
     pub membership: bool,
+    /// Whether the same inputs since `start` always give the same answers.
+    pub deterministic: bool,
     /// The offers that the user has put in place of the node's.
     #[serde(skip)]
     pub replaced: Map<String, Value>,
@@ -102,6 +104,7 @@ impl Default for Offers {
             actions: Vec::new(),
             replicas: vec![REPLICAS_MIN],
             membership: false,
+            deterministic: true,
             replaced: Map::new(),
         }
     }

@@ -6,6 +6,7 @@ use katakv_model_lib::world::digest::digest;
 use katakv_model_show::diagram::Caption;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// The keys under which a message may name its kind.
 const KIND_KEYS: [&str; 4] = ["type", "kind", "msg_type", "t"];
@@ -70,6 +71,27 @@ impl Payload {
         let pairs = numbers(&one).into_iter().zip(numbers(&other));
         let apart = pairs.map(|(one, other)| u64::from(one.abs_diff(other))).sum();
         Some((letters(&one).abs_diff(letters(&other)), apart))
+    }
+
+    /// In how many fields it differs from `other`, by however much.
+    pub fn differences(&self, other: &Payload) -> usize {
+        differences(&self.value(), &other.value())
+    }
+}
+
+fn differences(one: &Value, other: &Value) -> usize {
+    match (one, other) {
+        (Value::Object(fields), Value::Object(others)) => {
+            let keys = BTreeSet::from_iter(fields.keys().chain(others.keys()));
+            keys.into_iter()
+                .map(|key| differences(&one[key], &other[key]))
+                .sum()
+        }
+        (Value::Array(items), Value::Array(others)) => {
+            let places = 0..items.len().max(others.len());
+            places.map(|place| differences(&one[place], &other[place])).sum()
+        }
+        _ => usize::from(one != other),
     }
 }
 

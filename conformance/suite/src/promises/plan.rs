@@ -66,6 +66,9 @@ impl Plan {
                 for (name, value) in &self.limits {
                     offers.fix_limit(name, value).map_err(UsageError)?;
                 }
+                if !offers.deterministic {
+                    search.nodes.expect_nondeterminism();
+                }
                 run(&mut search, &offers).err()
             }
             Err(alarm) if alarm.kind == Kind::CannotStart => anyhow::bail!(alarm.why),
@@ -76,10 +79,8 @@ impl Plan {
             ))),
         };
         let (mut nodes, effort, found) = search.end(raised);
-        let finding = |(path, alarm)| match effort.replayed {
-            Some(_) => Finding::told(&mut nodes, &offers, path, alarm),
-            None => Finding::shrunk(&mut nodes, &offers, path, alarm),
-        };
+        let shrinks = effort.replayed.is_none();
+        let finding = |(path, alarm)| Finding::new(&mut nodes, &offers, &path, &alarm, shrinks);
         let findings = found.into_iter().map(finding).collect();
         nodes.finish();
         Ok(Verdict {

@@ -8,12 +8,14 @@ use super::path::Path;
 use katakv_model_lib::process::terminal::Progress;
 use katakv_model_search::shrink::fewer_steps;
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// The attempts end after so many steps in all. The time matters only for a program that is slow to start, or
-/// hangs.
+/// The attempts end after this many steps in all, so the result does not depend on the machine's speed.
 const STEPS_MAX: usize = 150_000;
-const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// An attempt that costs a new process, or the wait for a hang, counts as this many further steps.
+const RESTART_STEPS: usize = 200;
+const HANG_STEPS: usize = 2000;
 
 /// While a hang is shrunk, an answer that takes longer counts as one.
 const HANG: Duration = Duration::from_millis(300);
@@ -29,7 +31,6 @@ struct Shrinker<'a> {
     time_limit: f64,
     best: Path,
     steps: usize,
-    started: Instant,
     progress: Progress,
 }
 
@@ -44,7 +45,6 @@ pub fn shrink(nodes: &mut Nodes, offers: &Offers, path: &Path, kind: Kind, time_
         time_limit,
         best: path.clone(),
         steps: 0,
-        started: Instant::now(),
         progress: Progress::new(),
     };
     shrinker.end_all_faults();
@@ -67,7 +67,7 @@ pub fn shrink(nodes: &mut Nodes, offers: &Offers, path: &Path, kind: Kind, time_
 
 impl Shrinker<'_> {
     fn is_over(&self) -> bool {
-        self.steps > STEPS_MAX || self.started.elapsed() > TIMEOUT
+        self.steps > STEPS_MAX
     }
 
     /// Keeps `steps` as the best ones, if they lead to the alarm.
@@ -78,17 +78,35 @@ impl Shrinker<'_> {
     fn replay(&mut self, steps: Vec<Action>) -> bool {
         self.progress
             .show(|| format!("shrinking a finding of {} steps", self.best.steps.len()));
-        self.nodes.tidy();
-        let replayed = self
-            .best
-            .with_steps(steps)
-            .replay(self.nodes, self.offers, self.time_limit);
-        self.steps += replayed.world.steps;
-        let shows = replayed.alarm.is_some_and(|alarm| alarm.kind == self.kind);
-        if shows {
-            self.best = replayed.taken;
+        let mut shown = self.shows(&self.best.with_steps(steps));
+        // One lucky execution must not replace a path that replays well.
+        if !self.offers.deterministic {
+            shown = shown.and_then(|path| self.shows(&path));
         }
-        shows
+        let Some(path) = shown else { return false };
+        self.best = path;
+        true
+    }
+
+    /// The steps of `path` that were taken, if they have led to the alarm.
+    fn shows(&mut self, path: &Path) -> Option<Path> {
+        self.nodes.tidy();
+        let replayed = path.replay(self.nodes, self.offers, self.time_limit);
+        let kind = replayed.alarm.map(|alarm| alarm.kind);
+        self.charge(replayed.world.steps, kind);
+        (kind == Some(self.kind)).then_some(replayed.taken)
+    }
+
+    /// Counts an attempt of this many `steps` against the budget.
+    fn charge(&mut self, steps: usize, ending: Option<Kind>) {
+        self.steps += steps;
+        self.steps += match ending {
+            None | Some(Kind::Breaks(_)) => 0,
+            Some(Kind::Hangs) => HANG_STEPS,
+            // The caller begins again, and then expects nondeterminism.
+            Some(Kind::NotDeterministic) => STEPS_MAX,
+            Some(_) => RESTART_STEPS,
+        };
     }
 
     /// A lack of progress may not need the fault that lasts.

@@ -52,10 +52,7 @@ impl Story {
         let start = OpaqueStep {
             description: format!("Start: {count} empty disks"),
             sends: sends(&world, 0),
-            marks: world
-                .nodes()
-                .flat_map(|node| logged(nodes, &world, node))
-                .collect(),
+            marks: world.nodes().flat_map(|node| logged(&world, node)).collect(),
             ..state(&world, alarm.as_ref())
         };
         Story {
@@ -84,7 +81,7 @@ impl Story {
         };
         let before = self.world.clone();
         self.alarm = self.world.take(nodes, &action).err();
-        let step = step(nodes, &before, &action, &self.world, self.alarm.as_ref());
+        let step = step(&before, &action, &self.world, self.alarm.as_ref());
         self.steps.push(Arc::new(step));
     }
 
@@ -151,7 +148,7 @@ pub fn sentence(alarm: &Alarm) -> String {
     }
 }
 
-fn step(nodes: &Nodes, before: &World, action: &Action, after: &World, alarm: Option<&Alarm>) -> OpaqueStep {
+fn step(before: &World, action: &Action, after: &World, alarm: Option<&Alarm>) -> OpaqueStep {
     let node = action.node();
     let old = before
         .replicas
@@ -183,7 +180,7 @@ fn step(nodes: &Nodes, before: &World, action: &Action, after: &World, alarm: Op
     let replies = answer.iter().flat_map(|answer| &answer.replies);
     let members = new.members().filter(|members| old.members() != Some(members));
     let mut marks = Vec::from_iter(members.map(|members| format!("n{node} has the members {members:?}")));
-    marks.extend(answer.iter().flat_map(|_| logged(nodes, after, node)));
+    marks.extend(answer.iter().flat_map(|_| logged(after, node)));
     OpaqueStep {
         node: Some(NodeId(node)),
         delivers: before.place_of(action).map(|place| before.network[place].number),
@@ -208,12 +205,13 @@ fn step(nodes: &Nodes, before: &World, action: &Action, after: &World, alarm: Op
 }
 
 /// The last lines that `node` has written to stderr before its last answer.
-fn logged(nodes: &Nodes, world: &World, node: u8) -> Vec<String> {
+fn logged(world: &World, node: u8) -> Vec<String> {
     let log = world
         .replica(node)
         .last
         .as_ref()
-        .map_or("", |last| nodes.log(last));
+        .and_then(|last| last.log.get())
+        .map_or("", String::as_str);
     let lines = Vec::from_iter(log.lines().filter(|line| !line.trim().is_empty()));
     let (earlier, last) = lines.split_at(lines.len().saturating_sub(LOG_LINES_MAX));
     let omitted = earlier.first().map(|_| &"...");

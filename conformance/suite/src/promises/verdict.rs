@@ -2,7 +2,7 @@
 //! ever "holds".
 
 use super::alarm::Guarantee;
-use super::finding::Finding;
+use super::finding::{Finding, REPLAYS};
 use super::offers::{Links, Offers, Reads};
 use super::recovery::Fault;
 use super::world::World;
@@ -37,6 +37,8 @@ pub struct Effort {
     pub walks: usize,
     pub steps: usize,
     pub crashes: usize,
+    /// The walks and branches that were dropped, since the node did not repeat its way to their beginning.
+    pub diverged: usize,
     /// How often the latest leader has said other `members` than before.
     pub changes: usize,
     /// The steps of the longest path.
@@ -207,6 +209,15 @@ impl Verdict {
                 grouped(self.effort.changes)
             );
         }
+        if !self.offers.deterministic {
+            text += &match self.replayed {
+                Some(_) => format!("The node is not deterministic, so the path had up to {REPLAYS} tries.\n"),
+                None => format!(
+                    "Walks that diverged and were dropped: {}.\n",
+                    grouped(self.effort.diverged)
+                ),
+            };
+        }
         text += &self.searched();
         if self.findings.is_empty() {
             text += "\nNothing was found on these paths. That proves nothing about the others.";
@@ -236,6 +247,7 @@ impl Verdict {
             "steps": effort.steps,
             "walks": effort.walks,
             "crashes": effort.crashes,
+            "diverged": effort.diverged,
             "changes": effort.changes,
             "settings": effort.rounds,
             "longest_path": effort.depth,

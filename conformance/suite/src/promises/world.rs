@@ -13,6 +13,7 @@ use crate::printed::printable;
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::world::digest::mix;
 use serde_json::{Map, Value};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -30,6 +31,8 @@ pub struct World {
     pub sent: usize,
     /// How many steps were taken.
     pub steps: usize,
+    /// The exchanges of all replicas so far.
+    history: Vec<Arc<Exchange>>,
     /// The seeds of all starts so far.
     seeds: BTreeSet<u64>,
 }
@@ -156,6 +159,7 @@ impl World {
             network: Vec::new(),
             sent: 0,
             steps: 0,
+            history: Vec::new(),
             seeds: BTreeSet::new(),
         }
     }
@@ -252,7 +256,10 @@ impl World {
 
     fn closest_delivery(&self, action: &Action) -> Option<Action> {
         let Action::Deliver {
-            from, to, message, ..
+            from,
+            to,
+            message,
+            again,
         } = action
         else {
             return None;
@@ -265,7 +272,18 @@ impl World {
             .iter()
             .filter(|letter| (letter.from, letter.to) == (*from, *to) && self.can_arrive(letter));
         let alike = on_link.filter_map(|letter| Some((letter.message.distance(message)?, letter)));
-        let closest = alike.min_by_key(|(distance, letter)| (*distance, letter.is_delivered));
+        let closest = if self.setup.offers.deterministic {
+            alike.min_by_key(|(distance, letter)| (*distance, letter.is_delivered))
+        } else {
+            // A random id or a timestamp would dominate the distance.
+            alike.min_by_key(|(_, letter)| {
+                (
+                    letter.message.differences(message),
+                    letter.is_delivered != *again,
+                    Reverse(letter.number),
+                )
+            })
+        };
         closest.map(|(_, letter)| letter.delivery())
     }
 
@@ -377,11 +395,24 @@ impl World {
         self.ask(nodes, node, &fields)
     }
 
+    /// Adds to `alarm` the execution that has led to it.
+    pub fn with_history(&self, alarm: Alarm) -> Alarm {
+        let history = self.history.as_slice().into();
+        Alarm { history, ..alarm }
+    }
+
     /// Gives `node` an input, does what it answers, and judges that.
     fn ask(&mut self, nodes: &mut Nodes, node: u8, fields: &str) -> Result<(), Alarm> {
+        nodes
+            .ask(node, self.replica(node).last.as_deref(), fields)
+            .and_then(|exchange| self.apply(nodes, node, exchange))
+            .map_err(|alarm| self.with_history(alarm))
+    }
+
+    fn apply(&mut self, nodes: &Nodes, node: u8, exchange: Arc<Exchange>) -> Result<(), Alarm> {
+        self.history.push(Arc::clone(&exchange));
         let started = self.nodes();
         let replica = &mut self.replicas[usize::from(node)];
-        let exchange = nodes.ask(node, replica.last.as_deref(), fields)?;
         let answer = &exchange.answer;
         let receivers = answer.messages.iter().map(|(to, _)| to);
         let members = answer.members.iter().filter(|_| self.setup.offers.membership);

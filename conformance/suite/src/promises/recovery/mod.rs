@@ -94,7 +94,8 @@ pub fn recover(
             let steps = grouped(recovery.taken.len());
             let except = Fault::exception(lasting);
             let why = format!("The faults have ended{except}, and {steps} steps later {lack}");
-            Err(Alarm::new(Kind::Breaks(Guarantee::Progress), why))
+            let alarm = Alarm::new(Kind::Breaks(Guarantee::Progress), why);
+            Err(recovery.world.with_history(alarm))
         }
         None => Ok(()),
     }

@@ -5,6 +5,7 @@ mod tries;
 
 use super::action::Action;
 use super::alarm::{Alarm, Guarantee, Kind};
+use super::finding::REPLAYS;
 use super::nodes::Nodes;
 use super::offers::{Offers, Setup};
 use super::path::{Path, Replayed};
@@ -151,7 +152,14 @@ impl<'a> Search<'a> {
         let level = level.filter(|level| offers.levels.contains(level));
         path.recovery = level.or(Some(offers.levels[0]));
         self.effort.replayed = Some((0, path.steps.len()));
-        self.follow(&path, offers)
+        self.follow(&path, offers)?;
+        if !offers.deterministic {
+            for _ in 1..REPLAYS {
+                self.nodes.renew();
+                self.follow(&path, offers)?;
+            }
+        }
+        Ok(())
     }
 
     fn follow(&mut self, path: &Path, offers: &Offers) -> Result<(), Raised> {
@@ -173,10 +181,15 @@ impl<'a> Search<'a> {
         self.effort.steps < self.plan.steps && self.started.elapsed() < self.plan.time
     }
 
-    /// Keeps an alarm that is new, if the search can go on after it. Any other alarm ends the search.
+    /// Counts an expected divergence, and keeps a new alarm if the search can go on after it. Any other alarm
+    /// ends the search.
     fn get_past(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
         let Err(raised) = outcome else { return Ok(()) };
         let (_, alarm) = &*raised;
+        if alarm.kind == Kind::NotDeterministic && !self.nodes.is_deterministic() {
+            self.effort.diverged += 1;
+            return Ok(());
+        }
         if self.found.iter().any(|(_, known)| known.is_like(alarm)) {
             return Ok(());
         }

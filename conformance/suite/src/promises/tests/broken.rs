@@ -103,7 +103,7 @@ fn a_node_that_is_not_deterministic_gets_that_as_its_error() {
     ] {
         let (text, json) = search(&example(&[edit]), 5000);
         assert!(
-            text.contains("not deterministic") && text.contains("Look for a clock"),
+            text.contains("not deterministic") && text.contains("--offer deterministic=false"),
             "{text}"
         );
         let finding = &json["finding"];
@@ -116,20 +116,6 @@ fn a_node_that_is_not_deterministic_gets_that_as_its_error() {
             "{json}"
         );
     }
-}
-
-#[test]
-fn what_new_processes_do_not_repeat_is_no_finding_of_its_kind() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("has run");
-    let source =
-        format!(r#"[ -e {file:?} ] || {{ : > {file:?}; exit; }}; while read l; do echo '{{"seq":0}}'; done"#);
-    let (text, json) = search(&script("sh", &source), 1);
-    assert!(
-        text.contains("the same steps without this: n0 has exited"),
-        "{text}"
-    );
-    assert_eq!(json["finding"]["kind"], "not-deterministic");
 }
 
 /// A file counts the processes. The first ones hang. The others answer `start` rightly, and nothing else.
