@@ -5,6 +5,7 @@ use super::alarm::Guarantee;
 use super::finding::{Finding, REPLAYS};
 use super::offers::{Links, Offers, Reads};
 use super::recovery::Fault;
+use super::scripted::Scenario;
 use super::world::World;
 use crate::lines::Level;
 use katakv_model_lib::process::terminal::note;
@@ -12,6 +13,7 @@ use katakv_model_lib::process::text::{grouped, joined};
 use katakv_model_search::check;
 use katakv_model_show::junit::Case;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -41,6 +43,8 @@ pub struct Effort {
     pub diverged: usize,
     /// How often the latest leader has said other `members` than before.
     pub changes: usize,
+    /// How often each scenario was played to its end, and how often it has reached its goal.
+    pub scenarios: BTreeMap<Scenario, (usize, usize)>,
     /// The steps of the longest path.
     pub depth: usize,
     /// How often each promise was put to the test.
@@ -60,6 +64,12 @@ impl Effort {
         {
             *sum += count;
         }
+    }
+
+    pub fn count(&mut self, scenario: Scenario, has_reached_goal: bool) {
+        let (played, reached) = self.scenarios.entry(scenario).or_default();
+        *played += 1;
+        *reached += usize::from(has_reached_goal);
     }
 
     pub fn sizes(&self) -> String {
@@ -154,6 +164,23 @@ impl Verdict {
             .collect()
     }
 
+    /// A line for each scenario that has tested little, since the node never did what the scenario waits for.
+    fn missed_goals(&self) -> String {
+        let missed = self
+            .effort
+            .scenarios
+            .iter()
+            .filter(|(_, (_, reached))| *reached == 0);
+        let lines = missed.map(|(scenario, (played, _))| {
+            format!(
+                "The scenario `{}` never reached its goal (tries: {played}): {}.\n",
+                scenario.name(),
+                scenario.goal()
+            )
+        });
+        lines.collect()
+    }
+
     fn searched(&self) -> String {
         let Effort { seed, rounds, .. } = self.effort;
         match self.effort.replayed {
@@ -218,6 +245,9 @@ impl Verdict {
                 ),
             };
         }
+        if !self.effort.is_cut_short {
+            text += &self.missed_goals();
+        }
         text += &self.searched();
         if self.findings.is_empty() {
             text += "\nNothing was found on these paths. That proves nothing about the others.";
@@ -236,6 +266,7 @@ impl Verdict {
             let judged = effort.judged[guarantee as usize];
             json!({"promise": guarantee, "result": result, "why": why, "judged": judged})
         });
+        let scenarios = effort.scenarios.iter().map(|(scenario, (played, reached))| json!({"scenario": scenario.name(), "played": played, "reached": reached}));
         let replayed = |(unchanged, saved)| json!({"unchanged": unchanged, "saved": saved});
         json!({
             "result": if self.findings.is_empty() { "nothing found" } else { "failed" },
@@ -249,6 +280,7 @@ impl Verdict {
             "crashes": effort.crashes,
             "diverged": effort.diverged,
             "changes": effort.changes,
+            "scenarios": Vec::from_iter(scenarios),
             "settings": effort.rounds,
             "longest_path": effort.depth,
             "replayed": effort.replayed.map(replayed),

@@ -18,6 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+/// A scenario takes at most this many syncs in a row. Some nodes write a record in every answer.
+pub const SYNCS_MAX: usize = 16;
+
 #[derive(Clone)]
 pub struct World {
     pub setup: Arc<Setup>,
@@ -302,6 +305,13 @@ impl World {
             }
         }
         Ok(())
+    }
+
+    /// Syncs until the disk of `node` is quiet. A node with blocking storage writes its next record only when
+    /// the one before it is durable.
+    pub fn flush(&mut self, nodes: &mut Nodes, node: u8, taken: &mut Vec<Action>) -> Result<(), Alarm> {
+        let answers = usize::MAX;
+        self.take_closest(nodes, &vec![Action::Sync { node, answers }; SYNCS_MAX], taken)
     }
 
     /// Takes a step that is possible.

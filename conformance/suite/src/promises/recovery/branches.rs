@@ -121,25 +121,22 @@ pub fn read_at_deposed(
         node: leader,
         key: None,
     };
-    let sync = |node| Action::Sync {
-        node,
-        answers: usize::MAX,
-    };
     let mut asks = vec![read.clone()];
     asks.extend(world.timeouts(leader));
     world.take_closest(nodes, &asks, taken)?;
+    world.flush(nodes, leader, taken)?;
     for peer in world.nodes().filter(|peer| *peer != leader) {
-        let mut answers = world.due(&[leader], peer);
-        answers.push(sync(peer));
-        world.take_closest(nodes, &answers, taken)?;
+        world.take_closest(nodes, &world.due(&[leader], peer), taken)?;
+        world.flush(nodes, peer, taken)?;
     }
     let mut held = std::mem::take(&mut world.network);
     held.retain(|letter| letter.to == leader);
     Recovery::new(world, nodes, Some(Fault::Away(leader)), taken).run(Level::Quorum, SHORT_TIME_LIMIT)?;
     world.network = held;
     let late = world.network.iter().map(|letter| letter.delivery());
-    let steps = Vec::from_iter([read].into_iter().chain(late).chain([sync(leader)]));
-    world.take_closest(nodes, &steps, taken)
+    let steps = Vec::from_iter([read].into_iter().chain(late));
+    world.take_closest(nodes, &steps, taken)?;
+    world.flush(nodes, leader, taken)
 }
 
 impl Recovery<'_> {

@@ -148,11 +148,21 @@ impl Schedule {
             .replica(node)
             .members()
             .is_none_or(|members| members.contains(&node));
-        if matches!(action, Action::Timeout { .. }) && is_silent && is_member && self.ticks < TICKS_MAX {
+        let is_tick = matches!(action, Action::Timeout { .. }) && is_silent && is_member;
+        // A replica with blocking storage stays silent until its sync, however often its clock ticks.
+        let may_be_blocked = world.replica(node).unsynced() > 0;
+        if is_tick && self.ticks < TICKS_MAX && !(may_be_blocked && self.dice.below(5) == 0) {
             self.ticks += 1;
             return self.planned.push_back(action.clone());
         }
         self.ticks = 0;
+        if moment == Some(Moment::BetweenSyncs) {
+            if self.dice.share() < self.spite / 6.0 {
+                self.planned.push_front(Action::Crash { node, keep: 0 });
+            }
+            // The syncs of one change count as one step of a turn.
+            return;
+        }
         self.plan_late_messages(world, node, moment);
         let doom = match moment {
             Some(Moment::Exposes) => self.spite,
@@ -167,7 +177,7 @@ impl Schedule {
             Some(Moment::Wins) => self.spite,
             Some(Moment::Acknowledges | Moment::Reveals) => self.spite / 2.0,
             Some(Moment::Hears | Moment::Promises) => self.spite / 6.0,
-            Some(Moment::Exposes) | None => 0.0,
+            Some(Moment::Exposes | Moment::BetweenSyncs) | None => 0.0,
         };
         // What a leader has just heard may have committed something.
         let curiosity = match (moment, self.turn.as_ref().and_then(|turn| turn.until)) {
@@ -182,6 +192,12 @@ impl Schedule {
             self.planned.push_back(Action::Read { node, key: None });
         }
         self.go_on_with_turn(world, habits, action, moment);
+    }
+
+    /// Whether the last step was a silent tick, or one of several syncs for one change. Such steps do not
+    /// count, so a walk gets equally far with any clock and any storage.
+    pub fn is_waiting(&self, moment: Option<Moment>) -> bool {
+        self.ticks > 0 || moment == Some(Moment::BetweenSyncs)
     }
 
     /// The `leader` is busy, and a follower is cut off. Nothing else fails, but replies are slow, so several

@@ -48,6 +48,8 @@ pub enum Moment {
     Hears,
     /// The replica does not lead, and has sent messages that have waited for a sync.
     Promises,
+    /// The replica has answered a sync with another record, so a change may be half on its disk.
+    BetweenSyncs,
 }
 
 impl Habits {
@@ -145,7 +147,11 @@ impl Habits {
         if messages != 0 && world.replica(action.node()).unsynced() > 0 {
             return Some(Moment::Exposes);
         }
-        (matches!(action, Action::Sync { .. }) && messages != 0).then_some(Moment::Promises)
+        let is_sync = matches!(action, Action::Sync { .. });
+        if is_sync && !answer.records.is_empty() {
+            return Some(Moment::BetweenSyncs);
+        }
+        (is_sync && messages != 0).then_some(Moment::Promises)
     }
 
     /// A digest of the kind of the last step of `node`, once there is something to lose.

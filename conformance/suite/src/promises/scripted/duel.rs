@@ -1,14 +1,11 @@
 //! Two candidates ask the other replicas for their votes in the same epoch. Between their requests, something
 //! happens to each voter that must not make it forget its vote.
 
-use super::{ALL, CAMPAIGN_TRIPS, Script};
+use super::{ALL, CAMPAIGN_TRIPS, Partition, Script};
 use crate::promises::action::Action;
 use crate::promises::alarm::Alarm;
-use crate::promises::nodes::Nodes;
 use crate::promises::offers::{REPLICAS_MIN, Setup};
 use crate::promises::recovery::rival;
-use crate::promises::schedule::seems_to_lead;
-use crate::promises::world::World;
 
 /// What happens to the voter.
 pub enum Interlude {
@@ -29,41 +26,57 @@ pub fn interludes(setup: &Setup) -> impl Iterator<Item = Interlude> {
         .chain((setup.replicas > REPLICAS_MIN).then_some(Interlude::TakesSides))
 }
 
-/// Plays the duel from the start. The steps go to `taken`.
-pub fn duel(
-    world: &mut World,
-    nodes: &mut Nodes,
-    interlude: &Interlude,
-    taken: &mut Vec<Action>,
-) -> Result<(), Alarm> {
-    let (mut script, [first, second], voters) = Script::begin(world, nodes, taken);
-    let (of_first, of_second) = match interlude {
-        Interlude::TakesSides => voters.split_at(voters.len() / 2),
-        _ => (&voters[..], &voters[..]),
-    };
-    script.wake(first)?;
-    script.wake(second)?;
-    for _ in 0..CAMPAIGN_TRIPS {
-        script.canvass(interlude, first, of_first)?;
-        let has_won = seems_to_lead(script.world, first);
-        if has_won {
-            for &voter in &voters {
-                script.interrupt(interlude, first, voter)?;
+impl Script<'_> {
+    /// Plays the duel from the start. Returns whether the first candidate has won.
+    pub fn duel(&mut self, interlude: &Interlude) -> Result<bool, Alarm> {
+        let (candidates, _) = self.cast();
+        self.duel_of(candidates, interlude)
+    }
+
+    /// Two replicas from the leader's side of `partition` duel. The voters may lag behind, so
+    /// they can hear the winner without getting an entry that would rule out its rival.
+    pub fn duel_after(&mut self, partition: &Partition) -> Result<bool, Alarm> {
+        // A restart ends a voter's lease, but the voter also forgets what it could compact.
+        if self.chance(0.3) {
+            self.world.nodes().try_for_each(|node| self.restart(node))?;
+        } else {
+            self.world.nodes().try_for_each(|node| self.depose(node))?;
+        }
+        self.withhold(|_| true);
+        let interludes = Vec::from_iter(interludes(&self.world.setup));
+        let interlude = &interludes[self.dice.below(interludes.len())];
+        let side = self.shuffled(partition.side.clone());
+        self.duel_of([side[0], side[1]], interlude)
+    }
+
+    fn duel_of(&mut self, [first, second]: [u8; 2], interlude: &Interlude) -> Result<bool, Alarm> {
+        let voters = self.others(&[first, second]);
+        let (of_first, of_second) = match interlude {
+            Interlude::TakesSides => voters.split_at(voters.len() / 2),
+            _ => (&voters[..], &voters[..]),
+        };
+        self.wake(first)?;
+        self.wake(second)?;
+        for _ in 0..CAMPAIGN_TRIPS {
+            self.canvass(interlude, first, of_first)?;
+            let has_won = self.leads(first)?;
+            if has_won {
+                for &voter in &voters {
+                    self.interrupt(interlude, first, voter)?;
+                }
+            }
+            self.canvass(interlude, second, of_second)?;
+            if has_won {
+                // If the node says who leads, the judge has seen both winners by now.
+                if self.world.judge.leaders.is_empty() && self.leads(second)? {
+                    rival(self.world, self.nodes, [first, second], self.taken)?;
+                }
+                return Ok(true);
             }
         }
-        script.canvass(interlude, second, of_second)?;
-        if has_won {
-            break;
-        }
+        Ok(false)
     }
-    // If the node says who leads, the judge has seen both winners by now.
-    if world.judge.leaders.is_empty() && seems_to_lead(world, second) {
-        rival(world, nodes, [first, second], taken)?;
-    }
-    Ok(())
-}
 
-impl Script<'_> {
     fn canvass(&mut self, interlude: &Interlude, candidate: u8, voters: &[u8]) -> Result<(), Alarm> {
         self.round_trip(candidate, voters)?;
         if let Interlude::TakesSides = interlude {
@@ -79,7 +92,7 @@ impl Script<'_> {
     fn interrupt(&mut self, interlude: &Interlude, winner: u8, node: u8) -> Result<(), Alarm> {
         match interlude {
             Interlude::TakesSides => Ok(()),
-            Interlude::Crashes => self.step(&Action::Crash { node, keep: 0 }),
+            Interlude::Crashes => self.restart(node),
             Interlude::HearsHeartbeat => {
                 self.world.network.retain(|letter| letter.from != winner);
                 self.wake(winner)?;

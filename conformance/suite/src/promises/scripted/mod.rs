@@ -1,52 +1,173 @@
-//! Elections that a walk seldom holds in this order. Each round plays them first, with its limits.
+//! Guided scenarios. A walk draws single steps, and seldom completes several elections and commits in a row.
+//! A scenario is made of whole elections and round trips, which a [`Script`] carries out.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `figure_eight` | figure 8 of the Raft paper |
+//! | `duel` | two candidates in one epoch |
+//! | `partitions` | random leaders, each of which reaches a random part of the cluster |
+//! | `challenge` | a replica that lags behind campaigns, after a fault at the voter that must refuse |
 
+mod challenge;
 mod duel;
 mod figure_eight;
+mod partitions;
 
-pub use duel::{duel, interludes};
-pub use figure_eight::figure_eight;
+pub use challenge::Upset;
+pub use duel::interludes;
+pub use partitions::Partition;
 
-use super::action::Action;
+use super::action::{Action, Write};
 use super::alarm::Alarm;
+use super::answer::Outcome;
 use super::nodes::Nodes;
-use super::schedule::TICKS_MAX;
-use super::world::World;
+use super::schedule::{TICKS_MAX, seems_to_lead};
+use super::world::{Letter, SYNCS_MAX, World};
 use katakv_model_search::mix::dice::Dice;
 
 /// The round trips of a campaign: a pre-vote, and a vote.
 const CAMPAIGN_TRIPS: usize = 2;
 
+/// The number of keys that scenarios write.
+const KEYS: u16 = 11;
+
 /// As many messages or records as there are.
 const ALL: usize = usize::MAX;
 
-struct Script<'a> {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scenario {
+    FigureEight,
+    Duel,
+    Partitions,
+}
+
+impl Scenario {
+    pub fn name(self) -> &'static str {
+        ["figure-8", "duel", "partitions"][self as usize]
+    }
+
+    /// What must happen, or the scenario has tested little.
+    pub fn goal(self) -> &'static str {
+        match self {
+            Scenario::FigureEight => "two replicas win three elections in turn",
+            Scenario::Duel => "the first of two candidates wins",
+            Scenario::Partitions => "a write is acknowledged while a replica is cut off",
+        }
+    }
+}
+
+pub struct Script<'a> {
     world: &'a mut World,
     nodes: &'a mut Nodes,
     taken: &'a mut Vec<Action>,
     dice: Dice,
+    /// Whether `leads` or the timers show who leads.
+    sees_leader: bool,
+    /// The messages that the script has taken out of the network. They may still arrive late.
+    withheld: Vec<Letter>,
+    /// A replica that is to crash between two consecutive syncs, and how many such gaps it passes first.
+    tear: Option<(u8, usize)>,
 }
 
 impl<'a> Script<'a> {
-    /// Also returns the two candidates, and the voters.
-    fn begin(
+    /// The steps go to `taken`.
+    pub fn new(
         world: &'a mut World,
         nodes: &'a mut Nodes,
         taken: &'a mut Vec<Action>,
-    ) -> (Script<'a>, [u8; 2], Vec<u8>) {
-        let mut dice = Dice::new([world.setup.seed.into()]);
-        let first = dice.below(world.replicas.len()) as u8;
-        let candidates = [first, world.after(first, 1)];
-        let voters = world.nodes().filter(|node| !candidates.contains(node)).collect();
-        (
-            Script {
-                world,
-                nodes,
-                taken,
-                dice,
-            },
-            candidates,
-            voters,
-        )
+        seed: u64,
+        sees_leader: bool,
+    ) -> Script<'a> {
+        Script {
+            world,
+            nodes,
+            taken,
+            dice: Dice::new([seed]),
+            sees_leader,
+            withheld: Vec::new(),
+            tear: None,
+        }
+    }
+
+    /// Draws two candidates. The other replicas are the voters.
+    fn cast(&mut self) -> ([u8; 2], Vec<u8>) {
+        let first = self.dice.below(self.world.replicas.len()) as u8;
+        let candidates = [first, self.world.after(first, 1)];
+        (candidates, self.others(&candidates))
+    }
+
+    fn others(&self, nodes: &[u8]) -> Vec<u8> {
+        self.world.nodes().filter(|node| !nodes.contains(node)).collect()
+    }
+
+    fn shuffled(&mut self, mut nodes: Vec<u8>) -> Vec<u8> {
+        nodes.sort_by_cached_key(|_| self.dice.word());
+        nodes
+    }
+
+    fn chance(&mut self, probability: f64) -> bool {
+        self.dice.share() < probability
+    }
+
+    /// If nothing else shows a leader, the script takes for one the replica that does not turn a put away.
+    fn leads(&mut self, node: u8) -> Result<bool, Alarm> {
+        if self.sees_leader {
+            return Ok(seems_to_lead(self.world, node));
+        }
+        let put = self.put(node, 1);
+        self.world.take_closest(self.nodes, &[put], self.taken)?;
+        let accepts = self.world.replica(node).answer().is_some_and(|answer| {
+            let is_starting = answer
+                .replies
+                .iter()
+                .any(|reply| reply.outcome != Outcome::NotLeader);
+            is_starting || !answer.records.is_empty() || answer.messages.len() > 1
+        });
+        self.sync(node)?;
+        Ok(accepts)
+    }
+
+    /// Returns whether `candidate` has won.
+    fn elect(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Alarm> {
+        self.depose(candidate)?;
+        if self.campaign(candidate, voters)? {
+            return Ok(true);
+        }
+        // With its own timeout a voter forgets its leader, and tells the candidate its epoch.
+        self.withhold(|_| true);
+        for &voter in voters {
+            self.depose(voter)?;
+            self.wake(voter)?;
+            self.deliver(voter, candidate, ALL)?;
+        }
+        self.campaign(candidate, voters)
+    }
+
+    /// Restarts `node` if it may still lead. A leader that was cut off has not heard of its successor.
+    fn depose(&mut self, node: u8) -> Result<(), Alarm> {
+        if !self.sees_leader || seems_to_lead(self.world, node) {
+            self.restart(node)?;
+        }
+        Ok(())
+    }
+
+    /// No earlier message arrives, and only the `voters` hear of the election.
+    fn campaign(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Alarm> {
+        self.withhold(|_| true);
+        self.wake(candidate)?;
+        for _ in 0..CAMPAIGN_TRIPS {
+            self.withhold(|letter| letter.to != candidate && !voters.contains(&letter.to));
+            self.round_trip(candidate, voters)?;
+            if self.leads(candidate)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn withhold(&mut self, chosen: impl Fn(&Letter) -> bool) {
+        self.withheld
+            .extend(self.world.network.extract_if(.., |letter| chosen(letter)));
     }
 
     /// Fires the timers of `node` until it sends something.
@@ -55,10 +176,12 @@ impl<'a> Script<'a> {
             self.step(&step)?;
         }
         let sent = self.world.sent;
+        let is_doomed = self.tear.is_some();
         for _ in 0..TICKS_MAX {
             for timeout in self.world.timeouts(node) {
                 self.step(&timeout)?;
-                if self.world.sent > sent {
+                // After a crash between two syncs, another timeout would repair the disk.
+                if self.world.sent > sent || (is_doomed && self.tear.is_none()) {
                     return Ok(());
                 }
             }
@@ -83,13 +206,54 @@ impl<'a> Script<'a> {
             .try_for_each(|delivery| self.step(delivery))
     }
 
+    /// The step in which clients ask `node` for `count` new writes. Few writes share a key, so a later write
+    /// seldom hides the loss of an earlier one.
+    fn put(&mut self, node: u8, count: u16) -> Action {
+        let write = |id| Write {
+            id,
+            key: format!("k{}", id % KEYS),
+            level: self.dice.one_of(&self.world.setup.offers.levels),
+        };
+        let latest = self.world.judge.latest_write();
+        let writes = (latest + 1..=latest + count).map(write).collect();
+        Action::Put { node, writes }
+    }
+
+    fn write(&mut self, node: u8, count: u16) -> Result<(), Alarm> {
+        let put = self.put(node, count);
+        self.step(&put)
+    }
+
+    fn read(&mut self, node: u8) -> Result<(), Alarm> {
+        self.step(&Action::Read { node, key: None })
+    }
+
+    fn restart(&mut self, node: u8) -> Result<(), Alarm> {
+        self.step(&Action::Crash { node, keep: 0 })
+    }
+
     /// Takes `action` if that is possible. Disks take no time.
     fn step(&mut self, action: &Action) -> Result<(), Alarm> {
-        let sync = Action::Sync {
-            node: action.node(),
-            answers: ALL,
-        };
         self.world
-            .take_closest(self.nodes, &[action.clone(), sync], self.taken)
+            .take_closest(self.nodes, std::slice::from_ref(action), self.taken)?;
+        self.sync(action.node())
+    }
+
+    /// Syncs until the disk of `node` is quiet, or until the crash that `tear` has planned.
+    fn sync(&mut self, node: u8) -> Result<(), Alarm> {
+        for _ in 0..SYNCS_MAX {
+            self.world
+                .take_closest(self.nodes, &[Action::Sync { node, answers: ALL }], self.taken)?;
+            if self.world.replica(node).unsynced() == 0 {
+                break;
+            }
+            if let Some((_, gaps)) = self.tear.take_if(|(doomed, _)| *doomed == node) {
+                match gaps.checked_sub(1) {
+                    Some(gaps) => self.tear = Some((node, gaps)),
+                    None => return self.restart(node),
+                }
+            }
+        }
+        Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Random walks. Each round draws the limits, and its walks mostly go on from situations that have been rare
 //! in it.
 
+mod scenarios;
 mod tries;
 
 use super::action::Action;
@@ -11,8 +12,7 @@ use super::offers::{Offers, Setup};
 use super::path::{Path, Replayed};
 use super::plan::Plan;
 use super::recovery::{Fault, SHORT_TIME_LIMIT, TIME_LIMIT, recover};
-use super::schedule::{Cuts, Habits, Schedule};
-use super::scripted::{duel, figure_eight, interludes};
+use super::schedule::{Cuts, Habits, Schedule, seems_to_lead};
 use super::settings::Settings;
 use super::story::sentence;
 use super::verdict::Effort;
@@ -24,6 +24,7 @@ use katakv_model_lib::process::terminal::{Progress, note};
 use katakv_model_lib::process::text::grouped;
 use katakv_model_search::mix::archive::{Archive, PathEnd};
 use katakv_model_search::mix::dice::Dice;
+use scenarios::Sequences;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
@@ -38,6 +39,9 @@ const DOUBLINGS: u32 = 4;
 /// The lengths of walks.
 const WALK_STEPS: [usize; 5] = [12, 24, 48, 48, 96];
 const CALM_STEPS: usize = 120;
+
+/// Steps that only wait make a walk at most this many times as long.
+const STRETCH_MAX: usize = 3;
 
 /// The longest paths of rounds. Most faults need few entries and epochs, and steps are cheap while logs are
 /// short.
@@ -57,6 +61,8 @@ struct End {
     cuts: Cuts,
     /// Its last step, among all that the round has taken.
     step: Option<usize>,
+    /// Its steps, without those that only [wait](Schedule::is_waiting).
+    depth: usize,
 }
 
 impl End {
@@ -84,6 +90,10 @@ pub struct Search<'a> {
     splits: Tries,
     /// How many recoveries could have had a lasting fault.
     fault_turn: usize,
+    /// The steps that [`Sequences`] have taken.
+    sequence_steps: usize,
+    /// Whether `leads` or the timers have shown a leader in the run without faults.
+    sees_leader: bool,
     /// The first path to each different alarm.
     found: Vec<(Path, Alarm)>,
 }
@@ -98,6 +108,8 @@ impl<'a> Search<'a> {
             failovers: Tries::default(),
             splits: Tries::default(),
             fault_turn: 0,
+            sequence_steps: 0,
+            sees_leader: false,
             found: Vec::new(),
             effort: Effort {
                 seed: plan.seed,
@@ -123,9 +135,12 @@ impl<'a> Search<'a> {
         path.recovery = Some(offers.levels[0]);
         self.follow(&path, offers)?;
         self.nodes.renew();
-        self.follow(&path, offers)?;
+        let world = self.follow(&path, offers)?;
+        let leaders = world.nodes().filter(|node| seems_to_lead(&world, *node));
+        self.sees_leader = !world.judge.leaders.is_empty() || leaders.count() == 1;
         let first = self.plan.shard.first_walk(0);
         let mut settings = Settings::new(offers);
+        let mut sequences = Sequences::new(offers, Dice::new([self.plan.seed, first]));
         for round in 1u64.. {
             if !self.goes_on() {
                 break;
@@ -139,7 +154,7 @@ impl<'a> Search<'a> {
                 limits: settings.next(&mut dice, steps),
                 ..Setup::plain(offers, &self.plan.without)
             };
-            self.round(setup, &mut dice, steps)?;
+            self.round(&Arc::new(setup), &mut dice, steps, &mut sequences)?;
         }
         Ok(())
     }
@@ -162,7 +177,7 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    fn follow(&mut self, path: &Path, offers: &Offers) -> Result<(), Raised> {
+    fn follow(&mut self, path: &Path, offers: &Offers) -> Result<World, Raised> {
         let Replayed {
             mut world,
             taken,
@@ -174,7 +189,7 @@ impl<'a> Search<'a> {
         if let Some((count, _)) = &mut self.effort.replayed {
             *count = unchanged;
         }
-        alarm.map_or(Ok(()), |alarm| Err(Box::new((taken, alarm))))
+        alarm.map_or(Ok(world), |alarm| Err(Box::new((taken, alarm))))
     }
 
     fn goes_on(&self) -> bool {
@@ -212,17 +227,31 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    fn round(&mut self, setup: Setup, dice: &mut Dice, steps: usize) -> Result<(), Raised> {
+    /// A new execution on empty disks.
+    fn start(&mut self, setup: &Arc<Setup>) -> Result<End, Raised> {
         let mut start = End {
-            world: World::new(Arc::new(setup)),
+            world: World::new(Arc::clone(setup)),
             habits: Habits::default(),
             cuts: Cuts::default(),
             step: None,
+            depth: 0,
         };
         if let Err(alarm) = start.world.start(&mut self.nodes) {
             return Err(Box::new((Path::new(&start.world.setup, Vec::new()), alarm)));
         }
+        Ok(start)
+    }
+
+    fn round(
+        &mut self,
+        setup: &Arc<Setup>,
+        dice: &mut Dice,
+        steps: usize,
+        sequences: &mut Sequences,
+    ) -> Result<(), Raised> {
         self.effort.rounds += 1;
+        self.open_round(setup)?;
+        let start = self.start(setup)?;
         // A fault after a membership change lies deeper.
         let phases = if start.world.setup.changes_members() { 2 } else { 1 };
         let mut round = Round {
@@ -230,23 +259,19 @@ impl<'a> Search<'a> {
             archive: Archive::default(),
             taken: Vec::new(),
         };
-        let played = self.branch(&round, &start, figure_eight);
-        self.get_past(played)?;
-        for interlude in interludes(&start.world.setup) {
-            let played = self.branch(&round, &start, |world, nodes, steps| {
-                duel(world, nodes, &interlude, steps)
-            });
-            self.get_past(played)?;
-        }
         let resized = self.try_resize(&round, &start);
         self.get_past(resized)?;
         while round.taken.len() < steps && self.goes_on() && !self.nodes.is_full() {
-            let mut end = round.archive.draw(dice).unwrap_or(&start).clone();
+            let mut end = match round.archive.draw(dice) {
+                Some(end) => end.clone(),
+                None => self.start(setup)?,
+            };
             let mut walked = self.walk(&mut round, &mut end, dice);
             if walked.is_ok() && self.effort.walks.is_multiple_of(RECOVERY_EVERY) {
                 walked = self.recover(&round, end, dice);
             }
             self.get_past(walked)?;
+            self.play_partitions(sequences, &setup.offers)?;
             self.progress
                 .show(|| format!("searching: {}", self.effort.sizes()));
         }
@@ -268,11 +293,12 @@ impl<'a> Search<'a> {
         } else {
             round.depth / 5
         };
-        for _ in 0..dice.one_of(&WALK_STEPS).max(steps_min) {
+        let length = dice.one_of(&WALK_STEPS).max(steps_min);
+        let goal = end.depth + length;
+        let steps_max = end.world.steps + STRETCH_MAX * length;
+        while end.depth < goal && end.world.steps < steps_max {
             let action = schedule.next(&mut end.world, &end.habits);
-            round
-                .taken
-                .push((end.step.replace(round.taken.len()), action.clone()));
+            round.extend(end, action.clone());
             self.effort.steps += 1;
             self.effort.crashes += usize::from(matches!(action, Action::Crash { .. }));
             let members = end.leaders_members().cloned();
@@ -282,13 +308,14 @@ impl<'a> Search<'a> {
             self.effort.changes += usize::from(end.leaders_members() != members.as_ref());
             let moment = end.habits.note(&end.world, &action);
             self.try_branches(round, end, &action, moment)?;
-            if end.world.steps < round.depth {
+            if end.depth < round.depth {
                 end.cuts = schedule.cuts;
                 for situation in end.habits.situations(&end.world, action.node()) {
                     round.archive.add(situation, end);
                 }
             }
             schedule.react(&mut end.world, &end.habits, &action, moment);
+            end.depth += usize::from(!schedule.is_waiting(moment));
         }
         Ok(())
     }
@@ -368,6 +395,7 @@ impl<'a> Search<'a> {
     }
 }
 
+#[derive(Default)]
 struct Round {
     /// No walk begins where a path is longer.
     depth: usize,
@@ -377,6 +405,11 @@ struct Round {
 }
 
 impl Round {
+    /// Notes that `action` follows `end`.
+    fn extend(&mut self, end: &mut End, action: Action) {
+        self.taken.push((end.step.replace(self.taken.len()), action));
+    }
+
     fn path(&self, end: &End) -> Path {
         let backwards = std::iter::successors(end.step, |step| self.taken[*step].0);
         let mut steps = Vec::from_iter(backwards.map(|step| self.taken[step].1.clone()));

@@ -42,6 +42,7 @@ impl Search<'_> {
         action: &Action,
         moment: Option<Moment>,
     ) -> Result<(), Raised> {
+        let moment = moment.filter(|moment| *moment != Moment::BetweenSyncs);
         let has_won = moment == Some(Moment::Wins);
         if has_won {
             self.try_rivalry(round, end, action.node())?;
@@ -60,7 +61,10 @@ impl Search<'_> {
     fn try_failover(&mut self, round: &Round, end: &End, node: u8) -> Result<(), Raised> {
         let before = self.effort.steps;
         let kind = end.habits.last_step(&end.world, node);
-        let Some(kind) = kind.filter(|kind| self.failovers.is_due(*kind, before / FAILOVER_EVERY)) else {
+        let Some(kind) = kind.filter(|kind| {
+            self.failovers
+                .is_due(*kind, (before - self.sequence_steps) / FAILOVER_EVERY)
+        }) else {
             return Ok(());
         };
         let away = end.habits.last_to_lead().unwrap_or(node);
@@ -133,7 +137,10 @@ impl Search<'_> {
         let rated = sides.map(|side| (danger(world, leader, &side), dice.word(), side));
         let (danger, _, side) = rated.max().expect("the leader has peers");
         let kind = digest(&(has_won, danger));
-        if !self.splits.is_due(kind, before / SPLIT_EVERY) {
+        if !self
+            .splits
+            .is_due(kind, (before - self.sequence_steps) / SPLIT_EVERY)
+        {
             return Ok(());
         }
         let outcome = self.branch(round, end, |world, nodes, steps| {

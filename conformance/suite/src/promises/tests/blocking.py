@@ -185,10 +185,7 @@ class Replica:
         if "old-snapshot-overwrites" in FLAGS:
             yield ["snapshot", base, term, message["values"], False]
         elif base > self.commit:
-            keeps_suffix = self.term_at(base) == term
-            if "torn-snapshot" in FLAGS and not keeps_suffix:
-                yield ["truncate", 0]
-            yield ["snapshot", base, term, message["values"], keeps_suffix]
+            yield ["snapshot", base, term, message["values"], self.term_at(base) == term]
         self.send(leader, "appended", matched=base)
 
     def on_appended(self, peer, matched):

@@ -1,0 +1,100 @@
+//! Attacks the intersection of two quorums. After a [`Partition`], a replica that was cut off campaigns. Its
+//! majority shares as few replicas as possible with the leader's side, so one witness may be all that
+//! protects the acknowledged writes. First that witness suffers a fault, which must not make it forget them.
+//!
+//! A win is no violation, since a Paxos leader fetches what it lacks. So the winner serves, and clients read.
+
+use super::{ALL, Partition, Script};
+use crate::promises::alarm::Alarm;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// What happens to the witness.
+#[derive(Clone, Copy)]
+pub enum Upset {
+    /// The witness restarts, perhaps after one of its actions.
+    Restart,
+    /// Old messages of each kind arrive, the oldest last.
+    LateMessages,
+    /// The witness takes part in an election, and crashes between two syncs after passing this many such gaps.
+    TornElection(usize),
+}
+
+impl Script<'_> {
+    /// Returns whether `upset` was possible.
+    pub fn challenge(&mut self, partition: &Partition, upset: Upset) -> Result<bool, Alarm> {
+        // Mostly a follower is the witness, and the leader stays away.
+        let mut side = partition.side.clone();
+        if self.chance(0.85) {
+            side.rotate_left(1);
+        }
+        let mut quorum = self.shuffled(self.others(&side));
+        quorum.extend(&side);
+        quorum.truncate(self.world.replicas.len() / 2 + 1);
+        let (challenger, voters) = (quorum[0], &quorum[1..]);
+        self.withheld.clone_from(&partition.withheld);
+        for &witness in voters.iter().filter(|voter| side.contains(voter)) {
+            if !self.upset(witness, &side, upset)? {
+                return Ok(false);
+            }
+        }
+        if self.elect(challenger, voters)? {
+            self.serve(&quorum)?;
+            quorum.iter().try_for_each(|node| self.read(*node))?;
+            self.exchange(&quorum, 3)?;
+        }
+        Ok(true)
+    }
+
+    fn upset(&mut self, witness: u8, side: &[u8], upset: Upset) -> Result<bool, Alarm> {
+        match upset {
+            Upset::Restart => {
+                if self.chance(0.5) {
+                    self.tear = Some((witness, self.dice.below(3)));
+                    self.act(witness)?;
+                    self.tear = None;
+                }
+                self.restart(witness)?;
+            }
+            Upset::LateMessages if self.world.setup.offers.links.keep_order() => return Ok(false),
+            Upset::LateMessages => self.deliver_late(witness)?,
+            Upset::TornElection(gaps) => {
+                let candidate = if self.chance(0.6) {
+                    witness
+                } else {
+                    self.dice.one_of(side)
+                };
+                self.depose(candidate)?;
+                self.tear = Some((witness, gaps));
+                self.campaign(candidate, side)?;
+                return Ok(self.tear.take().is_none());
+            }
+        }
+        self.read(witness)?;
+        Ok(true)
+    }
+
+    /// `node` gets one old message of each kind from each peer, and may crash between two syncs that they cause.
+    fn deliver_late(&mut self, node: u8) -> Result<(), Alarm> {
+        self.withhold(|_| true);
+        let mut old = Vec::from_iter(self.withheld.extract_if(.., |letter| letter.to == node));
+        // The last of each kind is chosen: the newest, or else any.
+        old.sort_by_key(|letter| letter.number);
+        if self.chance(0.5) {
+            old.sort_by_cached_key(|_| self.dice.word());
+        }
+        let by_kind = old
+            .into_iter()
+            .map(|letter| ((letter.from, letter.message.kind), letter));
+        let mut late = Vec::from_iter(BTreeMap::from_iter(by_kind).into_values());
+        late.sort_by_key(|letter| Reverse(letter.number));
+        self.tear = Some((node, self.dice.one_of(&[0, 1, ALL])));
+        for letter in late {
+            let delivery = letter.delivery();
+            self.world.network.push(letter);
+            self.step(&delivery)?;
+        }
+        self.tear = None;
+        Ok(())
+    }
+}

@@ -1,0 +1,171 @@
+//! A random sequence of network partitions. In each, a leader serves its side, mostly a bare majority, and
+//! the other replicas fall behind. A few of these leave logs that have diverged, were truncated or were
+//! replaced by a snapshot, and writes that only one voter protects.
+
+use super::Script;
+use crate::promises::action::Action;
+use crate::promises::alarm::Alarm;
+use crate::promises::world::Letter;
+
+/// How often messages go back and forth before the leader's next timeout. Some designs never fall silent.
+const TRIPS_MAX: usize = 16;
+
+/// How many timeouts a leader gets to acknowledge a write.
+const HEARTBEATS_MAX: usize = 5;
+
+#[derive(Clone)]
+pub struct Partition {
+    /// The leader, and then the replicas that it has reached.
+    pub(super) side: Vec<u8>,
+    pub(super) withheld: Vec<Letter>,
+    /// Whether the leader has acknowledged a write while a replica was cut off.
+    pub has_served: bool,
+}
+
+impl Script<'_> {
+    /// Plays the partition that follows the one `before`.
+    pub fn partition(&mut self, before: Option<&Partition>) -> Result<Partition, Alarm> {
+        self.withheld = before.map_or(Vec::new(), |before| before.withheld.clone());
+        let informed = before.map_or(self.others(&[]), |before| before.side.clone());
+        let has_served = before.is_some_and(|before| before.has_served);
+        let stays = has_served && self.chance(0.55) && self.leads(informed[0])?;
+        let quorum = if stays {
+            informed
+        } else {
+            self.replace_leader(&informed, has_served)?
+        };
+        let leader = quorum[0];
+
+        // Each quorum mostly overlaps the one before it as little as possible.
+        let mut peers = self.shuffled(self.others(&[leader]));
+        if self.chance(0.7) {
+            peers.sort_by_key(|peer| quorum.contains(peer));
+        }
+        if self.chance(0.85) {
+            peers.truncate(self.world.replicas.len() / 2);
+        }
+        if self.chance(0.2) {
+            self.tear = Some((peers[0], self.dice.below(3)));
+        }
+        // Otherwise the earlier messages were only delayed.
+        if stays && self.is_lossy() {
+            self.withhold(|_| true);
+        }
+        let side = [&[leader], &peers[..]].concat();
+        let has_served = if self.chance(0.8) {
+            self.serve(&side)?
+        } else {
+            // The partition ends while the followers are catching up.
+            let trips = self.dice.below(5);
+            self.exchange(&side, trips)?;
+            false
+        };
+        self.read(leader)?;
+        if has_served && self.chance(0.75) {
+            // The followers learn of the commit, and a linearizable read completes.
+            self.exchange(&side, TRIPS_MAX)?;
+        }
+        for &node in &side {
+            if self.chance(0.4) {
+                self.act(node)?;
+            }
+        }
+        Ok(Partition {
+            has_served: has_served && side.len() < self.world.replicas.len(),
+            side,
+            withheld: std::mem::take(&mut self.withheld),
+        })
+    }
+
+    /// Whether this sequence loses messages. The others only delay them, which suits a node that is slow to
+    /// retransmit.
+    fn is_lossy(&self) -> bool {
+        self.world.setup.seed.is_multiple_of(2)
+    }
+
+    /// Holds an election. Returns the candidate, and then its voters. `informed` is the old leader's side. If
+    /// that `has_served`, hardly any other replica can win.
+    fn replace_leader(&mut self, informed: &[u8], has_served: bool) -> Result<Vec<u8>, Alarm> {
+        let old = informed[0];
+        // No follower gets these writes, so the logs diverge.
+        let count = self.dice.one_of(&[0, 0, 0, 2, 6, 6]);
+        self.write(old, count)?;
+        // With a longer log, the old leader would refuse its vote.
+        let old_votes = count == 0 && self.chance(0.8);
+        let mut candidates = self.shuffled(self.others(&[]));
+        if has_served && self.chance(0.85) {
+            candidates.sort_by_key(|node| !informed[1..].contains(node));
+        }
+        let mut quorum = Vec::new();
+        for candidate in candidates {
+            let mut voters = self.shuffled(self.others(&[candidate]));
+            voters.sort_by_key(|voter| (*voter == old) != old_votes);
+            voters.truncate(self.world.replicas.len() / 2);
+            quorum = [&[candidate], &voters[..]].concat();
+            if self.elect(candidate, &voters)? {
+                break;
+            }
+        }
+        Ok(quorum)
+    }
+
+    /// The first replica of `side` brings the others up to date, and takes a write. Returns whether it has
+    /// acknowledged one. A crash between two syncs ends that, or the leader would repair the damage.
+    pub(super) fn serve(&mut self, side: &[u8]) -> Result<bool, Alarm> {
+        let leader = side[0];
+        let earlier = self.world.judge.latest_write();
+        for beat in 0..HEARTBEATS_MAX {
+            if beat == 0 && self.is_lossy() && self.chance(0.5) {
+                // The leader has to retransmit, and the original may arrive much later.
+                self.wake(leader)?;
+                self.withhold(|letter| letter.from == leader);
+            }
+            if !self.exchange(side, TRIPS_MAX)? {
+                break;
+            }
+            self.write(leader, u16::from(beat % 2 == 0))?;
+            if !self.exchange(side, TRIPS_MAX)? {
+                break;
+            }
+            let mut new = self.world.judge.writes.range(earlier + 1..);
+            if new.any(|(_, fate)| fate.acknowledged.is_some()) {
+                return Ok(true);
+            }
+            if self.sees_leader && !self.leads(leader)? {
+                break;
+            }
+        }
+        Ok(false)
+    }
+
+    /// Delivers the messages within `side`, for up to this many round `trips`. If the leader has none for a
+    /// follower, its timer fires first. Returns false if a crash between two syncs has ended the exchange.
+    pub(super) fn exchange(&mut self, side: &[u8], trips: usize) -> Result<bool, Alarm> {
+        let is_doomed = self.tear.is_some();
+        if side[1..]
+            .iter()
+            .any(|peer| self.world.due(side, *peer).is_empty())
+        {
+            self.wake(side[0])?;
+        }
+        for &node in side.iter().rev().cycle().take(trips * side.len()) {
+            for delivery in self.world.due(side, node) {
+                self.step(&delivery)?;
+                if is_doomed && self.tear.is_none() {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Tells `node` to take one of the actions that it offers.
+    pub(super) fn act(&mut self, node: u8) -> Result<(), Alarm> {
+        let actions = &self.world.setup.offers.actions;
+        if actions.is_empty() {
+            return Ok(());
+        }
+        let name = actions[self.dice.below(actions.len())].clone();
+        self.step(&Action::Named { node, name })
+    }
+}

@@ -1,0 +1,186 @@
+//! When the search plays each [`Scenario`].
+
+use super::{End, Raised, Round, Search};
+use crate::promises::alarm::Alarm;
+use crate::promises::offers::{Offers, Setup};
+use crate::promises::scripted::{Partition, Scenario, Script, Upset, interludes};
+use crate::promises::settings::Settings;
+use katakv_model_search::mix::dice::Dice;
+use std::sync::Arc;
+
+/// Partitions get one step in this many.
+const PARTITIONS_EVERY: usize = 3;
+
+/// The lengths of the sequences of partitions.
+const LENGTHS: [usize; 4] = [3, 5, 7, 10];
+
+/// An election is torn at up to this many gaps between syncs.
+const GAPS_MAX: usize = 4;
+
+/// The state of the scenario `partitions`. Each sequence begins on empty disks, so it has limits of its own.
+pub struct Sequences {
+    settings: Settings,
+    dice: Dice,
+}
+
+impl Sequences {
+    pub fn new(offers: &Offers, dice: Dice) -> Sequences {
+        Sequences {
+            settings: Settings::new(offers),
+            dice,
+        }
+    }
+}
+
+impl Search<'_> {
+    /// Plays the scenarios with which each round begins.
+    pub(super) fn open_round(&mut self, setup: &Arc<Setup>) -> Result<(), Raised> {
+        self.play_figure_eight(setup)?;
+        for interlude in interludes(setup) {
+            let mut end = self.start(setup)?;
+            let seed = setup.seed.into();
+            if let Some(has_won) = self.play(&mut Round::default(), &mut end, seed, |script| {
+                script.duel(&interlude)
+            })? {
+                self.effort.count(Scenario::Duel, has_won);
+            }
+        }
+        Ok(())
+    }
+
+    fn play_figure_eight(&mut self, setup: &Arc<Setup>) -> Result<(), Raised> {
+        let mut round = Round::default();
+        let mut end = self.start(setup)?;
+        let seed = setup.seed.into();
+        let Some(has_reached) = self.play(&mut round, &mut end, seed, |script| script.figure_eight())? else {
+            return Ok(());
+        };
+        self.effort.count(Scenario::FigureEight, has_reached);
+        // A follower may refuse to overwrite what it has committed. Then the bug shows as a lack of progress.
+        let recovered = self.recover(&round, end, &mut Dice::new([seed]));
+        self.get_past(recovered)
+    }
+
+    /// Plays a sequence of partitions, or figure 8, unless those have had their share of the steps.
+    pub(super) fn play_partitions(
+        &mut self,
+        sequences: &mut Sequences,
+        offers: &Offers,
+    ) -> Result<(), Raised> {
+        let before = self.effort.steps;
+        if self.sequence_steps * PARTITIONS_EVERY > before || !self.goes_on() {
+            return Ok(());
+        }
+        let Sequences { settings, dice } = sequences;
+        // In a small cluster, a given assignment of roles is likelier and takes fewer steps.
+        let sizes = [0; 3].map(|_| dice.one_of(&offers.replicas));
+        let setup = Setup {
+            seed: dice.word() as u32,
+            replicas: sizes.into_iter().fold(u8::MAX, u8::min),
+            limits: settings.next(dice, 1),
+            ..Setup::plain(offers, &self.plan.without)
+        };
+        let setup = Arc::new(setup);
+        if dice.below(3) == 0 {
+            self.play_figure_eight(&setup)?;
+        } else {
+            self.play_sequence(&setup, dice)?;
+        }
+        self.sequence_steps += self.effort.steps - before;
+        Ok(())
+    }
+
+    fn play_sequence(&mut self, setup: &Arc<Setup>, dice: &mut Dice) -> Result<(), Raised> {
+        let mut round = Round::default();
+        let mut end = self.start(setup)?;
+        let mut played: Vec<(End, Partition)> = Vec::new();
+        for _ in 0..dice.one_of(&LENGTHS) {
+            let before = played.last().map(|(_, partition)| partition);
+            let Some(partition) = self.play(&mut round, &mut end, dice.word(), |script| {
+                script.partition(before)
+            })?
+            else {
+                break;
+            };
+            self.effort.count(Scenario::Partitions, partition.has_served);
+            played.push((end.clone(), partition));
+        }
+        // Branches come last, since a nondeterministic node may not find its way back from one.
+        for (end, partition) in played.iter().rev() {
+            self.probe(&mut round, end, partition, dice)?;
+        }
+        Ok(())
+    }
+
+    /// Tries several faults at the `end` of `partition`, each in a branch of its own.
+    fn probe(
+        &mut self,
+        round: &mut Round,
+        end: &End,
+        partition: &Partition,
+        dice: &mut Dice,
+    ) -> Result<(), Raised> {
+        let seed = dice.word();
+        let mut upsets = vec![Upset::Restart];
+        if partition.has_served {
+            upsets.push(Upset::LateMessages);
+            upsets.extend((0..GAPS_MAX).map(Upset::TornElection));
+        }
+        // Only the first branch is sure not to diverge, so each upset is first now and then.
+        if !self.nodes.is_deterministic() {
+            upsets.sort_by_cached_key(|_| dice.word());
+        }
+        let mut gaps_max = GAPS_MAX;
+        for upset in upsets {
+            if matches!(upset, Upset::TornElection(gaps) if gaps > gaps_max) {
+                continue;
+            }
+            let was_possible = self.play(round, &mut end.clone(), seed, |script| {
+                script.challenge(partition, upset)
+            })?;
+            if let (Upset::TornElection(gaps), Some(false)) = (upset, was_possible) {
+                gaps_max = gaps;
+            }
+        }
+        if dice.below(2) == 0 {
+            self.play(round, &mut end.clone(), seed, |script| {
+                script.duel_after(partition)
+            })?;
+        }
+        if dice.below(12) == 0 {
+            let recovered = self.recover(round, end.clone(), dice);
+            self.get_past(recovered)?;
+        }
+        Ok(())
+    }
+
+    /// Lets a script move `end` on. Returns `None` after an alarm that the search gets past.
+    fn play<T>(
+        &mut self,
+        round: &mut Round,
+        end: &mut End,
+        seed: u64,
+        run: impl FnOnce(&mut Script<'_>) -> Result<T, Alarm>,
+    ) -> Result<Option<T>, Raised> {
+        let mut steps = Vec::new();
+        let mut script = Script::new(
+            &mut end.world,
+            &mut self.nodes,
+            &mut steps,
+            seed,
+            self.sees_leader,
+        );
+        let outcome = run(&mut script);
+        self.effort.steps += steps.len();
+        self.effort.collect(&mut end.world);
+        for step in steps {
+            round.extend(end, step);
+        }
+        match outcome {
+            Ok(result) => Ok(Some(result)),
+            Err(alarm) => self
+                .get_past(Err(Box::new((round.path(end), alarm))))
+                .map(|()| None),
+        }
+    }
+}
