@@ -26,6 +26,7 @@ const TIMER_RATIO_MAX: f64 = 1000.0;
 /// A node that declares nothing offers all that `specs/your-node.md` asks for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Offers {
     pub levels: Vec<Level>,
     pub reads: Reads,
@@ -51,6 +52,7 @@ pub struct Offers {
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Reads {
     /// Every replica answers, with regard to what the session has seen.
     Session,
@@ -65,6 +67,7 @@ pub enum Reads {
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Tolerance {
     /// A minority is away.
     Away,
@@ -75,6 +78,7 @@ pub enum Tolerance {
 /// What the links may do to messages. All of them delay and lose some.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Links {
     /// As TCP with new connections: no message overtakes another one, or reaches a later life of its
     /// receiver.
@@ -195,6 +199,11 @@ impl Offers {
     /// nothing.
     pub fn lists(&self, guarantee: Guarantee) -> bool {
         guarantee != Guarantee::Linearizable || self.reads == Reads::Linearizable
+    }
+
+    /// Whether a read must show a write that a majority has acknowledged without the reader's replica.
+    pub fn has_fresh_reads(&self) -> bool {
+        self.reads == Reads::Linearizable && self.levels.contains(&Level::Quorum)
     }
 
     pub fn has_sessions(&self) -> bool {

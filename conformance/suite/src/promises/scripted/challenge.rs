@@ -38,7 +38,14 @@ impl Script<'_> {
                 return Ok(false);
             }
         }
-        if self.elect(challenger, voters)? {
+        let has_won = if let Upset::TornElection(_) = upset {
+            // A second attempt would let the witness time out, which repairs its disk.
+            self.depose(challenger)?;
+            self.campaign(challenger, voters)?
+        } else {
+            self.elect(challenger, voters)?
+        };
+        if has_won {
             self.serve(&quorum)?;
             quorum.iter().try_for_each(|node| self.read(*node))?;
             self.exchange(&quorum, 3)?;
@@ -56,8 +63,11 @@ impl Script<'_> {
                 }
                 self.restart(witness)?;
             }
-            Upset::LateMessages if self.world.setup.offers.links.keep_order() => return Ok(false),
-            Upset::LateMessages => self.deliver_late(witness)?,
+            Upset::LateMessages => {
+                if !self.deliver_late(witness)? {
+                    return Ok(false);
+                }
+            }
             Upset::TornElection(gaps) => {
                 let candidate = if self.chance(0.6) {
                     witness
@@ -75,8 +85,12 @@ impl Script<'_> {
     }
 
     /// `node` gets one old message of each kind from each peer, and may crash between two syncs that they cause.
-    fn deliver_late(&mut self, node: u8) -> Result<(), Alarm> {
-        self.withhold(|_| true);
+    /// Returns whether the links allow that.
+    pub(super) fn deliver_late(&mut self, node: u8) -> Result<bool, Alarm> {
+        if self.world.setup.offers.links.keep_order() {
+            return Ok(false);
+        }
+        self.withhold(|letter| letter.to == node);
         let mut old = Vec::from_iter(self.withheld.extract_if(.., |letter| letter.to == node));
         // The last of each kind is chosen: the newest, or else any.
         old.sort_by_key(|letter| letter.number);
@@ -95,6 +109,6 @@ impl Script<'_> {
             self.step(&delivery)?;
         }
         self.tear = None;
-        Ok(())
+        Ok(true)
     }
 }

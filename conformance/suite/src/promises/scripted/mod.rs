@@ -67,6 +67,8 @@ pub struct Script<'a> {
     withheld: Vec<Letter>,
     /// A replica that is to crash between two consecutive syncs, and how many such gaps it passes first.
     tear: Option<(u8, usize)>,
+    /// A replica whose disk syncs nothing for now.
+    stalled: Option<u8>,
 }
 
 impl<'a> Script<'a> {
@@ -86,6 +88,7 @@ impl<'a> Script<'a> {
             sees_leader,
             withheld: Vec::new(),
             tear: None,
+            stalled: None,
         }
     }
 
@@ -170,18 +173,22 @@ impl<'a> Script<'a> {
             .extend(self.world.network.extract_if(.., |letter| chosen(letter)));
     }
 
-    /// Fires the timers of `node` until it sends something.
+    /// Fires the timers of `node` until it sends something. A follower must broadcast or write a record: a
+    /// single message may be the retry of an earlier call, and no campaign.
     fn wake(&mut self, node: u8) -> Result<(), Alarm> {
         while let Some(step) = self.world.reconnection(|_, _| true) {
             self.step(&step)?;
         }
-        let sent = self.world.sent;
+        let answers = self.world.replica(node).disk.len();
+        let follows = self.sees_leader && !seems_to_lead(self.world, node);
         let is_doomed = self.tear.is_some();
         for _ in 0..TICKS_MAX {
             for timeout in self.world.timeouts(node) {
+                let sent = self.world.sent;
                 self.step(&timeout)?;
+                let ignored = usize::from(follows && self.world.replica(node).disk.len() == answers);
                 // After a crash between two syncs, another timeout would repair the disk.
-                if self.world.sent > sent || (is_doomed && self.tear.is_none()) {
+                if self.world.sent > sent + ignored || (is_doomed && self.tear.is_none()) {
                     return Ok(());
                 }
             }
@@ -241,6 +248,9 @@ impl<'a> Script<'a> {
 
     /// Syncs until the disk of `node` is quiet, or until the crash that `tear` has planned.
     fn sync(&mut self, node: u8) -> Result<(), Alarm> {
+        if self.stalled == Some(node) {
+            return Ok(());
+        }
         for _ in 0..SYNCS_MAX {
             self.world
                 .take_closest(self.nodes, &[Action::Sync { node, answers: ALL }], self.taken)?;

@@ -5,10 +5,14 @@
 use super::Script;
 use crate::promises::action::Action;
 use crate::promises::alarm::Alarm;
+use crate::promises::offers::Reads;
 use crate::promises::world::Letter;
 
 /// How often messages go back and forth before the leader's next timeout. Some designs never fall silent.
 const TRIPS_MAX: usize = 16;
+
+/// An exchange also ends after this many steps, since a design may answer each message with several.
+const EXCHANGE_STEPS_MAX: usize = 200;
 
 /// How many timeouts a leader gets to acknowledge a write.
 const HEARTBEATS_MAX: usize = 5;
@@ -20,6 +24,12 @@ pub struct Partition {
     pub(super) withheld: Vec<Letter>,
     /// Whether the leader has acknowledged a write while a replica was cut off.
     pub has_served: bool,
+}
+
+impl Partition {
+    pub fn leader(&self) -> u8 {
+        self.side[0]
+    }
 }
 
 impl Script<'_> {
@@ -35,6 +45,9 @@ impl Script<'_> {
             self.replace_leader(&informed, has_served)?
         };
         let leader = quorum[0];
+        if !stays && self.chance(0.3) {
+            self.deliver_late(leader)?;
+        }
 
         // Each quorum mostly overlaps the one before it as little as possible.
         let mut peers = self.shuffled(self.others(&[leader]));
@@ -60,7 +73,11 @@ impl Script<'_> {
             self.exchange(&side, trips)?;
             false
         };
-        self.read(leader)?;
+        // A linearizable read may cost an entry for each key.
+        let is_costly = has_served && self.world.setup.offers.reads == Reads::Linearizable;
+        let latest = self.world.judge.writes.values().next_back();
+        let key = latest.filter(|_| is_costly).map(|fate| fate.write.key.clone());
+        self.step(&Action::Read { node: leader, key })?;
         if has_served && self.chance(0.75) {
             // The followers learn of the commit, and a linearizable read completes.
             self.exchange(&side, TRIPS_MAX)?;
@@ -87,13 +104,17 @@ impl Script<'_> {
     /// that `has_served`, hardly any other replica can win.
     fn replace_leader(&mut self, informed: &[u8], has_served: bool) -> Result<Vec<u8>, Alarm> {
         let old = informed[0];
+        let has_stalled = has_served && self.chance(0.2);
+        if has_stalled {
+            self.stall_and_crash(informed)?;
+        }
         // No follower gets these writes, so the logs diverge.
         let count = self.dice.one_of(&[0, 0, 0, 2, 6, 6]);
         self.write(old, count)?;
         // With a longer log, the old leader would refuse its vote.
         let old_votes = count == 0 && self.chance(0.8);
         let mut candidates = self.shuffled(self.others(&[]));
-        if has_served && self.chance(0.85) {
+        if has_served && !has_stalled && self.chance(0.85) {
             candidates.sort_by_key(|node| !informed[1..].contains(node));
         }
         let mut quorum = Vec::new();
@@ -107,6 +128,16 @@ impl Script<'_> {
             }
         }
         Ok(quorum)
+    }
+
+    /// The leader of `side` replicates writes while one disk stalls. That replica then crashes and loses them.
+    fn stall_and_crash(&mut self, side: &[u8]) -> Result<(), Alarm> {
+        let node = if self.chance(0.7) { side[0] } else { side[1] };
+        self.stalled = Some(node);
+        self.write(side[0], 3)?;
+        self.exchange(side, TRIPS_MAX)?;
+        self.stalled = None;
+        self.restart(node)
     }
 
     /// The first replica of `side` brings the others up to date, and takes a write. Returns whether it has
@@ -148,8 +179,10 @@ impl Script<'_> {
         {
             self.wake(side[0])?;
         }
+        let steps_max = self.world.steps + self.world.scaled(EXCHANGE_STEPS_MAX);
         for &node in side.iter().rev().cycle().take(trips * side.len()) {
-            for delivery in self.world.due(side, node) {
+            let steps_left = steps_max.saturating_sub(self.world.steps);
+            for delivery in self.world.due(side, node).into_iter().take(steps_left) {
                 self.step(&delivery)?;
                 if is_doomed && self.tear.is_none() {
                     return Ok(false);

@@ -1,8 +1,10 @@
 //! When the search plays each [`Scenario`].
 
 use super::{End, Raised, Round, Search};
+use crate::promises::action::Action;
 use crate::promises::alarm::Alarm;
 use crate::promises::offers::{Offers, Setup};
+use crate::promises::recovery::read_at_deposed;
 use crate::promises::scripted::{Partition, Scenario, Script, Upset, interludes};
 use crate::promises::settings::Settings;
 use katakv_model_search::mix::dice::Dice;
@@ -10,6 +12,9 @@ use std::sync::Arc;
 
 /// Partitions get one step in this many.
 const PARTITIONS_EVERY: usize = 3;
+
+/// The wait for a cluster that has stalled must not use up that share.
+const CHARGED_STEPS_MAX: usize = 5000;
 
 /// The lengths of the sequences of partitions.
 const LENGTHS: [usize; 4] = [3, 5, 7, 10];
@@ -86,7 +91,7 @@ impl Search<'_> {
         } else {
             self.play_sequence(&setup, dice)?;
         }
-        self.sequence_steps += self.effort.steps - before;
+        self.sequence_steps += (self.effort.steps - before).min(CHARGED_STEPS_MAX);
         Ok(())
     }
 
@@ -107,7 +112,9 @@ impl Search<'_> {
         }
         // Branches come last, since a nondeterministic node may not find its way back from one.
         for (end, partition) in played.iter().rev() {
-            self.probe(&mut round, end, partition, dice)?;
+            if self.goes_on() {
+                self.probe(&mut round, end, partition, dice)?;
+            }
         }
         Ok(())
     }
@@ -147,6 +154,12 @@ impl Search<'_> {
                 script.duel_after(partition)
             })?;
         }
+        if partition.has_served && end.world.setup.offers.has_fresh_reads() && dice.below(4) == 0 {
+            let outcome = self.branch(round, end, |world, nodes, steps| {
+                read_at_deposed(world, nodes, partition.leader(), steps)
+            });
+            self.get_past(outcome)?;
+        }
         if dice.below(12) == 0 {
             let recovered = self.recover(round, end.clone(), dice);
             self.get_past(recovered)?;
@@ -174,6 +187,7 @@ impl Search<'_> {
         self.effort.steps += steps.len();
         self.effort.collect(&mut end.world);
         for step in steps {
+            self.effort.crashes += usize::from(matches!(step, Action::Crash { .. }));
             round.extend(end, step);
         }
         match outcome {

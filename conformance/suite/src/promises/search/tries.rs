@@ -3,7 +3,7 @@
 use super::{End, Raised, Round, Search};
 use crate::lines::Level;
 use crate::promises::action::Action;
-use crate::promises::offers::{MEMBERS_MIN, REPLICAS_MAX, Reads};
+use crate::promises::offers::{MEMBERS_MIN, REPLICAS_MAX};
 use crate::promises::recovery::{Fault, fail_over, read_at_deposed, resize, rival, split};
 use crate::promises::schedule::Moment;
 use crate::promises::world::World;
@@ -68,9 +68,7 @@ impl Search<'_> {
             return Ok(());
         };
         let away = end.habits.last_to_lead().unwrap_or(node);
-        let offers = &end.world.setup.offers;
-        let must_be_fresh = offers.reads == Reads::Linearizable && offers.levels.contains(&Level::Quorum);
-        if must_be_fresh && before.is_multiple_of(2) {
+        if end.world.setup.offers.has_fresh_reads() && before.is_multiple_of(2) {
             self.branch(round, end, |world, nodes, steps| {
                 read_at_deposed(world, nodes, away, steps)
             })?;
