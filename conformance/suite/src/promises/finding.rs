@@ -59,8 +59,8 @@ impl Finding {
             Finding::replayed
         };
         let finding = make(nodes, offers, path, alarm);
-        let varies = nodes.has_diverged || !finding.is_reproducible();
-        if !(offers.deterministic && varies && finding.story.is_some()) {
+        nodes.has_diverged |= finding.story.is_some() && !finding.is_reproducible();
+        if !(offers.deterministic && nodes.has_diverged) {
             return finding;
         }
         // The node has not declared its nondeterminism. The saved path does, for later replays.
@@ -71,7 +71,6 @@ impl Finding {
             offers: offers.replaced.clone(),
             ..path.clone()
         };
-        nodes.has_diverged = true;
         nodes.expect_nondeterminism();
         make(nodes, &offers, &path, alarm)
     }

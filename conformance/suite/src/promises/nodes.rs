@@ -133,7 +133,13 @@ impl Nodes {
                 note(format_args!(
                     "n{node} has not answered within {timeout:?}. A new process gets the same inputs."
                 ));
-                self.ask_process(node, key, &input)
+                match self.ask_process(node, key, &input) {
+                    // The new process has not got as far as the slow input.
+                    Err(again) if again.kind == Kind::NotDeterministic && !self.is_deterministic => {
+                        Err(alarm)
+                    }
+                    answered => answered,
+                }
             }
             answered => answered,
         }
