@@ -31,6 +31,7 @@ pub struct Answer {
 }
 
 #[derive(Debug, PartialEq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PromisesReply"))]
 pub struct Reply {
     pub id: u64,
     #[serde(rename = "type")]
@@ -46,6 +47,7 @@ pub struct Reply {
 
 #[derive(Clone, Copy, Debug, PartialEq, Hash, Deserialize, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Outcome {
     Written,
     Unknown,

@@ -7,7 +7,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `offers`, `settings` | what a node declares; the limits that each round gives it |
-//! | `answer`, `payload` | a node's line; a message or record in it |
+//! | `answer`, `payload`, `schema` | a node's line; a message or record in it; the JSON Schema |
 //! | `alarm` | the promises, and what else ends a search |
 //! | `nodes` | the processes, as a function from a replica's inputs to its next answer |
 //! | `action`, `world` | the steps; the disks, timers and links that they change |
@@ -16,7 +16,7 @@
 //! | `recovery` | the faults end, perhaps but one, and a new write must succeed |
 //! | `plan`, `search` | what to search; where walks begin, and their branches |
 //! | `schedule` | which steps a walk takes |
-//! | `scripted` | elections that a walk seldom holds in that order |
+//! | `scripted` | guided scenarios, made of whole elections and partitions |
 //! | `path`, `shrink` | steps as a file, and their replay; a shorter path to the same alarm |
 //! | `story`, `finding`, `explore` | steps in words; a finding, told and saved; the same in the Explorer |
 //! | `verdict` | what was searched and found, for people and programs |
@@ -35,6 +35,8 @@ mod payload;
 mod plan;
 mod recovery;
 mod schedule;
+#[cfg(test)]
+pub(crate) mod schema;
 mod scripted;
 mod search;
 mod settings;

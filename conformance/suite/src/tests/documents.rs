@@ -4,11 +4,13 @@ use super::*;
 use crate::case::Case;
 use crate::keys::Keys;
 use crate::lines::{Answer, Input, json};
+use crate::promises::schema::{PromisesAnswer, PromisesInput};
 use crate::rule;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::world::digest::digest;
 
 /// A line to a node is an `Input`, a line from it an `Answer`, and a test vector a `Case`. See your-node.md.
+/// Under `test --promises` the lines are a `PromisesInput` and a `PromisesAnswer`.
 #[derive(schemars::JsonSchema)]
 #[schemars(untagged)]
 #[expect(dead_code, reason = "it is only the root of the schema")]
@@ -16,6 +18,8 @@ enum Line {
     Input(Input),
     Answer(Answer),
     Case(Case),
+    PromisesInput(PromisesInput),
+    PromisesAnswer(Box<PromisesAnswer>),
 }
 
 #[test]

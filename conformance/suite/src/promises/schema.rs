@@ -1,0 +1,77 @@
+//! The lines of `test --promises`, for `specs/your-node.schema.json`. The suite itself writes and reads them
+//! as text, so that messages and records pass unchanged. A test holds the inputs against real ones.
+
+#![expect(dead_code, reason = "the fields only make the schema")]
+
+use super::answer::Reply;
+use super::offers::Offers;
+use crate::lines::Request;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+/// A line on the node's stdin under `test --promises`. See promises.md.
+#[derive(Deserialize, JsonSchema)]
+pub struct PromisesInput {
+    /// The answer repeats it.
+    seq: usize,
+    #[serde(flatten)]
+    event: Event,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(tag = "type", rename_all = "snake_case")]
+enum Event {
+    /// Forget everything, and recover from `records`.
+    Start {
+        id: u8,
+        peers: Vec<u8>,
+        limits: Map<String, Value>,
+        /// For all random numbers. Each incarnation of a replica gets another one.
+        seed: u32,
+        /// True if the replica is not one of the initial members.
+        joins: Option<bool>,
+        records: Vec<Value>,
+    },
+    /// A message arrives.
+    Message { from: u8, message: Value },
+    /// A timer fires.
+    Timeout { timer: String },
+    /// The oldest `count` unsynced records are on the disk.
+    Synced { count: usize },
+    /// A batch of clients' requests arrives.
+    Requests { requests: Vec<Request> },
+    /// Take one of `offers.actions`, or ignore it.
+    Action { name: String },
+    /// Make these replicas the voters, or ignore it.
+    Members { members: Vec<u8> },
+    /// The connection to `peer` is lost.
+    Disconnected { peer: u8 },
+}
+
+/// A line on the node's stdout under `test --promises`. See promises.md.
+#[derive(JsonSchema)]
+pub struct PromisesAnswer {
+    /// The `seq` of the input.
+    seq: usize,
+    /// To append to the disk. A crash keeps all records of one answer, or none.
+    records: Option<Vec<Value>>,
+    messages: Option<Vec<PromisesEnvelope>>,
+    replies: Option<Vec<Reply>>,
+    /// Starts this timer in place of all that run.
+    timer: Option<String>,
+    start_timers: Option<Vec<String>>,
+    stop_timers: Option<Vec<String>>,
+    /// The epoch in which the replica leads now.
+    leads: Option<u64>,
+    /// The voters, as the replica knows them.
+    members: Option<Vec<u8>>,
+    /// In the answer to `start`.
+    offers: Option<Offers>,
+}
+
+#[derive(JsonSchema)]
+struct PromisesEnvelope {
+    to: u8,
+    message: Value,
+}
