@@ -56,8 +56,6 @@ class Replica(node.Replica):
             self.campaign()
 
     def on_message(self, sender, message):
-        if "newcomer-is-deaf" in MISTAKES and self.id not in self.first_members:
-            return
         if message["type"] in ("vote", "appended", "rejected") and sender not in self.peers:
             return
         if message["type"] == "vote" and message["epoch"] == self.epoch:

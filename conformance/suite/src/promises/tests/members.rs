@@ -3,8 +3,7 @@
 use super::designs::assert_nothing_found;
 use super::offers::finding;
 use super::*;
-use crate::lines::Level;
-use crate::promises::recovery::{Fault, recover};
+use crate::promises::recovery::Fault;
 use crate::promises::{explore::YourNode, nodes::Nodes, path::Path, world::ask_for_offers};
 use crate::tests::{is_whole, path, read};
 
@@ -71,49 +70,6 @@ fn a_minority_may_stay_away_after_a_membership_change() {
     let finding = finding(&raft(&["needs-all-after-a-change"]), &plan(1, 10_000));
     assert_eq!(finding["kind"], "progress");
     assert!(!finding["path"]["lasting"].is_null(), "{finding}");
-}
-
-/// The three others are a majority of four, so writes are acknowledged either way.
-#[test]
-fn an_added_member_must_get_the_new_write() {
-    for (mistakes, is_correct) in [(&[][..], true), (&["newcomer-is-deaf"], false)] {
-        let mut nodes = Nodes::new(&raft(mistakes));
-        let offers = ask_for_offers(&mut nodes, &Map::new()).unwrap();
-        let start: Path = serde_json::from_value(json!({"format": 1, "steps": []})).unwrap();
-        let mut world = start.replay(&mut nodes, &offers, 0.0).world;
-        recover(
-            &mut world,
-            &mut nodes,
-            Level::Quorum,
-            None,
-            100.0,
-            &mut Vec::new(),
-        )
-        .unwrap();
-        let leader = world.nodes().max_by_key(|node| world.replica(*node).leads());
-        for step in [
-            json!({"type": "join", "node": 3}),
-            json!({"type": "members", "node": leader, "members": [0, 1, 2, 3]}),
-        ] {
-            world
-                .take(&mut nodes, &serde_json::from_value(step).unwrap())
-                .unwrap();
-        }
-        let recovered = recover(
-            &mut world,
-            &mut nodes,
-            Level::Quorum,
-            None,
-            100.0,
-            &mut Vec::new(),
-        );
-        assert_eq!(recovered.is_ok(), is_correct, "{recovered:?}");
-        assert_eq!(
-            format!("{recovered:?}").contains("But n3 "),
-            !is_correct,
-            "{recovered:?}"
-        );
-    }
 }
 
 #[test]

@@ -1,11 +1,14 @@
 //! Every search here has a seed and a number of steps, so it takes the same steps on every machine.
 
 mod broken;
+mod clauses;
 mod designs;
 mod findings;
 mod judging;
 mod members;
+mod nondeterminism;
 mod offers;
+mod scenarios;
 mod world;
 
 use super::{Plan, Verdict};
@@ -38,6 +41,13 @@ fn search(program: &Program, steps: usize) -> (String, Value) {
 
 fn variant(name: &str) -> Program {
     example(&variants()[name].edits)
+}
+
+/// `blocking.py`, with these mistakes and traits.
+fn blocking(words: &str) -> Program {
+    let mut program = script("python3", include_str!("blocking.py"));
+    program.command.extend(words.split_whitespace().map(Into::into));
+    program
 }
 
 /// A node in Python that answers each `event` with the value of this expression.

@@ -7,7 +7,8 @@ use crate::promises::nodes::Nodes;
 use crate::promises::offers::Setup;
 use crate::promises::path::Path;
 use crate::promises::payload::Payload;
-use crate::promises::world::{World, ask_for_offers, records};
+use crate::promises::schema::PromisesInput;
+use crate::promises::world::{SYNCS_MAX, World, ask_for_offers, records};
 use std::sync::Arc;
 
 struct Cluster {
@@ -141,13 +142,43 @@ fn each_incarnation_has_its_own_seed_except_in_an_old_finding() {
         Vec::from_iter(sent.map(|letter| letter.message.text.clone()))
     };
     // Saved findings depend on these numbers.
-    let unique = ["S0", "S1", "S2"];
+    let unique = ["1278501483", "735903258", "666379584"];
     assert_eq!(seeds_of_n0(r#""seed": 0"#), unique);
     assert_eq!(seeds_of_n0(r#""about": "by hand""#), unique);
     assert_eq!(
         seeds_of_n0(r#""about": "saved by 0.5.0", "seed": 0"#),
         [unique[0]; 3]
     );
+}
+
+#[test]
+fn a_flush_syncs_on_but_gives_up_on_a_disk_that_is_never_quiet() {
+    let Cluster { mut world, mut nodes } = cluster("{'records': [0]}");
+    world.flush(&mut nodes, 0, &mut Vec::new()).unwrap();
+    assert_eq!(world.replica(0).synced, SYNCS_MAX);
+}
+
+#[test]
+fn the_schema_has_each_kind_of_input() {
+    let mut cluster = cluster(
+        "{'offers': {'links': 'connections', 'membership': True, 'actions': ['rest']}, \
+          'records': [event], 'timer': 'election', 'messages': [{'to': 0, 'message': 7}]}",
+    );
+    for step in [
+        json!({"type": "join", "node": 3}),
+        json!({"type": "deliver", "from": 1, "to": 0, "message": 7}),
+        json!({"type": "timeout", "node": 0, "timer": "election"}),
+        json!({"type": "sync", "node": 0, "answers": 1}),
+        json!({"type": "read", "node": 0}),
+        json!({"type": "action", "node": 0, "name": "rest"}),
+        json!({"type": "members", "node": 0, "members": [0, 1]}),
+        json!({"type": "disconnect", "node": 0, "peer": 1}),
+    ] {
+        let action: Action = serde_json::from_value(step).unwrap();
+        cluster.take(action.clone());
+        let input = cluster.last_record(action.node());
+        assert!(serde_json::from_value::<PromisesInput>(input).is_ok(), "{action}");
+    }
 }
 
 #[test]
@@ -196,6 +227,29 @@ fn a_step_that_is_impossible_becomes_the_closest_one() {
         (Action::Timeout { node: 0, timer }, None),
     ] {
         assert_eq!(cluster.world.closest(&step), closest, "{step}");
+    }
+}
+
+#[test]
+fn a_random_id_does_not_decide_which_message_is_closest() {
+    let mut cluster = cluster(
+        "{'offers': {'deterministic': False, 'links': 'duplicating'}, \
+          'messages': [{'to': 1, 'message': {'id': id, 'body': body}} \
+                       for id, body in [(500, [1, 2]), (900, [1, 2]), (2, [1, 3]), (3, [2, 2, 2])]]}",
+    );
+    let step = |id: u64, body: Value, again| Action::Deliver {
+        from: 0,
+        to: 1,
+        message: Arc::new(payload(json!({"id": id, "body": body}))),
+        again,
+    };
+    cluster.take(step(500, json!([1, 2]), false));
+    for (saved, closest) in [
+        (step(1, json!([1, 2]), false), step(900, json!([1, 2]), false)),
+        (step(1, json!([1, 2]), true), step(500, json!([1, 2]), true)),
+        (step(1, json!([2, 2, 7]), true), step(3, json!([2, 2, 2]), false)),
+    ] {
+        assert_eq!(cluster.world.closest(&saved), Some(closest));
     }
 }
 

@@ -1,0 +1,134 @@
+//! Nodes that answer the same inputs in several ways. Counters stand in for chance, so the tests do not vary.
+
+use super::designs::{assert_nothing_found, offering};
+use super::*;
+use crate::promises::{Guarantee, nodes::Nodes, path::Path};
+
+/// No two incarnations in one process send the same message.
+const STAMPS: [[&str; 2]; 2] = [
+    [
+        "        self.epoch = 0\n",
+        "        self.epoch = 0\n        sys.lives = getattr(sys, 'lives', 0) + 1\n",
+    ],
+    [
+        r#""epoch": self.epoch, **fields"#,
+        r#""epoch": self.epoch, "by": [sys.lives, {"life": sys.lives}], **fields"#,
+    ],
+];
+
+/// n0 claims epoch 1 at its start. So does n1, but only in those of its starts that match
+/// `pattern`. A file in `dir` counts the starts.
+fn sometimes_wrong(dir: &std::path::Path, pattern: &str) -> Program {
+    let file = dir.join("starts");
+    let source = format!(
+        r#"while read line; do case $line in
+             *'"start","id":0'*) seq=0 leads=1;;
+             *'"start","id":1'*) seq=0 leads=null; echo >> {file:?}
+                 case $(($(wc -l < {file:?}))) in {pattern}) leads=1;; esac;;
+             *) seq=${{line#*:}}; seq=${{seq%%,*}} leads=null;;
+           esac; echo '{{"seq":'$seq',"leads":'$leads'}}'; done"#
+    );
+    script("sh", &source)
+}
+
+#[test]
+fn a_violation_is_reported_and_saved_with_how_often_it_replays() {
+    for (pattern, repeated, tried) in [("1", 0, 10), ("1|4|5|22", 2, 10), ("*", 1, 1)] {
+        let dir = tempfile::tempdir().unwrap();
+        let program = sometimes_wrong(dir.path(), pattern);
+        let plan = Plan {
+            without: vec![Guarantee::Progress],
+            ..plan(0, 1)
+        };
+        let (text, json) = plan.search(&program).unwrap().tell(dir.path());
+        assert!(text.contains("one-leader  BROKEN"), "{text}");
+        assert!(
+            text.contains(&format!("in {repeated} of {tried} replays")),
+            "{text}"
+        );
+        assert_eq!(text.contains("one real execution"), repeated < tried, "{text}");
+        assert_eq!(
+            json["finding"]["replays"],
+            json!({"tried": tried, "repeated": repeated})
+        );
+        assert_eq!(json["finding"]["reproducible"], repeated > 0);
+        assert!(dir.path().join("finding.html").exists());
+
+        // The 22nd start is the last try of this replay.
+        let again = plan.replay(&program, &dir.path().join("finding.json")).unwrap();
+        assert_eq!(again.findings.is_empty(), repeated == 0, "{pattern}");
+    }
+}
+
+#[test]
+fn an_execution_that_never_happens_again_is_told_step_by_step() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("has failed");
+    let once = format!(
+        "            import os\n            \
+         os.path.exists({file:?}) or os.mkdir({file:?}) or sys.exit('only once')\n            \
+         self.vote = candidate\n"
+    );
+    let program = example(&[["            self.vote = candidate\n", &once]]);
+    let (text, json) = plan(0, 1).search(&program).unwrap().tell(dir.path());
+    assert_eq!(json["finding"]["kind"], "exits", "{text}");
+    let steps = Path::read(&dir.path().join("finding.json")).unwrap().steps;
+    let last = format!("{}. {}", steps.len(), steps.last().unwrap());
+    assert!(
+        text.contains(last.split(':').next().unwrap()) && text.contains("only once"),
+        "{text}"
+    );
+}
+
+#[test]
+fn walks_that_diverge_are_dropped_and_counted() {
+    let (text, json) = assert_nothing_found(&offering("{'deterministic': False}", &STAMPS), 2000);
+    assert!(json["diverged"].as_u64() > Some(0), "{text}");
+    assert!(
+        text.contains(&format!("dropped: {}.", json["diverged"])),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_process_gets_no_input_after_it_has_diverged() {
+    // Each answer has the number of lines that the process has got.
+    let program = answering("setattr(sys, 'n', getattr(sys, 'n', 0) + 1) or {'leads': sys.n}");
+    let mut nodes = Nodes::new(&program);
+    nodes.expect_nondeterminism();
+    let input = r#""type":"any""#;
+    let first = nodes.ask(0, None, input).unwrap();
+    let second = nodes.ask(0, Some(&first), input).unwrap();
+    let third = nodes.ask(0, Some(&second), input).unwrap();
+    for earlier in [second, third] {
+        let alarm = nodes.ask(0, Some(&earlier), input).unwrap_err();
+        assert_eq!(alarm.kind.name(), "not-deterministic");
+    }
+    assert_eq!(nodes.ask(0, None, input).unwrap().answer.leads, Some(6));
+}
+
+#[test]
+fn a_finding_is_shrunk_and_replayed_although_no_message_is_sent_twice() {
+    let forgets = [r#"record["epoch"], record["vote"]"#, r#"record["epoch"], None"#];
+    let program = offering("{'deterministic': False}", &[STAMPS[0], STAMPS[1], forgets]);
+    let (text, json) = search(&program, 1000);
+    let finding = &json["finding"];
+    assert_eq!(finding["replays"], json!({"tried": 10, "repeated": 10}), "{text}");
+    assert!(
+        finding["steps"].as_u64() < finding["steps_before_shrinking"].as_u64(),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_hang_is_not_dropped_as_a_divergence() {
+    let source = r#"read line; echo '{"seq":0,"leads":'$$'}'; sleep 60"#;
+    let mut nodes = Nodes::new(&Program {
+        timeout: Duration::from_millis(200),
+        ..script("sh", source)
+    });
+    nodes.expect_nondeterminism();
+    let started = nodes.ask(0, None, "");
+    let hung = started.and_then(|start| nodes.ask(0, Some(&start), ""));
+    assert_eq!(hung.unwrap_err().kind.name(), "hangs");
+}

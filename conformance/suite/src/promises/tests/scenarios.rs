@@ -1,0 +1,48 @@
+//! The guided scenarios, on a node with blocking storage. `benchmark.py` measures them over more seeds.
+
+use super::designs::assert_nothing_found;
+use super::*;
+use crate::promises::{alarm::Kind, recovery::TIME_LIMIT, search::Search, world::ask_for_offers};
+
+#[test]
+fn scenarios_reach_their_goals_with_three_syncs_for_a_vote() {
+    for traits in ["", "no-leads ticks"] {
+        let (text, json) = assert_nothing_found(&blocking(traits), 3000);
+        let scenarios = json["scenarios"].as_array().unwrap();
+        let reached = scenarios
+            .iter()
+            .filter(|scenario| scenario["reached"].as_u64() > Some(0));
+        assert!(reached.count() == 3 && !text.contains("goal"), "{traits}: {text}");
+    }
+}
+
+#[test]
+fn the_verdict_names_the_scenarios_that_never_reach_their_goals() {
+    let plan = Plan {
+        without: vec![crate::promises::Guarantee::Progress],
+        ..plan(0, 1000)
+    };
+    let (text, _) = told(&plan.search(&answering("{}")).unwrap());
+    let line = "`duel` never reached its goal (tries: 2): the first of two candidates wins.";
+    assert!(text.contains(line), "{text}");
+}
+
+#[test]
+fn mistakes_of_storage_are_found_on_paths_that_replay() {
+    // With these seeds they take few steps. Shrinking would take longer, and is left out.
+    for (mistake, seed) in [
+        ("figure-8", 1),
+        ("torn-vote", 1),
+        ("recovery-keeps-suffix", 1),
+        ("old-snapshot-overwrites unordered", 1),
+        ("step-down-forgets-vote no-leads ticks", 1),
+    ] {
+        let plan = plan(seed, 10_000);
+        let mut search = Search::new(&plan, &blocking(mistake));
+        let offers = ask_for_offers(&mut search.nodes, &Map::new()).unwrap();
+        let (path, alarm) = *search.run(&offers).expect_err(mistake);
+        let replayed = path.replay(&mut search.nodes, &offers, TIME_LIMIT).alarm;
+        assert!(matches!(alarm.kind, Kind::Breaks(_)), "{mistake}: {}", alarm.why);
+        assert_eq!(replayed.map(|again| again.kind), Some(alarm.kind), "{mistake}");
+    }
+}
