@@ -26,7 +26,8 @@ pub struct Promises {
     /// Stop searching after so many seconds [default: 60, or no limit with --steps].
     #[arg(long, group = "search", value_parser = clap::value_parser!(u64).range(1..))]
     seconds: Option<u64>,
-    /// Stop searching after about so many steps. The result is then the same on every machine.
+    /// Stop searching after about so many steps. A deterministic node then gets the same result on every
+    /// machine.
     #[arg(long, group = "search", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     steps: Option<u64>,
     /// Go on after a finding, and report each different one once.

@@ -13,13 +13,15 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 const HELP: &str = "\
-The program reads one JSON object a line from stdin, and answers each with one on stdout. The suite is its network, its
-clock and its disk. specs/your-node.md describes the lines. There are two modes:
+The program reads one JSON object a line from stdin, and answers each with one on stdout. The suite \
+is its network, its clock and its disk. specs/your-node.md describes the lines. There are two modes:
 
-  exact       The program is one replica of our protocol, and must do what the model does. The first stage
-              that fails ends the run.
-  --promises  The program is all replicas of any protocol. Random walks with crashes and lost messages
-              look for a broken guarantee: see specs/promises.md. Exit code 0 says that they have found none.
+  exact       The program is one replica of our protocol, and must do what the model does. The
+              first stage that fails ends the run.
+  --promises  The program is all replicas of any protocol. Random walks with crashes and lost
+              messages look for a broken guarantee: see specs/promises.md.
+
+The exit code is 0 if nothing was found, 1 after a finding or an error, and 2 for wrong usage.
 
 Examples:
   katakv-conformance test -- python3 conformance/examples/node/node.py
@@ -27,23 +29,27 @@ Examples:
   katakv-conformance test --stage election -- ./my-node    one stage
   katakv-conformance test --export vectors                 the cases, for your own test runner
   katakv-conformance test --promises -- ./my-node          search for a minute
-  katakv-conformance test --promises --keep-going --limit window=1 --offer links=ordered -- ./my-node
+  katakv-conformance test --promises --keep-going --limit window=1 -- ./my-node
                                                            all findings, in one setting
+  katakv-conformance test --promises --offer deterministic=false -- ./my-node
+                                                           a node with threads or random ids
   katakv-conformance test --replay finding.json -- ./my-node
                                                            take the steps of a finding again
 
 JSON:
-  {holds, stages: [{stage, result, cases, passed, edges, walks, seconds, failure}]}, or {holds, error}
+  {holds, stages: [{stage, result, cases, passed, edges, walks, seconds, failure}]},
+  or {holds, error}
   result   passed, failed, not run, or exported
   failure  null, or {summary, node, steps, expected, came, rule, reproducible, stderr, trace, files}
 
 JSON with --promises or --replay:
-  {result, promises: [{promise, result, why, judged}], offers, not_offered, seed, seconds, steps, walks,
-   crashes, changes, settings, longest_path, replayed, finding, findings}, or {result, error}
+  {result, promises: [{promise, result, why, judged}], offers, not_offered, seed, seconds, steps,
+   walks, diverged, crashes, changes, scenarios: [{scenario, played, reached}], settings,
+   longest_path, replayed, finding, findings}, or {result, error}
   result    nothing found, failed, or error. Of a guarantee: nothing found, broken, or not tested
   replayed  null, or {unchanged, saved}: steps of the file
-  finding   null, or {kind, summary, steps, steps_before_shrinking, reproducible, answers, stderr, path,
-            files}
+  finding   null, or {kind, summary, steps, steps_before_shrinking, reproducible,
+            replays: {tried, repeated}, answers, stderr, path, files}
   findings  all of them, with --keep-going. `finding` is the first
   kind      a guarantee, exits, hangs, no-answer, or not-deterministic";
 
