@@ -1,4 +1,4 @@
-//! Attacks the intersection of two quorums. After a [`Partition`], a replica that was cut off campaigns. Its
+//! Tests the intersection of two quorums. After a [`Partition`], a replica that was cut off campaigns. Its
 //! majority shares as few replicas as possible with the leader's side, so one witness may be all that
 //! protects the acknowledged writes. First that witness suffers a fault, which must not make it forget them.
 //!
@@ -38,12 +38,20 @@ impl Script<'_> {
                 return Ok(false);
             }
         }
-        let has_won = if let Upset::TornElection(_) = upset {
-            // A second attempt would let the witness time out, which repairs its disk.
-            self.depose(challenger)?;
-            self.campaign(challenger, voters)?
-        } else {
-            self.elect(challenger, voters)?
+        let has_won = match upset {
+            Upset::LateMessages if self.chance(0.3) => {
+                // The votes of an earlier election must not count.
+                self.depose(challenger)?;
+                self.wake(challenger)?;
+                self.deliver_late(challenger)?;
+                self.leads(challenger)? || self.elect(challenger, voters)?
+            }
+            Upset::TornElection(_) => {
+                // A second attempt would let the witness time out, which repairs its disk.
+                self.depose(challenger)?;
+                self.campaign(challenger, voters)?
+            }
+            _ => self.elect(challenger, voters)?,
         };
         if has_won {
             self.serve(&quorum)?;
@@ -56,8 +64,8 @@ impl Script<'_> {
     fn upset(&mut self, witness: u8, side: &[u8], upset: Upset) -> Result<bool, Alarm> {
         match upset {
             Upset::Restart => {
-                if self.chance(0.5) {
-                    self.tear = Some((witness, self.dice.below(3)));
+                if self.chance(0.6) {
+                    self.tear = Some((witness, self.dice.one_of(&[0, 0, 1, 2])));
                     self.act(witness)?;
                     self.tear = None;
                 }

@@ -21,9 +21,12 @@ const HEARTBEATS_MAX: usize = 5;
 pub struct Partition {
     /// The leader, and then the replicas that it has reached.
     pub(super) side: Vec<u8>,
+    /// The messages that may still arrive late.
     pub(super) withheld: Vec<Letter>,
     /// Whether the leader has acknowledged a write while a replica was cut off.
     pub has_served: bool,
+    /// Whether the leader has just replaced another one.
+    has_failed_over: bool,
 }
 
 impl Partition {
@@ -38,7 +41,9 @@ impl Script<'_> {
         self.withheld = before.map_or(Vec::new(), |before| before.withheld.clone());
         let informed = before.map_or(self.others(&[]), |before| before.side.clone());
         let has_served = before.is_some_and(|before| before.has_served);
-        let stays = has_served && self.chance(0.55) && self.leads(informed[0])?;
+        // A new leader mostly gets to repair the logs of the others.
+        let is_new = before.is_some_and(|before| before.has_failed_over);
+        let stays = has_served && self.chance(if is_new { 0.7 } else { 0.3 }) && self.leads(informed[0])?;
         let quorum = if stays {
             informed
         } else {
@@ -78,7 +83,7 @@ impl Script<'_> {
         let latest = self.world.judge.writes.values().next_back();
         let key = latest.filter(|_| is_costly).map(|fate| fate.write.key.clone());
         self.step(&Action::Read { node: leader, key })?;
-        if has_served && self.chance(0.75) {
+        if is_costly || (has_served && self.chance(0.5)) {
             // The followers learn of the commit, and a linearizable read completes.
             self.exchange(&side, TRIPS_MAX)?;
         }
@@ -89,6 +94,7 @@ impl Script<'_> {
         }
         Ok(Partition {
             has_served: has_served && side.len() < self.world.replicas.len(),
+            has_failed_over: before.is_some() && !stays,
             side,
             withheld: std::mem::take(&mut self.withheld),
         })
@@ -109,8 +115,11 @@ impl Script<'_> {
             self.stall_and_crash(informed)?;
         }
         // No follower gets these writes, so the logs diverge.
-        let count = self.dice.one_of(&[0, 0, 0, 2, 6, 6]);
+        let count = self.dice.one_of(&[0, 0, 0, 3, 7, 7, 7]);
         self.write(old, count)?;
+        if count > 0 && self.chance(0.4) {
+            self.deliver_late(old)?;
+        }
         // With a longer log, the old leader would refuse its vote.
         let old_votes = count == 0 && self.chance(0.8);
         let mut candidates = self.shuffled(self.others(&[]));

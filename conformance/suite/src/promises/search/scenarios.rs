@@ -17,7 +17,7 @@ const PARTITIONS_EVERY: usize = 3;
 const CHARGED_STEPS_MAX: usize = 5000;
 
 /// The lengths of the sequences of partitions.
-const LENGTHS: [usize; 4] = [3, 5, 7, 10];
+const LENGTHS: [usize; 4] = [4, 5, 7, 10];
 
 /// An election is torn at up to this many gaps between syncs.
 const GAPS_MAX: usize = 4;
@@ -110,8 +110,9 @@ impl Search<'_> {
             self.effort.count(Scenario::Partitions, partition.has_served);
             played.push((end.clone(), partition));
         }
-        // Branches come last, since a nondeterministic node may not find its way back from one.
-        for (end, partition) in played.iter().rev() {
+        // Branches come last, since a nondeterministic node may not find its way back from one. The first
+        // partition is much the same in each sequence, and gets none.
+        for (end, partition) in played.iter().skip(1).rev() {
             if self.goes_on() {
                 self.probe(&mut round, end, partition, dice)?;
             }
