@@ -88,7 +88,8 @@ def main() -> None:
     bugs = [bug for bug in known if re.search(args.only, bug.name)]
     if not bugs:
         parser.error("--only matches no bug; see known-bugs.toml")
-    os.environ.update(KATAKV_CONFORMANCE=args.program, PYTHONPATH=str(EXAMPLES / "node"))
+    # OVERLAY makes the Go runtime deterministic.
+    os.environ.update(KATAKV_CONFORMANCE=args.program, OVERLAY="1", PYTHONPATH=str(EXAMPLES / "node"))
 
     width = max(len(bug.name) for bug in bugs)
     print(" " * width + "".join(f"seed {seed}".rjust(10) for seed in args.seeds))

@@ -133,13 +133,9 @@ impl Nodes {
                 note(format_args!(
                     "n{node} has not answered within {timeout:?}. A new process gets the same inputs."
                 ));
-                match self.ask_process(node, key, &input) {
-                    // The new process has not got as far as the slow input.
-                    Err(again) if again.kind == Kind::NotDeterministic && !self.is_deterministic => {
-                        Err(alarm)
-                    }
-                    answered => answered,
-                }
+                // A process that diverges never gets as far as the slow input.
+                self.ask_process(node, key, &input)
+                    .map_err(|again| if self.expects(&again) { alarm } else { again })
             }
             answered => answered,
         }
@@ -151,7 +147,7 @@ impl Nodes {
         if previous.is_none() || at != previous {
             process.begin_case();
             if let Err(alarm) = self.restore(&mut process, node, previous) {
-                if alarm.kind == Kind::NotDeterministic && !self.is_deterministic {
+                if self.expects(&alarm) {
                     self.processes[usize::from(node)] = Some((process, NOWHERE));
                 }
                 return Err(alarm);
@@ -229,8 +225,9 @@ impl Nodes {
         }
     }
 
-    pub fn is_deterministic(&self) -> bool {
-        self.is_deterministic
+    /// Whether `alarm` is only the divergence of a node that is known to be nondeterministic.
+    pub fn expects(&self, alarm: &Alarm) -> bool {
+        alarm.kind == Kind::NotDeterministic && !self.is_deterministic
     }
 
     pub fn is_full(&self) -> bool {

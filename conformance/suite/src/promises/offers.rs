@@ -158,7 +158,7 @@ impl Offers {
         Ok(offers)
     }
 
-    /// Leaves the limit `name` only this value. The node need not have offered the value, but one of its type.
+    /// Leaves the limit `name` only this value. The value must have the type of an offered one.
     pub fn fix_limit(&mut self, name: &str, value: &Value) -> Result<(), String> {
         let known = self.all_limits();
         let Some(offered) = known.get(name) else {

@@ -266,7 +266,10 @@ impl Verdict {
             let judged = effort.judged[guarantee as usize];
             json!({"promise": guarantee, "result": result, "why": why, "judged": judged})
         });
-        let scenarios = effort.scenarios.iter().map(|(scenario, (played, reached))| json!({"scenario": scenario.name(), "played": played, "reached": reached}));
+        let scenarios = effort.scenarios.iter().map(|(scenario, (played, reached))| {
+            let name = scenario.name();
+            json!({"scenario": name, "played": played, "reached": reached})
+        });
         let replayed = |(unchanged, saved)| json!({"unchanged": unchanged, "saved": saved});
         json!({
             "result": if self.findings.is_empty() { "nothing found" } else { "failed" },

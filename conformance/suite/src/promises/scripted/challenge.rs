@@ -1,6 +1,6 @@
 //! Tests the intersection of two quorums. After a [`Partition`], a replica that was cut off campaigns. Its
-//! majority shares as few replicas as possible with the leader's side, so one witness may be all that
-//! protects the acknowledged writes. First that witness suffers a fault, which must not make it forget them.
+//! majority shares as few replicas as possible with the leader's side, so one voter may be all that
+//! protects the acknowledged writes. First that voter suffers a fault, which must not make it forget them.
 //!
 //! A win is no violation, since a Paxos leader fetches what it lacks. So the winner serves, and clients read.
 
@@ -9,21 +9,21 @@ use crate::promises::alarm::Alarm;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// What happens to the witness.
+/// What happens to a voter that is in both quorums.
 #[derive(Clone, Copy)]
 pub enum Upset {
-    /// The witness restarts, perhaps after one of its actions.
+    /// The voter restarts, perhaps after one of its actions.
     Restart,
     /// Old messages of each kind arrive, the oldest last.
     LateMessages,
-    /// The witness takes part in an election, and crashes between two syncs after passing this many such gaps.
+    /// The voter takes part in an election, and crashes between two syncs after this many such gaps.
     TornElection(usize),
 }
 
 impl Script<'_> {
     /// Returns whether `upset` was possible.
     pub fn challenge(&mut self, partition: &Partition, upset: Upset) -> Result<bool, Alarm> {
-        // Mostly a follower is the witness, and the leader stays away.
+        // Mostly a follower is the voter, and the leader stays away.
         let mut side = partition.side.clone();
         if self.chance(0.85) {
             side.rotate_left(1);
@@ -33,8 +33,8 @@ impl Script<'_> {
         quorum.truncate(self.world.replicas.len() / 2 + 1);
         let (challenger, voters) = (quorum[0], &quorum[1..]);
         self.withheld.clone_from(&partition.withheld);
-        for &witness in voters.iter().filter(|voter| side.contains(voter)) {
-            if !self.upset(witness, &side, upset)? {
+        for &voter in voters.iter().filter(|node| side.contains(node)) {
+            if !self.upset(voter, &side, upset)? {
                 return Ok(false);
             }
         }
@@ -47,7 +47,7 @@ impl Script<'_> {
                 self.leads(challenger)? || self.elect(challenger, voters)?
             }
             Upset::TornElection(_) => {
-                // A second attempt would let the witness time out, which repairs its disk.
+                // A second attempt would let the voter time out, which repairs its disk.
                 self.depose(challenger)?;
                 self.campaign(challenger, voters)?
             }
@@ -61,38 +61,38 @@ impl Script<'_> {
         Ok(true)
     }
 
-    fn upset(&mut self, witness: u8, side: &[u8], upset: Upset) -> Result<bool, Alarm> {
+    fn upset(&mut self, voter: u8, side: &[u8], upset: Upset) -> Result<bool, Alarm> {
         match upset {
             Upset::Restart => {
                 if self.chance(0.6) {
-                    self.tear = Some((witness, self.dice.one_of(&[0, 0, 1, 2])));
-                    self.act(witness)?;
+                    self.tear = Some((voter, self.dice.one_of(&[0, 0, 1, 2])));
+                    self.act(voter)?;
                     self.tear = None;
                 }
-                self.restart(witness)?;
+                self.restart(voter)?;
             }
             Upset::LateMessages => {
-                if !self.deliver_late(witness)? {
+                if !self.deliver_late(voter)? {
                     return Ok(false);
                 }
             }
             Upset::TornElection(gaps) => {
                 let candidate = if self.chance(0.6) {
-                    witness
+                    voter
                 } else {
                     self.dice.one_of(side)
                 };
                 self.depose(candidate)?;
-                self.tear = Some((witness, gaps));
+                self.tear = Some((voter, gaps));
                 self.campaign(candidate, side)?;
                 return Ok(self.tear.take().is_none());
             }
         }
-        self.read(witness)?;
+        self.read(voter)?;
         Ok(true)
     }
 
-    /// `node` gets one old message of each kind from each peer, and may crash between two syncs that they cause.
+    /// `node` gets one old message of each kind from each peer, and may crash between two of the syncs.
     /// Returns whether the links allow that.
     pub(super) fn deliver_late(&mut self, node: u8) -> Result<bool, Alarm> {
         if self.world.setup.offers.links.keep_order() {

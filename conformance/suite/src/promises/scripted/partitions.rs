@@ -65,7 +65,6 @@ impl Script<'_> {
         if self.chance(0.2) {
             self.tear = Some((peers[0], self.dice.below(3)));
         }
-        // Otherwise the earlier messages were only delayed.
         if stays && self.is_lossy() {
             self.withhold(|_| true);
         }
@@ -78,15 +77,7 @@ impl Script<'_> {
             self.exchange(&side, trips)?;
             false
         };
-        // A linearizable read may cost an entry for each key.
-        let is_costly = has_served && self.world.setup.offers.reads == Reads::Linearizable;
-        let latest = self.world.judge.writes.values().next_back();
-        let key = latest.filter(|_| is_costly).map(|fate| fate.write.key.clone());
-        self.step(&Action::Read { node: leader, key })?;
-        if is_costly || (has_served && self.chance(0.5)) {
-            // The followers learn of the commit, and a linearizable read completes.
-            self.exchange(&side, TRIPS_MAX)?;
-        }
+        self.read_at_leader(&side, has_served)?;
         for &node in &side {
             if self.chance(0.4) {
                 self.act(node)?;
@@ -98,6 +89,20 @@ impl Script<'_> {
             side,
             withheld: std::mem::take(&mut self.withheld),
         })
+    }
+
+    /// Shows the judge what the leader of `side` has committed.
+    fn read_at_leader(&mut self, side: &[u8], has_served: bool) -> Result<(), Alarm> {
+        // A linearizable read may cost an entry for each key.
+        let is_costly = has_served && self.world.setup.offers.reads == Reads::Linearizable;
+        let latest = self.world.judge.writes.values().next_back();
+        let key = latest.filter(|_| is_costly).map(|fate| fate.write.key.clone());
+        self.step(&Action::Read { node: side[0], key })?;
+        if is_costly || (has_served && self.chance(0.5)) {
+            // The followers learn of the commit, and a linearizable read completes.
+            self.exchange(side, TRIPS_MAX)?;
+        }
+        Ok(())
     }
 
     /// Whether this sequence loses messages. The others only delay them, which suits a node that is slow to
@@ -139,7 +144,7 @@ impl Script<'_> {
         Ok(quorum)
     }
 
-    /// The leader of `side` replicates writes while one disk stalls. That replica then crashes and loses them.
+    /// The leader of `side` replicates writes while one disk stalls. Its replica then crashes.
     fn stall_and_crash(&mut self, side: &[u8]) -> Result<(), Alarm> {
         let node = if self.chance(0.7) { side[0] } else { side[1] };
         self.stalled = Some(node);
@@ -163,7 +168,10 @@ impl Script<'_> {
             if !self.exchange(side, TRIPS_MAX)? {
                 break;
             }
-            self.write(leader, u16::from(beat % 2 == 0))?;
+            // The leader may have refused the last write, or may only be slow.
+            if beat % 2 == 0 {
+                self.write(leader, 1)?;
+            }
             if !self.exchange(side, TRIPS_MAX)? {
                 break;
             }

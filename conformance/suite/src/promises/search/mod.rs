@@ -201,7 +201,7 @@ impl<'a> Search<'a> {
     fn get_past(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
         let Err(raised) = outcome else { return Ok(()) };
         let (_, alarm) = &*raised;
-        if alarm.kind == Kind::NotDeterministic && !self.nodes.is_deterministic() {
+        if self.nodes.expects(alarm) {
             self.effort.diverged += 1;
             return Ok(());
         }

@@ -44,9 +44,8 @@ impl Search<'_> {
         for interlude in interludes(setup) {
             let mut end = self.start(setup)?;
             let seed = setup.seed.into();
-            if let Some(has_won) = self.play(&mut Round::default(), &mut end, seed, |script| {
-                script.duel(&interlude)
-            })? {
+            let duel = |script: &mut Script<'_>| script.duel(&interlude);
+            if let Some(has_won) = self.play(&mut Round::default(), &mut end, seed, duel)? {
                 self.effort.count(Scenario::Duel, has_won);
             }
         }
@@ -101,10 +100,8 @@ impl Search<'_> {
         let mut played: Vec<(End, Partition)> = Vec::new();
         for _ in 0..dice.one_of(&LENGTHS) {
             let before = played.last().map(|(_, partition)| partition);
-            let Some(partition) = self.play(&mut round, &mut end, dice.word(), |script| {
-                script.partition(before)
-            })?
-            else {
+            let next = |script: &mut Script<'_>| script.partition(before);
+            let Some(partition) = self.play(&mut round, &mut end, dice.word(), next)? else {
                 break;
             };
             self.effort.count(Scenario::Partitions, partition.has_served);
@@ -135,7 +132,7 @@ impl Search<'_> {
             upsets.extend((0..GAPS_MAX).map(Upset::TornElection));
         }
         // Only the first branch is sure not to diverge, so each upset is first now and then.
-        if !self.nodes.is_deterministic() {
+        if !end.world.setup.offers.deterministic {
             upsets.sort_by_cached_key(|_| dice.word());
         }
         let mut gaps_max = GAPS_MAX;

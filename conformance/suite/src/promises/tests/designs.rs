@@ -71,11 +71,13 @@ fn a_seed_takes_the_same_steps_in_every_build() {
     };
     let says_who_leads = figures(&example(&[[""; 2]; 0]), 8000);
     let does_not = figures(&example(&[[r#"self.output["leads"]"#, "_"]]), 3000);
+    let waits = figures(&blocking("ticks"), 3000);
     assert_eq!(
-        [says_who_leads, does_not],
+        [says_who_leads, does_not, waits],
         [
-            "[8123,51,160,2,547,166,149,4069,1022,10]",
-            "[3283,10,54,1,429,0,77,1482,525,3]"
+            "[8325,26,186,2,529,167,166,4448,1049,14]",
+            "[3266,4,63,1,436,0,76,1460,406,5]",
+            "[3138,3,48,1,388,59,42,777,0,4]"
         ]
     );
 }

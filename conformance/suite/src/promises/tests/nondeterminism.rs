@@ -132,3 +132,12 @@ fn a_hang_is_not_dropped_as_a_divergence() {
     let hung = started.and_then(|start| nodes.ask(0, Some(&start), ""));
     assert_eq!(hung.unwrap_err().kind.name(), "hangs");
 }
+
+#[test]
+fn a_lack_of_progress_is_replayed_only_three_times() {
+    let (text, _) = search(&answering("{'offers': {'deterministic': False}}"), 1);
+    assert!(
+        text.contains("progress    BROKEN") && text.contains("3 of 3 replays"),
+        "{text}"
+    );
+}

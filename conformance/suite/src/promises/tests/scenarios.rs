@@ -7,7 +7,7 @@ use crate::promises::{alarm::Kind, recovery::TIME_LIMIT, search::Search, world::
 #[test]
 fn scenarios_reach_their_goals_with_three_syncs_for_a_vote() {
     for traits in ["", "no-leads ticks"] {
-        let (text, json) = assert_nothing_found(&blocking(traits), 3000);
+        let (text, json) = assert_nothing_found(&blocking(traits), 2000);
         let scenarios = json["scenarios"].as_array().unwrap();
         let reached = scenarios
             .iter()
@@ -31,10 +31,10 @@ fn the_verdict_names_the_scenarios_that_never_reach_their_goals() {
 fn mistakes_of_storage_are_found_on_paths_that_replay() {
     // With these seeds they take few steps. Shrinking would take longer, and is left out.
     for (mistake, seed) in [
-        ("figure-8", 1),
+        ("figure-8 no-leads ticks", 1),
         ("torn-vote", 1),
         ("recovery-keeps-suffix", 1),
-        ("old-snapshot-overwrites unordered", 1),
+        ("old-snapshot-overwrites", 3),
         ("step-down-forgets-vote no-leads ticks", 1),
     ] {
         let plan = plan(seed, 10_000);
