@@ -1,0 +1,3 @@
+module katakv/kit
+
+go 1.26
