@@ -1,0 +1,228 @@
+//! The library's log and state machine, on the suite's disk. Of the state, only snapshots are durable.
+
+use crate::{Limits, Types};
+use futures_util::{Stream, TryStreamExt};
+use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine};
+use openraft::type_config::alias;
+use openraft::{EntryPayload, LogIdOptionExt, LogState, RaftLogReader, RaftSnapshotBuilder};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::io::Result;
+use std::ops::RangeBounds;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+pub type Values = BTreeMap<String, String>;
+type Entry = alias::EntryOf<Types>;
+type LogId = alias::LogIdOf<Types>;
+type Membership = alias::StoredMembershipOf<Types>;
+type Meta = alias::SnapshotMetaOf<Types>;
+type Snapshot = alias::SnapshotOf<Types, Values>;
+type Vote = alias::VoteOf<Types>;
+
+#[derive(Serialize, Deserialize)]
+pub enum Record {
+    Vote(Vote),
+    Append(Vec<Entry>),
+    TruncateFrom(u64),
+    Purge(LogId),
+    Committed(Option<LogId>),
+    Snapshot(Meta, Values),
+}
+
+#[derive(Default)]
+pub struct State {
+    vote: Option<Vote>,
+    log: BTreeMap<u64, Entry>,
+    purged: Option<LogId>,
+    committed: Option<LogId>,
+    snapshot: Option<Snapshot>,
+    pub applied: Meta,
+    pub values: Values,
+}
+
+impl State {
+    fn update(&mut self, record: Record) {
+        match record {
+            Record::Vote(vote) => self.vote = Some(vote),
+            Record::Append(entries) => {
+                for entry in entries {
+                    self.log.insert(entry.log_id.index, entry);
+                }
+            }
+            Record::TruncateFrom(first) => self.log.retain(|&index, _| index < first),
+            Record::Purge(last) => {
+                self.log.retain(|&index, _| index > last.index);
+                self.purged = Some(last);
+            }
+            Record::Committed(id) => self.committed = id,
+            // The library may finish building a snapshot after it has installed a newer one.
+            Record::Snapshot(meta, _) if meta.last_log_id < self.snapshot_id() => {}
+            Record::Snapshot(meta, snapshot) => self.snapshot = Some(Snapshot { meta, snapshot }),
+        }
+    }
+
+    fn snapshot_id(&self) -> Option<LogId> {
+        self.snapshot.as_ref()?.meta.last_log_id
+    }
+}
+
+#[derive(Clone)]
+pub struct Store {
+    pub limits: Limits,
+    state: Arc<Mutex<State>>,
+}
+
+impl Store {
+    pub fn recover(limits: Limits, records: impl Iterator<Item = Record>) -> Store {
+        let mut state = State::default();
+        records.for_each(|record| state.update(record));
+        let state = Arc::new(Mutex::new(state));
+        Store { limits, state }
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("a panic ends the process")
+    }
+
+    fn write(&self, record: Record, when_durable: impl FnOnce() + 'static) {
+        kit::write(&record, when_durable);
+        self.state().update(record);
+    }
+
+    async fn sync(&self, record: Record) -> Result<()> {
+        kit::sync(&record).await;
+        self.state().update(record);
+        Ok(())
+    }
+}
+
+impl RaftLogReader<Types> for Store {
+    async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> Result<Vec<Entry>> {
+        let state = self.state();
+        Ok(state.log.range(range).map(|(_, entry)| entry.clone()).collect())
+    }
+
+    async fn read_vote(&mut self) -> Result<Option<Vote>> {
+        Ok(self.state().vote)
+    }
+}
+
+impl RaftLogStorage<Types> for Store {
+    type LogReader = Store;
+
+    async fn get_log_state(&mut self) -> Result<LogState<Types>> {
+        let state = self.state();
+        let last = state.log.values().next_back().map(|entry| entry.log_id);
+        Ok(LogState {
+            last_purged_log_id: state.purged,
+            last_log_id: last.or(state.purged),
+        })
+    }
+
+    async fn get_log_reader(&mut self) -> Store {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &Vote) -> Result<()> {
+        self.sync(Record::Vote(*vote)).await
+    }
+
+    async fn save_committed(&mut self, id: Option<LogId>) -> Result<()> {
+        if self.limits.save_committed {
+            self.write(Record::Committed(id), || ());
+        }
+        Ok(())
+    }
+
+    async fn read_committed(&mut self) -> Result<Option<LogId>> {
+        Ok(self.state().committed)
+    }
+
+    async fn append<I: IntoIterator<Item = Entry>>(
+        &mut self,
+        entries: I,
+        flushed: IOFlushed<Types>,
+    ) -> Result<()> {
+        let record = Record::Append(entries.into_iter().collect());
+        if self.limits.early_flush {
+            self.write(record, || ());
+            flushed.io_completed(Ok(()));
+        } else {
+            self.write(record, || flushed.io_completed(Ok(())));
+        }
+        Ok(())
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogId>) -> Result<()> {
+        self.sync(Record::TruncateFrom(last.next_index())).await
+    }
+
+    async fn purge(&mut self, last: LogId) -> Result<()> {
+        self.sync(Record::Purge(last)).await
+    }
+}
+
+impl RaftSnapshotBuilder<Types> for Store {
+    type SnapshotData = Values;
+
+    async fn build_snapshot(&mut self) -> Result<Snapshot> {
+        let meta = self.state().applied.clone();
+        let snapshot = self.state().values.clone();
+        let record = Record::Snapshot(meta.clone(), snapshot.clone());
+        self.sync(record).await?;
+        Ok(Snapshot { meta, snapshot })
+    }
+}
+
+impl RaftStateMachine<Types> for Store {
+    type SnapshotData = Values;
+    type SnapshotBuilder = Store;
+
+    async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership)> {
+        let applied = self.state().applied.clone();
+        Ok((applied.last_log_id, applied.last_membership))
+    }
+
+    async fn apply<S>(&mut self, mut entries: S) -> Result<()>
+    where
+        S: Stream<Item = Result<EntryResponder<Types>>> + Unpin + Send,
+    {
+        while let Some((entry, responder)) = entries.try_next().await? {
+            let mut state = self.state();
+            state.applied.last_log_id = Some(entry.log_id);
+            match entry.payload {
+                EntryPayload::Blank => {}
+                EntryPayload::Normal(put) => {
+                    let (key, value) = put.split_once('=').expect("a put is key=value");
+                    state.values.insert(key.into(), value.into());
+                }
+                EntryPayload::Membership(members) => {
+                    state.applied.last_membership = Membership::new(Some(entry.log_id), members);
+                }
+            }
+            if let Some(responder) = responder {
+                responder.send(());
+            }
+        }
+        Ok(())
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Store {
+        self.clone()
+    }
+
+    async fn install_snapshot(&mut self, meta: &Meta, values: Values) -> Result<()> {
+        // At startup the library installs the snapshot that is already on the disk.
+        if self.state().snapshot_id() != meta.last_log_id {
+            self.sync(Record::Snapshot(meta.clone(), values.clone())).await?;
+        }
+        let mut state = self.state();
+        state.applied = meta.clone();
+        state.values = values;
+        Ok(())
+    }
+
+    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>> {
+        Ok(self.state().snapshot.clone())
+    }
+}
