@@ -32,7 +32,7 @@ OFFERS = {
     "replicas": [3, 3, 4, 5],
     "membership": True,
     "actions": ["compact", "transfer"],
-    "limits": {"batch_bytes": [50, 2**16]},
+    "limits": {"batch_bytes": [50, 2**16], "overlap_changes": [False]},
 }
 
 # Without a file name, the library's serializer keeps the snapshot here.
@@ -140,6 +140,9 @@ class Replica:
         # For each unsynced record, the outputs that wait for it.
         self.held: deque[Json] = deque()
         self.replies: list[Json] = []
+        # The library's documentation asks its user to wait for one membership change before the next.
+        self.may_overlap: bool = start["limits"].get("overlap_changes", False)
+        self.is_changing = False
 
     def durable_state(self) -> tuple[Json, Json | None, list[Any]]:
         journal = self.journal
@@ -154,8 +157,12 @@ class Replica:
         added = [("add", peer) for peer in sorted(wanted - self.members())]
         removed = [("rem", peer) for peer in sorted(self.members() - wanted - {self.id})]
         for kind, peer in (added + removed)[:1]:
+            self.is_changing = True
             # `addNodeToCluster` would also pickle the node, which makes the command longer than a small batch.
-            self.store._applyCommand(CHANGE + library.pickle.dumps([kind, str(peer)]), None)
+            self.store._applyCommand(CHANGE + library.pickle.dumps([kind, str(peer)]), self.on_changed)
+
+    def on_changed(self, _result: None, _error: int) -> None:
+        self.is_changing = False
 
     def step(self, event: Json) -> Json:
         answer: Json = {"seq": event["seq"], "messages": [], "replies": []}
@@ -179,7 +186,7 @@ class Replica:
             case "requests":
                 for request in event["requests"]:
                     self.on_request(request)
-            case "members" if has_led:
+            case "members" if has_led and (self.may_overlap or not self.is_changing):
                 self.change(set(event["members"]))
             case "action" if event["name"] == "compact":
                 self.store.forceLogCompaction()
