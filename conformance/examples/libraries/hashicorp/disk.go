@@ -17,11 +17,10 @@ import (
 
 // record is one atomic write, like one transaction of raft-boltdb.
 type record struct {
-	Key      string      `json:",omitempty"`
-	Value    string      `json:",omitempty"`
-	Logs     []*raft.Log `json:",omitempty"`
-	Delete   *[2]uint64  `json:",omitempty"`
-	Snapshot *snapshot   `json:",omitempty"`
+	Set      map[string]string `json:",omitempty"`
+	Logs     []*raft.Log       `json:",omitempty"`
+	Delete   *[2]uint64        `json:",omitempty"`
+	Snapshot *snapshot         `json:",omitempty"`
 }
 
 type snapshot struct {
@@ -31,7 +30,9 @@ type snapshot struct {
 
 // disk is the StableStore, LogStore and SnapshotStore. A write becomes visible once it is durable.
 type disk struct {
-	host *kit.Host // Nil during startup, whose writes are repeated by every incarnation.
+	host       *kit.Host // Nil during startup, whose writes are repeated by every incarnation.
+	atomicVote bool
+	voteTerm   string // With atomicVote, the term that waits for its candidate.
 
 	lock      sync.Mutex
 	stable    map[string]string
@@ -46,8 +47,8 @@ func (d *disk) write(r record) error {
 	d.lock.Lock()
 	defer d.lock.Unlock()
 	switch {
-	case r.Key != "":
-		d.stable[r.Key] = r.Value
+	case r.Set != nil:
+		maps.Copy(d.stable, r.Set)
 	case r.Delete != nil:
 		for index := r.Delete[0]; index <= r.Delete[1]; index++ {
 			delete(d.logs, index)
@@ -63,7 +64,15 @@ func (d *disk) write(r record) error {
 }
 
 func (d *disk) Set(key, value []byte) error {
-	return d.write(record{Key: string(key), Value: string(value)})
+	values := map[string]string{string(key): string(value)}
+	if d.atomicVote && string(key) == "LastVoteTerm" {
+		d.voteTerm = string(value)
+		return nil
+	}
+	if d.atomicVote && string(key) == "LastVoteCand" {
+		values["LastVoteTerm"] = d.voteTerm
+	}
+	return d.write(record{Set: values})
 }
 
 // Get must return nil, and not an empty slice, for a missing key.

@@ -20,11 +20,12 @@ var offers = kit.Object{
 	"membership": true,
 	"actions":    []string{"compact", "transfer"},
 	"limits": kit.Object{
-		"batch":     []int{64, 1, 2},
-		"trailing":  []int{10240, 0, 2},
-		"patience":  []int{3, 20},
-		"fast_path": []bool{true, false},
-		"read":      []string{"verify", "barrier"},
+		"batch":       []int{64, 1, 2},
+		"trailing":    []int{10240, 0, 2},
+		"patience":    []int{3, 20},
+		"fast_path":   []bool{true, false},
+		"read":        []string{"verify", "barrier"},
+		"atomic_vote": []bool{false},
 	},
 }
 
@@ -37,6 +38,8 @@ type limits struct {
 	FastPath bool `json:"fast_path"`
 	// "barrier": a Barrier for each read. "verify": a Barrier for each term, then VerifyLeader for each read.
 	Read string
+	// Steers around torn-vote: the disk saves a vote's term together with its candidate.
+	AtomicVote bool `json:"atomic_vote"`
 }
 
 type replica struct {
@@ -75,7 +78,7 @@ func start(host *kit.Host, in kit.Start) kit.Node {
 		config.Logger = hclog.NewNullLogger()
 	}
 
-	d := &disk{stable: map[string]string{}, logs: map[uint64]raft.Log{}}
+	d := &disk{atomicVote: chosen.AtomicVote, stable: map[string]string{}, logs: map[uint64]raft.Log{}}
 	if !in.Joins {
 		var initial raft.Configuration
 		for node := range len(in.Peers) + 1 {

@@ -42,7 +42,8 @@ class Bugs(unittest.TestCase):
         cluster = self.cluster
         straggler = cluster.isolate_leader_with_pending_write()
         cluster.run_only(ALL - {straggler})
-        cluster.write(100, value_bytes)
+        # Zeros compress well, so over TCP all rejections arrive before the next heartbeat.
+        cluster.write([bytes(value_bytes)] * 100)
         cluster.wait(3)
         # The next leader begins at the end of that log.
         cluster.run_only(set())
@@ -67,7 +68,7 @@ class Bugs(unittest.TestCase):
         slow = 1 - cluster.leader()
         follower = cluster.running[slow]
         earlier_entries = follower.getStatus()["log_len"]
-        cluster.write(40, value_bytes)
+        cluster.write([random.randbytes(value_bytes) for _ in range(40)])
         cluster.paused = {slow}
         for _ in range(200):
             cluster.wait(0.05)
@@ -96,7 +97,7 @@ class Bugs(unittest.TestCase):
         deposed = cluster.isolate_leader_with_pending_write()
         cluster.paused = {deposed}
         cluster.run_only(ALL)
-        leader = cluster.write(100, value_bytes)
+        leader = cluster.write([random.randbytes(value_bytes) for _ in range(100)])
         self.assertTrue(cluster.wait(30, lambda: len(cluster.acknowledged) == 100))
         for node in ALL - {deposed}:
             cluster.running[node].forceLogCompaction()
@@ -197,10 +198,10 @@ class Cluster:
 
         store.put(key, value, callback=on_result)
 
-    def write(self, count: int, value_bytes: int) -> Store:
+    def write(self, values: list[bytes]) -> Store:
         leader = self.running[self.leader()]
-        for key in range(count):
-            self.put(leader, str(key), random.randbytes(value_bytes))
+        for key, value in enumerate(values):
+            self.put(leader, str(key), value)
         return leader
 
     def isolate_leader_with_pending_write(self) -> int:

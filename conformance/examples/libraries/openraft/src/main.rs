@@ -3,6 +3,7 @@
 mod network;
 mod store;
 
+use futures_util::future::{BoxFuture, FutureExt, Shared};
 use kit::{Command, Node, Position, Start, parse};
 use network::Network;
 use openraft::async_runtime::WatchReceiver;
@@ -34,6 +35,8 @@ struct Limits {
 struct Replica {
     raft: Raft<Types, Store>,
     store: Store,
+    /// The commit index may not be durable, so the library's documentation asks reads to wait for this.
+    recovered: Shared<BoxFuture<'static, ()>>,
 }
 
 fn config(limits: Limits) -> Config {
@@ -91,7 +94,14 @@ impl Node for Replica {
             let raft = raft.clone();
             tokio::spawn(async move { raft.initialize(members).await.expect("the disk is empty") });
         }
-        Replica { raft, store }
+        let recovering = raft.clone();
+        let recovery = tokio::spawn(async move { recovering.wait_for_recovery(None).await });
+        let recovered = recovery.map(drop).boxed().shared();
+        Replica {
+            raft,
+            store,
+            recovered,
+        }
     }
 
     async fn serve(&self, _from: u64, kind: &str, body: Value) -> Option<Value> {
@@ -104,6 +114,7 @@ impl Node for Replica {
     }
 
     async fn get(&self, key: String) -> Option<(Option<String>, Position)> {
+        self.recovered.clone().await;
         let policy = if self.store.limits.lease_reads {
             ReadPolicy::LeaseRead
         } else {
