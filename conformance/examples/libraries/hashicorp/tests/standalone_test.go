@@ -7,6 +7,7 @@ package standalone
 import (
 	"errors"
 	"io"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -69,7 +70,7 @@ func tornVote(t *testing.T, nodes []*node, crashesBetweenWrites bool) {
 
 	// The other node wins term 3 without the voter, and commits an entry with the voter alone.
 	entry := raft.Log{Index: 2, Term: 3, Data: []byte("committed")}
-	if !current.appends(t, voter, 3, &entry) {
+	if !current.appends(t, voter, bootstrapEntry, entry) {
 		t.Fatal("the entry is refused")
 	}
 
@@ -82,6 +83,39 @@ func tornVote(t *testing.T, nodes []*node, crashesBetweenWrites bool) {
 
 	if stale.asksForVote(t, voter, 4, bootstrapEntry) {
 		t.Error("BUG: a candidate that lacks a committed entry has a majority")
+	}
+}
+
+func TestSnapshotLoopBug(t *testing.T)     { run(t, snapshotLoop, true) }
+func TestSnapshotLoopControl(t *testing.T) { run(t, snapshotLoop, false) }
+
+// A follower keeps an entry that conflicts with the snapshot that it has installed. So it refuses the next
+// append, and the leader can only send the snapshot again. Only the follower runs.
+func snapshotLoop(t *testing.T, nodes []*node, hasConflict bool) {
+	follower, deposed, leader := nodes[0], nodes[1], nodes[2]
+	follower.start(t)
+	if hasConflict && !deposed.appends(t, follower, bootstrapEntry, raft.Log{Index: 2, Term: 2}) {
+		t.Fatal("the entry is refused")
+	}
+
+	compacted := raft.Log{Index: 2, Term: 3}
+	var reply raft.InstallSnapshotResponse
+	require(t, leader.link.InstallSnapshot(follower.ID, follower.Address, &raft.InstallSnapshotRequest{
+		RPCHeader:          header,
+		SnapshotVersion:    raft.SnapshotVersionMax,
+		Term:               3,
+		Leader:             []byte(leader.Address),
+		LastLogIndex:       compacted.Index,
+		LastLogTerm:        compacted.Term,
+		Configuration:      raft.EncodeConfiguration(follower.GetConfiguration().Configuration()),
+		ConfigurationIndex: bootstrapEntry.Index,
+	}, &reply, strings.NewReader("")))
+	if !reply.Success {
+		t.Fatal("the snapshot is refused")
+	}
+
+	if !leader.appends(t, follower, compacted, raft.Log{Index: 3, Term: 3}) {
+		t.Error("BUG: the follower refuses the entry after its snapshot")
 	}
 }
 
@@ -157,15 +191,15 @@ func (n *node) asksForVote(t *testing.T, voter *node, term uint64, last raft.Log
 	return reply.Granted
 }
 
-func (n *node) appends(t *testing.T, follower *node, term uint64, entry *raft.Log) bool {
+func (n *node) appends(t *testing.T, follower *node, previous, entry raft.Log) bool {
 	var reply raft.AppendEntriesResponse
 	require(t, n.link.AppendEntries(follower.ID, follower.Address, &raft.AppendEntriesRequest{
 		RPCHeader:    header,
-		Term:         term,
+		Term:         entry.Term,
 		Leader:       []byte(n.Address),
-		PrevLogEntry: bootstrapEntry.Index,
-		PrevLogTerm:  bootstrapEntry.Term,
-		Entries:      []*raft.Log{entry},
+		PrevLogEntry: previous.Index,
+		PrevLogTerm:  previous.Term,
+		Entries:      []*raft.Log{&entry},
 	}, &reply))
 	return reply.Success
 }
@@ -175,7 +209,8 @@ type register struct {
 	value atomic.Value
 }
 
-func (r *register) Apply(log *raft.Log) any { return r.value.Swap(string(log.Data)) }
+func (r *register) Apply(log *raft.Log) any     { return r.value.Swap(string(log.Data)) }
+func (r *register) Restore(io.ReadCloser) error { return nil }
 
 type disk struct {
 	*raft.InmemStore

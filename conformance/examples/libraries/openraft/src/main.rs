@@ -1,6 +1,7 @@
 //! The crate `openraft`, unchanged, on the kit for tokio.
 
 mod network;
+mod state;
 mod store;
 
 use futures_util::future::{BoxFuture, FutureExt, Shared};
@@ -12,8 +13,8 @@ use openraft::{Config, EmptyNode, Raft, ReadPolicy, SnapshotPolicy, StepDownPoli
 use openraft_rt::deterministic_rng::DeterministicRng;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use state::Store;
 use std::collections::BTreeSet;
-use store::Store;
 
 type SeededRuntime = DeterministicRng<openraft::TokioRuntime>;
 openraft::declare_raft_types!(pub Types: R = (), Node = EmptyNode, AsyncRuntime = SeededRuntime);

@@ -1,7 +1,8 @@
 //! Both ends of the library's RPCs. Appends are not pipelined.
 
 use crate::Types;
-use crate::store::{Store, Values};
+use crate::state::Store;
+use crate::store::Values;
 use kit::parse;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
 use openraft::network::RPCOption;

@@ -1,100 +1,22 @@
-//! The library's log and state machine, on the suite's disk. Of the state, only snapshots are durable.
+//! The library's traits for the log and the state machine.
 
-use crate::{Limits, Types};
+use crate::Types;
+use crate::state::{Record, Store};
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::type_config::alias;
 use openraft::{EntryPayload, LogIdOptionExt, LogState, RaftLogReader, RaftSnapshotBuilder};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::io::Result;
+pub use std::io::Result;
 use std::ops::RangeBounds;
-use std::sync::{Arc, Mutex, MutexGuard};
 
 pub type Values = BTreeMap<String, String>;
-type Entry = alias::EntryOf<Types>;
-type LogId = alias::LogIdOf<Types>;
+pub type Entry = alias::EntryOf<Types>;
+pub type LogId = alias::LogIdOf<Types>;
 type Membership = alias::StoredMembershipOf<Types>;
-type Meta = alias::SnapshotMetaOf<Types>;
-type Snapshot = alias::SnapshotOf<Types, Values>;
-type Vote = alias::VoteOf<Types>;
-
-#[derive(Serialize, Deserialize)]
-pub enum Record {
-    Vote(Vote),
-    Append(Vec<Entry>),
-    TruncateFrom(u64),
-    Purge(LogId),
-    Committed(Option<LogId>),
-    Snapshot(Meta, Values),
-}
-
-#[derive(Default)]
-pub struct State {
-    vote: Option<Vote>,
-    log: BTreeMap<u64, Entry>,
-    purged: Option<LogId>,
-    committed: Option<LogId>,
-    snapshot: Option<Snapshot>,
-    pub applied: Meta,
-    pub values: Values,
-}
-
-impl State {
-    fn update(&mut self, record: Record) {
-        match record {
-            Record::Vote(vote) => self.vote = Some(vote),
-            Record::Append(entries) => {
-                for entry in entries {
-                    self.log.insert(entry.log_id.index, entry);
-                }
-            }
-            Record::TruncateFrom(first) => self.log.retain(|&index, _| index < first),
-            Record::Purge(last) => {
-                self.log.retain(|&index, _| index > last.index);
-                self.purged = Some(last);
-            }
-            Record::Committed(id) => self.committed = id,
-            // The library may finish building a snapshot after it has installed a newer one.
-            Record::Snapshot(meta, _) if meta.last_log_id < self.snapshot_id() => {}
-            Record::Snapshot(meta, snapshot) => self.snapshot = Some(Snapshot { meta, snapshot }),
-        }
-    }
-
-    fn snapshot_id(&self) -> Option<LogId> {
-        self.snapshot.as_ref()?.meta.last_log_id
-    }
-}
-
-#[derive(Clone)]
-pub struct Store {
-    pub limits: Limits,
-    state: Arc<Mutex<State>>,
-}
-
-impl Store {
-    pub fn recover(limits: Limits, records: impl Iterator<Item = Record>) -> Store {
-        let mut state = State::default();
-        records.for_each(|record| state.update(record));
-        let state = Arc::new(Mutex::new(state));
-        Store { limits, state }
-    }
-
-    pub fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("a panic ends the process")
-    }
-
-    fn write(&self, record: Record, when_durable: impl FnOnce() + 'static) {
-        kit::write(&record, when_durable);
-        self.state().update(record);
-    }
-
-    async fn sync(&self, record: Record) -> Result<()> {
-        kit::sync(&record).await;
-        self.state().update(record);
-        Ok(())
-    }
-}
+pub type Meta = alias::SnapshotMetaOf<Types>;
+pub type Snapshot = alias::SnapshotOf<Types, Values>;
+pub type Vote = alias::VoteOf<Types>;
 
 impl RaftLogReader<Types> for Store {
     async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> Result<Vec<Entry>> {
