@@ -72,7 +72,8 @@ func (t *transport) TimeoutNow(
 }
 
 func (t *transport) InstallSnapshot(
-	to id, _ address, request *raft.InstallSnapshotRequest, reply *raft.InstallSnapshotResponse, data io.Reader,
+	to id, _ address, request *raft.InstallSnapshotRequest, reply *raft.InstallSnapshotResponse,
+	data io.Reader,
 ) error {
 	return t.call(to, "snapshot", snapshotRequest{request, kit.Must(io.ReadAll(data))}, reply)
 }

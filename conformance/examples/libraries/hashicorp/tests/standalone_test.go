@@ -170,7 +170,8 @@ func (n *node) config() *raft.Config {
 }
 
 func (n *node) start(t *testing.T) {
-	started, err := raft.NewRaft(n.config(), &n.state, &n.disk, &n.disk, raft.NewInmemSnapshotStore(), &n.link)
+	snapshots := raft.NewInmemSnapshotStore()
+	started, err := raft.NewRaft(n.config(), &n.state, &n.disk, &n.disk, snapshots, &n.link)
 	require(t, err)
 	n.Raft = started
 	t.Cleanup(func() {
@@ -235,7 +236,8 @@ func (l *link) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.Ap
 }
 
 func (l *link) AppendEntries(
-	id raft.ServerID, to raft.ServerAddress, request *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse,
+	id raft.ServerID, to raft.ServerAddress,
+	request *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse,
 ) error {
 	err := l.InmemTransport.AppendEntries(id, to, request, reply)
 	if hook, isSet := l.beforeReply.Load().(func() error); isSet && err == nil {
