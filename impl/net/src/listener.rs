@@ -1,7 +1,7 @@
-//! Where a server accepts connections: a port, or a Unix socket.
+//! Where a server accepts connections: a port, a Unix socket, or within its own process.
 
 use katakv_common::Address;
-use katakv_common::stream::Socket;
+use katakv_common::stream::{Socket, in_process};
 use katakv_platform as platform;
 use katakv_platform::tcp::TcpListener;
 use std::net::SocketAddr;
@@ -14,6 +14,7 @@ use tokio::net::{ToSocketAddrs, UnixListener, UnixStream, lookup_host};
 pub enum Listener {
     Tcp(Box<dyn TcpListener>),
     Unix(UnixListener, SocketFile),
+    InProcess(in_process::Acceptor),
 }
 
 /// The file of a Unix socket. Dropping it removes the file.
@@ -69,6 +70,7 @@ impl Listener {
         match self {
             Listener::Tcp(listener) => listener.local_addr().map(Address::Ip),
             Listener::Unix(_, file) => Ok(Address::Unix(file.0.clone())),
+            Listener::InProcess(_) => Err(io::ErrorKind::AddrNotAvailable.into()),
         }
     }
 
@@ -83,6 +85,7 @@ impl Listener {
                 let (stream, _) = listener.accept().await?;
                 Ok((Socket::Unix(stream), Socket::this_machine()))
             }
+            Listener::InProcess(acceptor) => Ok((acceptor.accept().await, Socket::this_machine())),
         }
     }
 }

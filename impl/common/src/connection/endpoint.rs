@@ -8,7 +8,7 @@ use super::versions::{self, Answer};
 use crate::Address;
 use crate::connection::Connection;
 use crate::security::{Credentials, Holder};
-use crate::stream::{ReadHalf, WriteHalf};
+use crate::stream::{ReadHalf, Socket, WriteHalf, in_process};
 use crate::timeout::Timeout;
 use crate::wire::{
     AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeRequest, progress,
@@ -34,6 +34,8 @@ const WAITING_CONNECTIONS_MAX: usize = CONNECTIONS_MAX / 2;
 #[derive(Debug)]
 pub struct Endpoint {
     address: Address,
+    /// Set if the server is this very process. Then the address only names it.
+    in_process: Option<in_process::Connector>,
     /// This process's credentials, and who must be at the other end.
     security: Option<(Credentials, Holder)>,
     connections: [Mutex<State>; CONNECTIONS_MAX],
@@ -59,6 +61,7 @@ impl Endpoint {
     pub fn new(address: Address, security: Option<(Credentials, Holder)>) -> Endpoint {
         Endpoint {
             address,
+            in_process: None,
             security,
             connections: Default::default(),
             is_guess: false,
@@ -74,13 +77,19 @@ impl Endpoint {
         Endpoint { is_guess, ..self }
     }
 
+    /// With a connector, connections bypass the network.
+    #[must_use]
+    pub fn with_in_process(self, in_process: Option<in_process::Connector>) -> Endpoint {
+        Endpoint { in_process, ..self }
+    }
+
     pub fn address(&self) -> &Address {
         &self.address
     }
 
     /// The same address, for another connection.
     pub fn again(&self) -> Endpoint {
-        Endpoint::new(self.address.clone(), self.security.clone())
+        Endpoint::new(self.address.clone(), self.security.clone()).with_in_process(self.in_process.clone())
     }
 
     /// This process's own access token.
@@ -157,7 +166,13 @@ impl Endpoint {
         } else {
             within
         };
-        Box::pin(super::connect(&self.address, self.security.as_ref(), within))
+        Box::pin(async move {
+            let socket = match &self.in_process {
+                Some(connector) => connector.connect(),
+                None => Socket::connect(&self.address, within).await,
+            };
+            super::secure(socket, self.security.as_ref(), within).await
+        })
     }
 
     /// Begins a call on a connection with room for `request`. If too many requests wait at the node already, this one no

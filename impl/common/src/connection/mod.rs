@@ -47,7 +47,8 @@ impl Connection {
     /// Connects to `address`, without encryption.
     pub async fn open(address: impl Into<Address>) -> Result<Connection, CallError> {
         let within = Timeout::of(2 * CONNECT_TIMEOUT).or_silence(CONNECT_TIMEOUT);
-        Ok(Connection::over(connect(&address.into(), None, within).await?, 0))
+        let socket = Socket::connect(&address.into(), within).await;
+        Ok(Connection::over(secure(socket, None, within).await?, 0))
     }
 
     /// A connection whose first request has the id `first_id`.
@@ -95,15 +96,14 @@ impl Drop for Connection {
     }
 }
 
-/// Connects to `address`, and sends nothing yet. With credentials, the given holder must be there.
-async fn connect(
-    address: &Address,
+/// Completes an attempt to connect, and sends nothing yet. With credentials, the given holder must be there.
+async fn secure(
+    socket: io::Result<Socket>,
     security: Option<&(Credentials, Holder)>,
     within: Timeout,
 ) -> Result<(ReadHalf, WriteHalf), CallError> {
     let unreachable = |why: io::Error| CallError::Unreachable(why.to_string());
-    let socket = Socket::connect(address, within).await.map_err(unreachable)?;
-    stream::connect(socket, security, within)
+    stream::connect(socket.map_err(unreachable)?, security, within)
         .await
         .map_err(unreachable)
 }

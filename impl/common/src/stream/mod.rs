@@ -1,5 +1,6 @@
 //! The two halves of a connection: encrypted if this process has credentials, otherwise plain.
 
+pub mod in_process;
 pub mod inflow;
 mod lookup;
 mod socket;

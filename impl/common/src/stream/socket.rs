@@ -1,4 +1,4 @@
-//! A connection as the operating system gives it: over TCP, or through a Unix socket.
+//! A connection before any encryption: over TCP, through a Unix socket, or within this process.
 
 use super::{ReadHalf, WriteHalf, lookup};
 use crate::Address;
@@ -9,6 +9,7 @@ use katakv_platform::tcp::{Duplex, TcpStream};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
+use tokio::io::DuplexStream;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
@@ -19,6 +20,7 @@ const CONNECT_AGAIN_AFTER: Duration = Duration::from_secs(2);
 pub enum Socket {
     Tcp(Box<dyn TcpStream>),
     Unix(UnixStream),
+    InProcess(DuplexStream),
 }
 
 impl Socket {
@@ -49,7 +51,7 @@ impl Socket {
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         match self {
             Socket::Tcp(stream) => stream.local_addr(),
-            Socket::Unix(_) => Ok(Socket::this_machine()),
+            Socket::Unix(_) | Socket::InProcess(_) => Ok(Socket::this_machine()),
         }
     }
 
@@ -63,6 +65,10 @@ impl Socket {
                 let (reader, writer) = stream.into_split();
                 (Box::new(reader), Box::new(writer))
             }
+            Socket::InProcess(stream) => {
+                let (reader, writer) = tokio::io::split(stream);
+                (Box::new(reader), Box::new(writer))
+            }
         })
     }
 
@@ -73,6 +79,7 @@ impl Socket {
                 stream.into_duplex()
             }
             Socket::Unix(stream) => Box::new(stream),
+            Socket::InProcess(stream) => Box::new(stream),
         })
     }
 }

@@ -137,7 +137,7 @@ async fn run(
     mut config: ServerConfig,
     redis_settings: RedisSettings,
     join: Vec<Address>,
-    listeners: Vec<Listener>,
+    mut listeners: Vec<Listener>,
     stop: BoxFuture<'static, ()>,
 ) -> Result<(), ServeError> {
     let layout = config.read_layout()?;
@@ -158,6 +158,7 @@ async fn run(
     // For the probes, forwarded requests and clients of Redis. What the node asks on its own account needs no role.
     let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
     cluster.known.merge(&layout);
+    listeners.push(Listener::InProcess(cluster.connect_in_process(config.id)));
     let disk_space = DiskSpace::of(&config.data, config.disk_reserve_bytes);
     let health = Arc::new(Health::new(peer_connections.clone(), Arc::clone(&disk_space)));
     let probe = NodeProbe {

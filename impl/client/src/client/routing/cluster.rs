@@ -16,6 +16,7 @@ use katakv_common::options::ClientOptions;
 use katakv_common::placement::{KnownLayout, Nodes, Placement};
 use katakv_common::read_preference::ReadPreference;
 use katakv_common::security::Credentials;
+use katakv_common::stream::in_process;
 use katakv_common::timeout::Timeout;
 use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, WrongCluster,
@@ -115,6 +116,15 @@ impl Cluster {
     pub fn with_join(self, addresses: Vec<Address>) -> Cluster {
         let join = addresses.into();
         Cluster { join, ..self }
+    }
+
+    /// Says that this process is the node `own`. Connections to that node then bypass the network, and arrive
+    /// at the returned acceptor. Call it once, after `with_credentials` and before the first request.
+    #[doc(hidden)]
+    pub fn connect_in_process(&self, own: NodeId) -> in_process::Acceptor {
+        let (connector, acceptor) = in_process::pair();
+        self.routes.own_node.get_or_init(|| (own, connector));
+        acceptor
     }
 
     /// The same cluster, for the requests of a router's client. They have the client's access token, and

@@ -5,16 +5,19 @@ use katakv_common::Address;
 use katakv_common::connection::endpoint::Endpoint;
 use katakv_common::placement::KnownLayout;
 use katakv_common::security::{Credentials, Holder};
+use katakv_common::stream::in_process::Connector;
 use katakv_common::timeout::Timeout;
 use katakv_core::NodeId;
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 #[derive(Debug)]
 pub(super) struct Routes {
     pub(super) configured: Vec<Address>,
     pub(super) credentials: Option<Credentials>,
+    /// If this process is a node: its id, and its way to itself.
+    pub(super) own_node: OnceLock<(NodeId, Connector)>,
     known: KnownLayout,
     pub(super) found: Mutex<BTreeMap<NodeId, Address>>,
     /// The endpoint in use, and whether it has failed.
@@ -31,6 +34,7 @@ impl Routes {
         Arc::new(Routes {
             configured,
             credentials,
+            own_node: OnceLock::new(),
             known,
             found,
             chosen,
@@ -68,7 +72,9 @@ impl Routes {
         let first = addresses.first()?;
         let to = |address: &Address| {
             let security = self.credentials.clone().map(|own| (own, Holder::Node(node)));
-            Arc::new(Endpoint::new(address.clone(), security).with_guess(address != first))
+            let endpoint = Endpoint::new(address.clone(), security).with_guess(address != first);
+            let own_node = self.own_node.get().filter(|(own, _)| *own == node);
+            Arc::new(endpoint.with_in_process(own_node.map(|(_, connector)| connector.clone())))
         };
         let (endpoint, has_failed) = chosen.entry(node).or_insert_with(|| (to(first), false));
         let next = addresses
