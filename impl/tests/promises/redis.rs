@@ -7,7 +7,7 @@ use crate::{key_in, settled, until, unused_address};
 use katakv::client::ClientOptions;
 use katakv::router::{ConnectionBounds, Router, RouterConfig};
 use katakv::security::SecuritySettings;
-use katakv_core::{EntryId, Epoch, Index, NodeId, Reply, RequestBody};
+use katakv_core::{EntryId, Epoch, Index, NodeId, Refusal, Reply, RequestBody};
 use katakv_test_support::TEST_TIMEOUT;
 use katakv_test_support::fake_node::{FakeNode, Reaction, value, written};
 use katakv_test_support::nodes::{Nodes, Process, signal};
@@ -77,12 +77,16 @@ async fn read_three(later: u64, changed: Option<usize>, missing: Option<(usize, 
 
 /// A router in this process, and its Redis port.
 async fn route(node: &FakeNode) -> (tokio::task::AbortHandle, SocketAddr) {
+    route_to(node.as_all_nodes()).await
+}
+
+async fn route_to(nodes: [SocketAddr; 3]) -> (tokio::task::AbortHandle, SocketAddr) {
     let redis = unused_address();
     let config = RouterConfig {
         listen: vec![unused_address().into()],
         redis: Some(redis.into()),
         http: None,
-        nodes: node.as_all_nodes().into(),
+        nodes: nodes.into(),
         options: ClientOptions {
             timeout: TEST_TIMEOUT,
             ..ClientOptions::default()
@@ -103,6 +107,37 @@ async fn ask_through_router(node: &FakeNode, commands: &[String]) -> Vec<String>
     let answers = client.ask_together(commands).await;
     router.abort();
     answers
+}
+
+/// The keys are read 64 at a time. Each such round outlasts a follower's turn.
+#[tokio::test]
+async fn the_reads_of_one_command_go_to_one_replica_until_that_fails() {
+    for (n0_answers, expected) in [(192, [192, 0, 0]), (0, [64, 192, 0])] {
+        let mut nodes = Vec::new();
+        for id in 0..3 {
+            let node = FakeNode::start(id, move |_, before| {
+                std::thread::sleep(std::time::Duration::from_micros(200));
+                if id == 0 && before >= n0_answers {
+                    let applied = EntryId::ZERO;
+                    return Reaction::Reply(Refusal::NotCaughtUp { applied }.into());
+                }
+                Reaction::Reply(value(1, 5))
+            });
+            nodes.push(node.await);
+        }
+        let (router, redis) = route_to([0, 1, 2].map(|id| nodes[id].address)).await;
+        let mut client = RedisClient::connect(redis).await;
+        let keys = String::from_iter((0..192).map(|number| format!(" {{a}}{number}")));
+        converse(&mut client, &[("READONLY", "OK"), (&format!("MGET{keys}"), "[v")]).await;
+        assert_eq!([0, 1, 2].map(|id| nodes[id].seen().len()), expected);
+        // The next command chooses anew.
+        until("another replica has its turn", async || {
+            client.ask("GET a").await;
+            !nodes[2].seen().is_empty()
+        })
+        .await;
+        router.abort();
+    }
 }
 
 #[tokio::test]

@@ -15,6 +15,7 @@ pub(crate) mod write_ids;
 
 use crate::client::operations::write_ids::WriteIds;
 use crate::client::routing::cluster::Cluster;
+use crate::client::routing::to_replicas::Pins;
 use crate::client::routing::via_router::RouterClient;
 use katakv_common::Address;
 use katakv_common::connection::attempts::AttemptError;
@@ -37,6 +38,8 @@ pub struct Client {
     /// would hold up the others.
     write_ids: Arc<[WriteIds; 2]>,
     options: ClientOptions,
+    /// See [`Client::pin_reads`].
+    pins: Option<Arc<Pins>>,
 }
 
 #[derive(Clone, Debug)]
@@ -102,6 +105,7 @@ impl Client {
             route,
             write_ids: Arc::default(),
             options,
+            pins: None,
         }
     }
 
@@ -137,6 +141,13 @@ impl Client {
             Route::Nodes(nodes) => Route::Nodes(Arc::new(nodes.with_options(client.options))),
         };
         client
+    }
+
+    /// Until the next call, the reads of this client and of its later clones go to one replica of each
+    /// partition, unless that fails. It has no effect on a client of a router.
+    #[doc(hidden)]
+    pub fn pin_reads(&mut self) {
+        self.pins = Some(Arc::default());
     }
 
     fn write_ids(&self, level: AckLevel) -> &WriteIds {
@@ -187,7 +198,9 @@ impl Client {
         let reply = match &self.route {
             Route::Nodes(nodes) => {
                 nodes.expect(cluster).await?;
-                return nodes.request(partition, body, wait_ms).await;
+                return nodes
+                    .request_pinned(partition, body, wait_ms, self.pins.as_deref())
+                    .await;
             }
             Route::Router(router) => {
                 let request = ClientRequest::Partition {

@@ -8,6 +8,8 @@ use super::detours::Detours;
 use super::leader_cache::LeaderCache;
 use super::nearest::Nearest;
 use super::routes::Routes;
+use super::spread::Spread;
+use super::to_replicas::Pins;
 use katakv_common::Address;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::{Backoff, SILENCE};
@@ -21,8 +23,7 @@ use katakv_common::timeout::Timeout;
 use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, WrongCluster,
 };
-use katakv_core::{NodeId, PARTITIONS, Partition, RequestBody};
-use std::sync::atomic::AtomicUsize;
+use katakv_core::{NodeId, Partition, RequestBody};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -53,8 +54,8 @@ pub struct Cluster {
     pub(crate) nearest: Option<Arc<Nearest>>,
     pub(super) avoided: Arc<Avoided>,
     pub(super) detours: Arc<Detours>,
-    /// How many session reads each partition has had. Its followers get them in turn.
-    pub(super) reads: Arc<[AtomicUsize; PARTITIONS as usize]>,
+    /// How long session reads take at each node, and whose turn it is.
+    pub(super) spread: Arc<parking_lot::Mutex<Spread>>,
 }
 
 /// Whose access token goes with the requests.
@@ -89,7 +90,7 @@ impl Cluster {
             nearest,
             avoided: Arc::default(),
             detours: Arc::default(),
-            reads: Arc::default(),
+            spread: Arc::default(),
         }
     }
 
@@ -256,9 +257,21 @@ impl Cluster {
         body: &RequestBody,
         wait_ms: u32,
     ) -> Result<Response, Error> {
-        match body.needs_leader() {
-            true => self.ask_leader(partition, body, wait_ms).await,
-            false => self.ask_replicas(partition, body, wait_ms).await,
+        self.request_pinned(partition, body, wait_ms, None).await
+    }
+
+    /// As [`Cluster::request`]. A request that needs no leader goes to the replica that `pins` names.
+    pub(crate) async fn request_pinned(
+        &self,
+        partition: Partition,
+        body: &RequestBody,
+        wait_ms: u32,
+        pins: Option<&Pins>,
+    ) -> Result<Response, Error> {
+        if body.needs_leader() {
+            self.ask_leader(partition, body, wait_ms).await
+        } else {
+            self.ask_replicas(partition, body, wait_ms, pins).await
         }
     }
 

@@ -4,8 +4,8 @@
 //! - `to_leader.rs` and `to_replicas.rs`: the two ways to get an answer;
 //! - `detours.rs`: the way to a leader that only its peers can reach;
 //! - `one_node.rs` and `all_nodes.rs`: a request to one node, and to each;
-//! - `leader_cache.rs` with `watch_elections.rs`: who leads; `read_preference.rs` with `nearest.rs`,
-//!   `latency.rs` and `probe.rs`: which replica to read from;
+//! - `leader_cache.rs` with `watch_elections.rs`: who leads;
+//! - `spread.rs`, or `nearest.rs` with `latency.rs` and `probe.rs`: which replica to read from;
 //! - `follow.rs`: finds out when nodes and placement have changed; `routes.rs`: the addresses of each node;
 //! - `via_router.rs`: leaves all of it to a router.
 
@@ -20,6 +20,7 @@ pub(crate) mod nearest;
 mod one_node;
 pub(crate) mod probe;
 mod routes;
+mod spread;
 pub(crate) mod to_leader;
 pub(crate) mod to_replicas;
 pub(crate) mod via_router;

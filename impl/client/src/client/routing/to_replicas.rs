@@ -2,7 +2,7 @@
 //!
 //! The preferred replica is asked first, then the others. The leader is last: it has the most to do, and it
 //! has caught up when nobody else has. Each may wait for a bounded time. After the last one, the next round
-//! begins, until the deadline. Without a preference, the followers get the session reads in turn.
+//! begins, until the deadline. Without a preference, `spread.rs` chooses the order.
 //!
 //! A replica that is sick or cut off may be far behind. In the first round it is told to refuse a session's read, unless
 //! no other one is left to ask. It is avoided for a while then, as one that does not answer is.
@@ -16,12 +16,15 @@ use katakv_common::timeout::Timeout;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_common::wire::{Error, Response};
 use katakv_core::session::is_final;
-use katakv_core::{Fate, NodeId, Partition, REPLICAS, Reply, RequestBody};
-use std::sync::atomic::Ordering;
+use katakv_core::{Fate, NodeId, PARTITIONS, Partition, REPLICAS, Refusal, Reply, RequestBody};
+use parking_lot::Mutex;
 use std::time::Duration;
+use tokio::time::Instant;
 
-/// A follower gets so many reads of a partition in a row, so that they can share a step and a packet.
-const READS_PER_TURN: usize = 16;
+/// Keeps a group of reads at one replica of each partition. The first read chooses the replica. If that one
+/// fails, the replica that answers takes its place.
+#[derive(Debug, Default)]
+pub(crate) struct Pins([Mutex<Option<NodeId>>; PARTITIONS as usize]);
 
 impl Cluster {
     /// Has any replica of `partition` answer.
@@ -30,13 +33,19 @@ impl Cluster {
         partition: Partition,
         body: &RequestBody,
         wait_ms: u32,
+        pins: Option<&Pins>,
     ) -> Result<Response, Error> {
+        let pin = pins.map(|pins| &pins.0[usize::from(partition.0)]);
         let mut backoff = Backoff::new(self.options.timeout);
         let mut attempts = Attempts::default();
         let mut is_first_round = true;
         loop {
             let (mut undecided, mut is_heard) = (None::<Response>, false);
-            let order = self.order(partition, body).await;
+            let mut order = self.order(partition, body).await;
+            if let Some(pin) = pin {
+                let pinned = *pin.lock().get_or_insert(order[0]);
+                order.sort_by_key(|node| *node != pinned);
+            }
             let mut order = order.map(|node| (self.standing(node), node));
             order.sort_by_key(|(standing, _)| *standing);
             for (place, (_, node)) in order.into_iter().enumerate() {
@@ -57,11 +66,23 @@ impl Cluster {
                 // A replica that waits until the deadline can still say how far it is.
                 let attempt = Timeout::of(left.max(wait + SILENCE));
                 let attempt = attempt.or_silence(silence).with_wait(wait);
+                let began = Instant::now();
                 let result = self.ask(node, partition, body, wait_ms, attempt).await;
+                // Other failures say nothing about latency: a dead node refuses faster than any other answers.
+                if let RequestBody::Read { .. } = body
+                    && let Ok(_) | Err(AttemptError::Refused(Refusal::NotCaughtUp { .. })) = result
+                {
+                    self.spread.lock().record(node, began, Instant::now());
+                }
                 self.observe_read(node, partition, result.as_ref().err());
                 self.avoided.note(node, result.as_ref().err());
                 match result {
-                    Ok(response) if is_final(body, &response.reply) => return Ok(response),
+                    Ok(response) if is_final(body, &response.reply) => {
+                        if let Some(pin) = pin {
+                            *pin.lock() = Some(node);
+                        }
+                        return Ok(response);
+                    }
                     // A replica that knows of the truncation says more than one that does not.
                     Ok(response) => match undecided {
                         Some(Response {
@@ -107,13 +128,14 @@ impl Cluster {
             (_, None) => None,
         };
         let leader = self.leaders.get(partition);
-        let mut order = order(replicas, first, leader);
-        if first.is_none() && matches!(body, RequestBody::Read { .. }) {
-            let followers = REPLICAS - usize::from(leader.is_some());
-            let reads = self.reads[usize::from(partition.0)].fetch_add(1, Ordering::Relaxed);
-            order[..followers].rotate_left(reads / READS_PER_TURN % followers);
+        if first.is_some() {
+            return order(replicas, first, leader);
         }
-        order
+        // Stale reads have no session that keeps them from going back in time, so they do not take turns.
+        let takes_turns = matches!(body, RequestBody::Read { .. });
+        self.spread
+            .lock()
+            .order(replicas, leader, takes_turns, Instant::now())
     }
 }
 
@@ -132,22 +154,6 @@ fn order(replicas: [NodeId; REPLICAS], first: Option<NodeId>, leader: Option<Nod
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[tokio::test]
-    async fn session_reads_go_to_the_replicas_in_turn() {
-        let nobody = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
-        let cluster = Cluster::new([nobody; 3], Default::default());
-        let read = RequestBody::Read {
-            key: "k".into(),
-            seen: Default::default(),
-        };
-        let mut times_first = [0; REPLICAS];
-        for _ in 0..REPLICAS * READS_PER_TURN {
-            let [first, ..] = cluster.order(Partition(0), &read).await;
-            times_first[usize::from(first.0)] += 1;
-        }
-        assert_eq!(times_first, [READS_PER_TURN; REPLICAS]);
-    }
 
     #[test]
     fn the_leader_is_last_unless_it_is_preferred() {
