@@ -84,6 +84,8 @@ pub struct Metrics {
     pub bounds: BoundCounters,
     /// Whether the workers get on.
     pub progress: WorkerProgress,
+    /// How many more nodes of the cluster may fail. Set for each scrape.
+    pub failure_tolerance: Gauge,
     registry: Registry,
     sync: Histogram,
     requests: Family<KindLabel, Histogram, fn() -> Histogram>,
@@ -141,11 +143,15 @@ impl Default for Metrics {
         let other_history = Gauge::default();
         let help = "How many partitions this node has stopped, because a peer has another history";
         registry.register("partitions_stopped", help, Gauge::clone(&other_history));
+        let failure_tolerance = Gauge::default();
+        let help = "How many more nodes may fail without a pause of any partition, as this node sees it";
+        registry.register("failure_tolerance", help, Gauge::clone(&failure_tolerance));
         let bounds = BoundCounters::default();
         bounds.register(&mut registry);
         let metrics = Metrics {
             bounds,
             progress: WorkerProgress::default(),
+            failure_tolerance,
             registry,
             sync,
             requests,

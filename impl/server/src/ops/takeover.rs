@@ -33,17 +33,36 @@ impl<'a> Reports<'a> {
             let counted = others.filter_map(|(_, replica)| *replica).chain(of.led);
             of.epoch = counted.map(|replica| replica.epoch).max().unwrap_or_default();
             let partition = of.partition;
-            let of_replica = |member| self.of_replica(&of, member);
-            let of_link = |from, to| self.of_link(from, to);
+            let is_out_of_sight = |member| self.is_behind_cut_link(&of, node, member);
+            // A leader that is cut off from `node` already commits without it, so the rest has caught up.
+            let unfit = self.unfit_followers(&of).or_else(|| {
+                let current = of
+                    .replicas
+                    .iter()
+                    .flatten()
+                    .filter(|replica| replica.epoch == of.epoch);
+                let mut leaders = current.filter_map(|replica| replica.leader);
+                leaders.any(is_out_of_sight).then(Vec::new)
+            });
+            let of_replica = |member| {
+                own_obstacle(&of, member)
+                    .or_else(|| self.of_link(member, member))
+                    .filter(|_| !is_out_of_sight(member))
+                    .or_else(|| self.sickness(member))
+                    .or_else(|| find(unfit.as_ref()?, member))
+            };
+            let of_link = |from, to| self.of_link(from, to).filter(|_| from != to);
             match awaited(layout.members(partition), Some(node), of_replica, of_link) {
                 Some(awaited) => Some(format!("{partition} needs {node}, because {awaited}")),
                 // Only a leader knows who has caught up.
-                None => self
-                    .unfit_followers(&of)
-                    .is_none()
-                    .then(|| format!("{partition} has no leader")),
+                None => unfit.is_none().then(|| format!("{partition} has no leader")),
             }
         })
+    }
+
+    /// How many more nodes may fail without a pause.
+    pub fn failure_tolerance(self, layout: &Layout) -> u8 {
+        self.why_no_tolerance(layout).is_none().into()
     }
 
     /// Why the cluster might pause if one more node failed. With three replicas it never tolerates any two.
@@ -86,7 +105,7 @@ impl<'a> Reports<'a> {
 
     /// Adds the failure tolerance and the bad links to the JSON of a status.
     pub fn add_json(self, status: &mut Value, layout: Option<&Layout>) {
-        let tolerance = layout.map(|layout| u8::from(self.why_no_tolerance(layout).is_none()));
+        let tolerance = layout.map(|layout| self.failure_tolerance(layout));
         status["failure_tolerance"] = tolerance.into();
         let of_link = |link: Awaited| {
             let from = link.says.map(|node| node.to_string());
@@ -103,10 +122,25 @@ impl<'a> Reports<'a> {
         find(&self.outlook(from)?.peers, to)
     }
 
-    fn of_replica(self, of: &PartitionView<'_>, node: NodeId) -> Option<Obstacle> {
-        own_obstacle(of, node)
-            .or_else(|| self.of_link(node, node))
-            .or_else(|| find(&self.unfit_followers(of)?, node))
+    /// Any peer's word is enough, since it only repeats what `node` has said of itself.
+    fn sickness(self, node: NodeId) -> Option<Obstacle> {
+        let mut reported = self
+            .outlooks
+            .iter()
+            .filter_map(|outlook| find(&outlook.peers, node));
+        reported.find(|obstacle| matches!(obstacle, Obstacle::Sick(_)))
+    }
+
+    /// Whether the report of `member` is missing only because its link to `asker` is cut: another replica of
+    /// the partition still hears it. Then what the others say of `member` takes the place of its report.
+    fn is_behind_cut_link(self, of: &PartitionView<'_>, asker: NodeId, member: NodeId) -> bool {
+        let is_silent = |from, to| self.of_link(from, to) == Some(Obstacle::Silent);
+        let is_witness = |witness| {
+            own_obstacle(of, witness).is_none() && !is_silent(witness, witness) && !is_silent(witness, member)
+        };
+        matches!(self.status.nodes.get(usize::from(member.0)), Some(None))
+            && is_silent(asker, member)
+            && self.outlooks.iter().any(|outlook| is_witness(outlook.node))
     }
 
     /// What the leader says of its followers. `None` without a leader of the latest epoch.
@@ -200,6 +234,14 @@ mod tests {
             self.outlooks[1].peers.push((NodeId(2), obstacle));
         }
 
+        /// The reports as n1 gathers them.
+        fn n1_cannot_reach_n2(&mut self) -> &mut Cluster {
+            self.n1_reports(Obstacle::Silent);
+            self.status.nodes[2] = None;
+            self.outlooks[2] = Outlook::of_silent(NodeId(2));
+            self
+        }
+
         fn older_leader_reports(&mut self, entries: u64, bytes: u64) {
             self.outlooks.clear();
             let node = NodeId(2);
@@ -259,9 +301,17 @@ mod tests {
         );
         check(
             |it| it.n1_reports(Obstacle::Sick(Ailment::LogHangs)),
-            &[0],
+            &[0, 1],
             0,
             "n2 is sick",
+        );
+        check(|it| _ = it.n1_cannot_reach_n2(), &[0], 0, "n2 does not answer");
+        // An older program cannot say whether it hears n2.
+        check(
+            |it| _ = it.n1_cannot_reach_n2().outlooks.remove(0),
+            &[0, 1],
+            0,
+            "n2 does not answer",
         );
         check(|it| it.p3(1).epoch = Epoch(2), &[0, 2], 0, "p3 has no leader");
         check(|it| it.older_leader_reports(9, BYTES_BEHIND_MAX), &[], 0, "");

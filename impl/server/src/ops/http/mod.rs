@@ -1,28 +1,27 @@
 //! HTTP for operators and their tools, at every node and router: the status page at `/`, `/metrics` for
 //! Prometheus, and `/livez`, `/readyz` and `/stopz` for whatever starts and stops processes.
 //!
-//! A node is alive unless a worker or its disk has hung for long. It is ready if it is not sick, if it knows a leader of
-//! each partition, so that it can serve clients or send them to the right node, and if its replicas count and have caught
-//! up since it started. It may stop if the other replicas of each of its partitions can commit together at once. A router is
-//! ready once a node has answered it, and may always stop. What is alive and not ready should not be restarted for that.
+//! A node is *alive* unless a worker or its disk has hung for long. It is *ready* if it is not sick, knows a
+//! leader of each partition, and its replicas vote and have caught up. It *may stop* if the other replicas of
+//! each of its partitions can commit together at once. A router is ready once a node has answered it, and may
+//! always stop. A process that is alive and not ready should not be restarted for that.
 
 mod node;
+mod survey;
 
 pub(crate) use node::NodeProbe;
 
 use super::status;
-use super::takeover::Reports;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Method, Request, Response, StatusCode};
+use hyper::{Method, Request, Response, StatusCode, Uri};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use katakv_client::client::Cluster;
 use katakv_common::security::Credentials;
 use katakv_common::stream::{self, Socket};
-use katakv_common::wire::{ClusterStatus, Outlook};
 use katakv_core::NodeId;
 use katakv_net::accept;
 use katakv_net::capacity::counters::{Bound, BoundCounters};
@@ -33,10 +32,10 @@ use katakv_net::listener::Listener;
 use katakv_node::bounds;
 use std::convert::Infallible;
 use std::future::pending;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::Mutex;
-use tokio::time::{Instant, timeout};
+use survey::LatestSurvey;
+use tokio::time::{Instant, sleep, timeout};
 
 /// The format of the text for Prometheus.
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -46,9 +45,12 @@ const PAGE: &str = include_str!("page.html");
 const PAGE_POLICY: &str =
     "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; connect-src 'self'";
 
-/// For how long an answer to `/status` is given again. Anybody may ask, and all of them together cost the nodes no
-/// more than one.
-const STATUS_KEPT: Duration = Duration::from_secs(1);
+/// How old the reports of the nodes may be for `/status` and `/metrics`. `/stopz` always gets new ones.
+const SURVEY_AGE_MAX: Duration = Duration::from_secs(1);
+/// The longest wait that `/stopz?wait=SECONDS` accepts.
+const STOP_WAIT_SECONDS_MAX: u64 = 3600;
+/// The pause between two checks during that wait.
+const STOP_CHECKED_EVERY: Duration = Duration::from_millis(500);
 
 /// What the handlers need.
 #[derive(Clone)]
@@ -59,8 +61,7 @@ pub(crate) struct HttpState {
     bounds: BoundCounters,
     /// With them, it is HTTPS.
     credentials: Option<Credentials>,
-    /// The last answer to `/status`, and when it was made.
-    last_status: Arc<Mutex<Option<(Instant, String)>>>,
+    survey: Arc<LatestSurvey>,
 }
 
 /// Serves for ever. A new connection takes the place of the oldest one, so a probe always finds a place.
@@ -89,18 +90,26 @@ async fn serve(
     let Ok(Ok(((reader, writer), _))) = accepted else {
         return Ok(());
     };
-    let answer = service_fn(move |request: Request<Incoming>| {
+    let asked_to_wait = OnceLock::new();
+    let answer = service_fn(|request: Request<Incoming>| {
+        asked_to_wait.get_or_init(|| stop_wait(request.uri()).unwrap_or_default());
         let http_state = http_state.clone();
-        async move { Ok::<_, Infallible>(http_state.answer(request.method(), request.uri().path()).await) }
+        async move { Ok::<_, Infallible>(http_state.answer(request.method(), request.uri()).await) }
     });
+    let timed_out = async {
+        sleep(bounds::HTTP_TIMEOUT).await;
+        sleep(asked_to_wait.get().copied().unwrap_or_default()).await;
+    };
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(bounds::HTTP_HEADER_TIMEOUT)
         .keep_alive(false)
         .serve_connection(TokioIo::new(tokio::io::join(reader, writer)), answer);
     tokio::select! {
+        biased;
         // An error is the problem of the tool, which has its own log.
-        _ = timeout(bounds::HTTP_TIMEOUT, served) => Ok(()),
+        _ = served => Ok(()),
+        () = timed_out => Ok(()),
         closed = connection.closing() => Err(closed),
     }
 }
@@ -117,15 +126,15 @@ impl HttpState {
             cluster,
             bounds,
             credentials,
-            last_status: Arc::default(),
+            survey: Arc::default(),
         }
     }
 
-    async fn answer(&self, method: &Method, path: &str) -> Response<Full<Bytes>> {
+    async fn answer(&self, method: &Method, uri: &Uri) -> Response<Full<Bytes>> {
         if method != Method::GET {
             return text(StatusCode::METHOD_NOT_ALLOWED, "only GET");
         }
-        match path {
+        match uri.path() {
             "/" => {
                 let page = with(
                     text(StatusCode::OK, PAGE),
@@ -143,17 +152,14 @@ impl HttpState {
                 self.node.as_ref().and_then(|(_, node)| node.why_not_alive()),
                 "alive",
             ),
-            "/readyz" => {
-                let needed = self
-                    .node
-                    .as_ref()
-                    .and_then(|(own, node)| node.unfit_peer(*own, &self.cluster.layout()));
-                let ready = needed.map_or("ready".to_owned(), |why| {
-                    format!("ready, and must not stop: {why}")
-                });
-                verdict(self.why_not_ready().await, ready)
-            }
-            "/stopz" => verdict(self.why_needed().await, "may stop"),
+            "/readyz" => verdict(self.why_not_ready().await, "ready"),
+            "/stopz" => match stop_wait(uri) {
+                Some(wait) => verdict(self.why_needed(wait).await, "may stop"),
+                None => text(
+                    StatusCode::BAD_REQUEST,
+                    format!("`wait` takes whole seconds up to {STOP_WAIT_SECONDS_MAX}, as in /stopz?wait=60"),
+                ),
+            },
             _ => text(
                 StatusCode::NOT_FOUND,
                 "there are /, /status, /metrics, /livez, /readyz and /stopz",
@@ -163,49 +169,40 @@ impl HttpState {
 
     /// The state of the whole cluster, and of this process.
     async fn status(&self) -> Response<Full<Bytes>> {
-        // Held while the nodes are asked: others wait for the same answer.
-        let mut last = self.last_status.lock().await;
-        if let Some((made, json)) = &*last
-            && made.elapsed() < STATUS_KEPT
-        {
-            return as_json(json.clone());
-        }
-        let (status, outlooks) = self.ask_nodes().await;
+        let survey = self.survey.get(&self.cluster, SURVEY_AGE_MAX).await;
         let layout = self.cluster.layout();
-        let mut json = status::json(&status);
+        let mut json = status::json(&survey.status);
         status::add_layout(&mut json, Some(&layout));
-        Reports::new(&status, &outlooks).add_json(&mut json, Some(&layout));
+        survey.reports().add_json(&mut json, Some(&layout));
         json["process"] = match &self.node {
             Some((id, _)) => id.to_string().into(),
             None => "router".into(),
         };
         json["bounds"] = self.bounds.counts().collect();
-        let json = json.to_string();
-        *last = Some((Instant::now(), json.clone()));
-        as_json(json)
+        as_json(json.to_string())
     }
 
     async fn metrics(&self) -> Option<String> {
-        match &self.node {
-            Some((_, node)) => node.metrics().await,
-            None => Some(self.bounds.text()),
-        }
+        let Some((_, node)) = &self.node else {
+            return Some(self.bounds.text());
+        };
+        let survey = self.survey.get(&self.cluster, SURVEY_AGE_MAX).await;
+        node.metrics(survey.reports().failure_tolerance(&self.cluster.layout()))
+            .await
     }
 
-    /// Why the cluster needs this process, if it does.
-    async fn why_needed(&self) -> Option<String> {
-        let (own, node) = self.node.as_ref()?;
-        if let Some(why) = node.unfit_peer(*own, &self.cluster.layout()) {
-            return Some(why);
+    /// Why the cluster needs this process, if it still does after `wait`.
+    async fn why_needed(&self, wait: Duration) -> Option<String> {
+        let (own, _) = self.node.as_ref()?;
+        let deadline = Instant::now() + wait;
+        loop {
+            let survey = self.survey.get(&self.cluster, Duration::ZERO).await;
+            let why = survey.reports().why_needed(*own, &self.cluster.layout())?;
+            if Instant::now() >= deadline {
+                return Some(why);
+            }
+            sleep(STOP_CHECKED_EVERY).await;
         }
-        // Anybody may ask, so the nodes are asked by one at a time.
-        let _one_at_a_time = self.last_status.lock().await;
-        let (status, outlooks) = self.ask_nodes().await;
-        Reports::new(&status, &outlooks).why_needed(*own, &self.cluster.layout())
-    }
-
-    async fn ask_nodes(&self) -> (ClusterStatus, Vec<Outlook>) {
-        tokio::join!(biased; self.cluster.cluster_status(), self.cluster.outlooks())
     }
 
     async fn why_not_ready(&self) -> Option<String> {
@@ -214,6 +211,14 @@ impl HttpState {
             None => (!self.cluster.is_heard()).then(|| "no node has answered yet".to_owned()),
         }
     }
+}
+
+/// For how long a request asks `/stopz` to wait for a yes. `None` if its parameter `wait` is invalid.
+fn stop_wait(uri: &Uri) -> Option<Duration> {
+    let mut parameters = uri.query().unwrap_or_default().split('&');
+    let wait = parameters.find_map(|parameter| parameter.strip_prefix("wait="));
+    let seconds = wait.unwrap_or("0").parse().ok()?;
+    (seconds <= STOP_WAIT_SECONDS_MAX).then(|| Duration::from_secs(seconds))
 }
 
 /// The answer to a probe.
@@ -275,7 +280,11 @@ mod tests {
     }
 
     async fn status_code(http_state: &HttpState, path: &str) -> u16 {
-        http_state.answer(&Method::GET, path).await.status().as_u16()
+        http_state
+            .answer(&Method::GET, &path.parse().unwrap())
+            .await
+            .status()
+            .as_u16()
     }
 
     #[tokio::test(start_paused = true)]
@@ -299,17 +308,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_nodes_are_asked_for_their_status_at_most_once_a_second() {
+    async fn a_needed_node_says_so_after_the_requested_wait() {
         let (http_state, _) = node_alone();
-        *http_state.last_status.lock().await = Some((Instant::now(), "earlier".to_owned()));
-        let is_earlier = async || {
-            http_state.status().await;
-            let last = http_state.last_status.lock().await;
-            last.as_ref().is_some_and(|(_, json)| json == "earlier")
-        };
-        assert!(is_earlier().await);
-        tokio::time::advance(STATUS_KEPT).await;
-        assert!(!is_earlier().await);
+        for (query, code, minutes) in [
+            ("", 503, 0),
+            ("other=1&wait=60", 503, 1),
+            ("wait=3601", 400, 0),
+            ("wait=soon", 400, 0),
+        ] {
+            let began = Instant::now();
+            assert_eq!(status_code(&http_state, &format!("/stopz?{query}")).await, code);
+            assert_eq!(began.elapsed().as_secs() / 60, minutes, "{query}");
+        }
     }
 
     #[tokio::test]

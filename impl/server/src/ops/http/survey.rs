@@ -1,0 +1,67 @@
+//! What all nodes report, for `/status`, `/stopz` and `/metrics`.
+//!
+//! Anybody may ask for those without credentials. So the nodes are asked by one request at a time, and
+//! concurrent requests share the result.
+
+use crate::ops::takeover::Reports;
+use katakv_client::client::Cluster;
+use katakv_common::wire::{ClusterStatus, Outlook};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// The answers to one round of questions.
+pub(super) struct Survey {
+    began: Instant,
+    pub(super) status: ClusterStatus,
+    outlooks: Vec<Outlook>,
+}
+
+impl Survey {
+    pub(super) fn reports(&self) -> Reports<'_> {
+        Reports::new(&self.status, &self.outlooks)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct LatestSurvey(Mutex<Option<Arc<Survey>>>);
+
+impl LatestSurvey {
+    /// A survey that began less than `age_max` before this call, or after it.
+    pub(super) async fn get(&self, cluster: &Cluster, age_max: Duration) -> Arc<Survey> {
+        let asked = Instant::now();
+        let mut latest = self.0.lock().await;
+        if let Some(survey) = latest.as_ref().filter(|survey| asked < survey.began + age_max) {
+            return Arc::clone(survey);
+        }
+        let began = Instant::now();
+        let (status, outlooks) = tokio::join!(biased; cluster.cluster_status(), cluster.outlooks());
+        let survey = Survey {
+            began,
+            status,
+            outlooks,
+        };
+        Arc::clone(latest.insert(Arc::new(survey)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_nodes_are_asked_again_only_if_the_latest_survey_is_too_old() {
+        let nobody = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
+        let cluster = Cluster::new([nobody; 3], Default::default());
+        let latest = LatestSurvey::default();
+        let first = latest.get(&cluster, Duration::ZERO).await;
+        let age = first.began.elapsed();
+        for (age_max, is_shared) in [(age + Duration::from_millis(1), true), (age, false)] {
+            assert_eq!(
+                Arc::ptr_eq(&first, &latest.get(&cluster, age_max).await),
+                is_shared
+            );
+        }
+    }
+}
