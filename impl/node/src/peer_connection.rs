@@ -37,7 +37,7 @@ pub struct PeerConnection {
 
 #[derive(Debug, Default)]
 struct Queue {
-    /// How many connections there were.
+    /// How many connections there were, in either direction.
     connections: u64,
     /// Encoded, so that one write takes them as they are.
     frames: Vec<u8>,
@@ -100,6 +100,7 @@ impl PeerConnection {
     /// seems to be there. Otherwise a node that restarts would hear nothing for a while, and campaign against a
     /// leader that still runs.
     pub(crate) fn notify_reachable(&self) {
+        self.queue.lock().connections += 1;
         self.reachable.notify_one();
     }
 
@@ -266,7 +267,7 @@ impl PeerConnection {
         };
     }
 
-    /// How many connections there were. What was sent on an earlier one may be lost.
+    /// How many connections there were, in either direction. What was sent on an earlier one may be lost.
     pub(crate) fn connections(&self) -> u64 {
         self.queue.lock().connections
     }

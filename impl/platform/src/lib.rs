@@ -83,7 +83,7 @@ pub struct Sizes {
     pub segment_bytes_min: u64,
     /// The size of a page of a snapshot that is sent to a peer, except for its last item.
     pub transfer_page_bytes: usize,
-    /// How long a page and its acknowledgement may take.
+    /// How long a page and its acknowledgement may take. A transfer survives a shorter outage.
     pub transfer_page_timeout: Duration,
     /// How many rows of an unused snapshot are removed with one table of tombstones.
     pub removed_rows_max: usize,
@@ -101,7 +101,7 @@ impl Sizes {
         events_unwritten_max: Duration::from_millis(10),
         segment_bytes_min: (8 << 20) + 256,
         transfer_page_bytes: 128 << 10,
-        transfer_page_timeout: Duration::from_secs(10),
+        transfer_page_timeout: Duration::from_secs(30),
         removed_rows_max: 1 << 20,
         staged_table_bytes: 8 << 20,
         memtable_bytes_max: 64 << 20,

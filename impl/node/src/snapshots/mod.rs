@@ -13,9 +13,13 @@
 //!       |---- Page 3 (the last) --------------------->|  staged and synced
 //!       |<--- Stored 3 -------------------------------|  `step` receives the snapshot
 //! ```
-//! Any failure ends the transfer: a lost page, a closed connection, a new leader. Then the receiver removes
-//! what it has staged, and the protocol asks again with its next heartbeat. A snapshot that arrives late is a
-//! late message: its epoch shows that, and the replica ignores it.
+//! Pages and acknowledgements are lost only with a connection. After a new connection in either direction,
+//! the sender repeats its unacknowledged pages, and the receiver skips those that it has (go-back-N). A
+//! receiver before 0.6.0 rejects a repeated page instead.
+//!
+//! A rejection, a long silence, or the end of the sender's leadership ends the transfer. Then the receiver
+//! removes what it has staged, and the protocol asks again with its next heartbeat. A snapshot that arrives
+//! late is a late message: its epoch shows that, and the replica ignores it.
 //!
 //! `send.rs` is one task, and `receive.rs` is several: each receives the snapshots of some partitions.
 //! `pages.rs` reads what is sent. `client_reads.rs` serves pages to clients, in the sending task.
@@ -35,6 +39,7 @@ use super::peers::Peers;
 use super::rates::Rates;
 use super::reply_slot::ReplySlot;
 use katakv_common::wire::SnapshotPart;
+use katakv_core::Partition;
 use katakv_storage::store::Staging;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +47,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
 
 /// How many pages of a transfer are in flight.
-const PAGES_IN_FLIGHT_MAX: u64 = 4;
+const PAGES_IN_FLIGHT_MAX: usize = 4;
 /// How many snapshots are sent to one node at a time.
 const TRANSFERS_MAX: usize = 2;
 /// How many tasks take in snapshots. While one of them waits for the disk, the others go on.
@@ -82,6 +87,11 @@ impl SnapshotChannels {
     /// A client wants a page of a snapshot.
     pub(crate) fn page(&self, request: PageRequest, reply_slot: ReplySlot) {
         let _ = self.send.send(send::Event::Page(request, reply_slot));
+    }
+
+    /// This node no longer leads `partition`, so its snapshots of that would be ignored.
+    pub(crate) fn cancel(&self, partition: Partition) {
+        let _ = self.send.send(send::Event::Cancel(partition));
     }
 
     /// The protocol sends a snapshot.

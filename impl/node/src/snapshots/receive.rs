@@ -47,6 +47,14 @@ struct Transfer {
     last_heard: Instant,
 }
 
+/// How many pages of a transfer are staged.
+#[derive(Debug, PartialEq, Eq)]
+enum Staged {
+    UpTo(u64),
+    All(u64),
+    UnknownTransfer,
+}
+
 impl SnapshotReceiver {
     pub(super) fn new(peer_connections: Peers, staging: Staging, inbox: Inbox) -> SnapshotReceiver {
         SnapshotReceiver {
@@ -78,7 +86,7 @@ impl SnapshotReceiver {
             part,
         } = &mut incoming.frame;
         let (from, partition, transfer) = (incoming.from, *partition, *transfer);
-        let (number, is_last, stored) = match part {
+        let staged = match part {
             SnapshotPart::Begin { epoch, epoch_history } => {
                 return self.begin(from, partition, transfer, *epoch, epoch_history.clone());
             }
@@ -88,22 +96,19 @@ impl SnapshotReceiver {
                 is_last,
             } => {
                 let items = mem::take(items);
-                let stored = self
-                    .stage((from, partition), transfer, *number, items, *is_last)
-                    .await;
-                (*number, *is_last, stored)
+                self.stage((from, partition), transfer, *number, items, *is_last)
+                    .await
             }
             // These go to the sending task.
             SnapshotPart::Stored { .. } | SnapshotPart::Rejected => return,
         };
-        let part = match stored {
-            Ok(true) => {
-                if is_last {
-                    self.complete(incoming);
-                }
+        let part = match staged {
+            Ok(Staged::UpTo(number)) => SnapshotPart::Stored { number },
+            Ok(Staged::All(number)) => {
+                self.complete(incoming);
                 SnapshotPart::Stored { number }
             }
-            Ok(false) => SnapshotPart::Rejected,
+            Ok(Staged::UnknownTransfer) => SnapshotPart::Rejected,
             Err(error @ StoreError::Item { .. }) => {
                 let peer = incoming.connection.addr;
                 tracing::warn!(%peer, %from, %partition, %error, "refusing a snapshot");
@@ -143,7 +148,7 @@ impl SnapshotReceiver {
         self.transfers.insert((from, partition), transfer);
     }
 
-    /// Stages a page. Returns `false` if it is not the next page of the current transfer.
+    /// Stages a page if it is the next one. Any other page is a repetition, or will be repeated.
     async fn stage(
         &mut self,
         (from, partition): (NodeId, Partition),
@@ -151,14 +156,13 @@ impl SnapshotReceiver {
         number: u64,
         items: Items,
         is_last: bool,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Staged, StoreError> {
         let transfer = self.transfers.get_mut(&(from, partition));
         let Some(transfer) = transfer.filter(|transfer| transfer.id == id) else {
-            return Ok(false);
+            return Ok(Staged::UnknownTransfer);
         };
         if number != transfer.stored + 1 {
-            self.end(from, partition);
-            return Ok(false);
+            return Ok(Staged::UpTo(transfer.stored));
         }
         let (staging, generation) = (self.staging.clone(), transfer.generation);
         blocking(move || {
@@ -171,7 +175,11 @@ impl SnapshotReceiver {
         .await?;
         transfer.stored = number;
         transfer.last_heard = Instant::now();
-        Ok(true)
+        Ok(if is_last {
+            Staged::All(number)
+        } else {
+            Staged::UpTo(number)
+        })
     }
 
     /// The whole snapshot is on the disk, so the replica gets it.
@@ -237,7 +245,7 @@ mod tests {
             receiver.begin(from, partition, id, Epoch(1), EpochHistory::default());
             let items = Items::from_iter([(vec![0, b'k'].into(), vec![0; 16].into())]);
             let staged = receiver.stage((from, partition), id, 1, items, false).await;
-            assert!(staged.unwrap());
+            assert_eq!(staged.unwrap(), Staged::UpTo(1));
             generations.push(receiver.transfers[&(from, partition)].generation);
         }
         let keys = |generation| stores.dump_staged(partition, generation).unwrap().data.len();
@@ -258,11 +266,19 @@ mod tests {
         let mut receiver = receiver(&stores);
         let from = (NodeId(1), Partition(3));
         receiver.begin(from.0, from.1, 7, Epoch(1), EpochHistory::default());
-        for (id, number, is_staged) in [(7, 1, true), (6, 2, false), (7, 3, false)] {
-            let staged = receiver.stage(from, id, number, Items::default(), false).await;
-            assert_eq!(staged.unwrap(), is_staged, "page {number} of transfer {id}");
+        for (id, number, expected) in [
+            (7, 1, Staged::UpTo(1)),
+            (6, 2, Staged::UnknownTransfer),
+            (7, 3, Staged::UpTo(1)),
+            (7, 2, Staged::UpTo(2)),
+            (7, 1, Staged::UpTo(2)),
+            (7, 3, Staged::All(3)),
+        ] {
+            let staged = receiver
+                .stage(from, id, number, Items::default(), number == 3)
+                .await;
+            assert_eq!(staged.unwrap(), expected, "page {number} of transfer {id}");
         }
-        assert!(receiver.transfers.is_empty(), "it has to begin again");
     }
 
     #[tokio::test(start_paused = true)]
@@ -289,7 +305,7 @@ mod tests {
             tokio::time::advance(sizes().transfer_page_timeout).await;
             receiver.drop_stalled();
             let staged = receiver.stage(from, 1, number, Items::default(), false).await;
-            assert!(staged.unwrap(), "page {number}");
+            assert_eq!(staged.unwrap(), Staged::UpTo(number));
         }
     }
 }

@@ -14,13 +14,15 @@ use katakv_core::{Epoch, Index, NodeId, Partition};
 use katakv_platform as platform;
 use parking_lot::Mutex;
 use rand::Rng;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, timeout_at};
 
 pub(crate) enum Event {
     Start(OutgoingSnapshot),
+    /// Ends all transfers of the partition.
+    Cancel(Partition),
     /// A receiver has stored the pages up to number `stored`, or has rejected the transfer.
     Acknowledged {
         from: NodeId,
@@ -59,13 +61,12 @@ struct Transfer {
     /// The last entry of the snapshot.
     last: Index,
     peer: Arc<PeerConnection>,
-    /// How many connections there were when it began. A later one ends it: pages may be lost, and the receiver may have
-    /// restarted.
+    /// [`PeerConnection::connections`] when the pages in flight were last sent.
     connections: u64,
     id: u64,
     pages: Pages,
-    /// How many of them the receiver has stored.
-    stored: u64,
+    /// The pages that were sent and are not acknowledged, the oldest first.
+    in_flight: VecDeque<EncodedPart>,
     /// The last page was sent.
     is_sent: bool,
     /// The receiver has stored all pages. The transfer stays active for a moment: a message that the receiver
@@ -99,6 +100,9 @@ impl SnapshotSender {
             let deadline = paused.fold(Instant::now() + CHECK_INTERVAL, Instant::min);
             match timeout_at(deadline, events.recv()).await {
                 Ok(Some(Event::Start(outgoing))) => self.start(outgoing).await,
+                Ok(Some(Event::Cancel(partition))) => {
+                    self.transfers.retain(|transfer| transfer.partition != partition);
+                }
                 Ok(Some(Event::Acknowledged {
                     from,
                     transfer,
@@ -116,6 +120,7 @@ impl SnapshotSender {
                 self.send_more(index).await;
             }
             self.transfers.retain(Transfer::is_active);
+            self.transfers.iter_mut().for_each(Transfer::resume);
             self.client_snapshots.drop_unused();
             let transfers = self.transfers.iter();
             let active = transfers.map(|transfer| ((transfer.partition, transfer.to()), transfer.last));
@@ -157,7 +162,7 @@ impl SnapshotSender {
             connections: peer.connections(),
             peer,
             id: self.last_transfer,
-            stored: 0,
+            in_flight: VecDeque::new(),
             is_sent: false,
             is_complete: false,
             last_heard: Instant::now(),
@@ -180,13 +185,14 @@ impl SnapshotSender {
             return;
         };
         let transfer = &mut self.transfers[index];
-        match stored {
-            Some(stored) if transfer.stored <= stored && stored <= transfer.pages.taken() => {
-                transfer.stored = stored;
+        match stored.and_then(|stored| transfer.pages.taken().checked_sub(stored)) {
+            Some(missing) => {
+                let acknowledged = transfer.in_flight.len().saturating_sub(missing as usize);
+                transfer.in_flight.drain(..acknowledged);
                 transfer.last_heard = Instant::now();
                 self.send_more(index).await;
             }
-            _ => {
+            None => {
                 let partition = transfer.partition;
                 tracing::info!(to = %from, %partition, "a snapshot was rejected");
                 self.transfers.swap_remove(index);
@@ -198,7 +204,7 @@ impl SnapshotSender {
     async fn send_more(&mut self, index: usize) {
         let transfer = &mut self.transfers[index];
         transfer.paused_until = None;
-        while !transfer.is_sent && transfer.pages.taken() - transfer.stored < PAGES_IN_FLIGHT_MAX {
+        while !transfer.is_sent && transfer.in_flight.len() < PAGES_IN_FLIGHT_MAX {
             transfer.paused_until = self.rates.waits_until(transfer.partition, transfer.to());
             if transfer.paused_until.is_some() {
                 break;
@@ -208,7 +214,7 @@ impl SnapshotSender {
                 return;
             }
         }
-        if transfer.is_sent && transfer.pages.taken() == transfer.stored {
+        if transfer.is_sent && transfer.in_flight.is_empty() {
             transfer.is_complete = true;
             let (to, partition) = (transfer.to(), transfer.partition);
             tracing::info!(%to, %partition, pages = transfer.pages.taken(), "a snapshot was sent");
@@ -223,9 +229,6 @@ impl Transfer {
 
     /// Whether the transfer continues. Logs if it has timed out.
     fn is_active(&self) -> bool {
-        if self.connections != self.peer.connections() {
-            return false;
-        }
         let (to, partition) = (self.to(), self.partition);
         let silent_for = self.last_heard.elapsed();
         if self.is_complete {
@@ -238,13 +241,25 @@ impl Transfer {
         !timed_out
     }
 
-    /// Returns `false` if the page cannot be read or sent.
+    /// Repeats the pages in flight if they, or their acknowledgements, may be lost with a connection.
+    fn resume(&mut self) {
+        let connections = self.peer.connections();
+        if std::mem::replace(&mut self.connections, connections) != connections {
+            for page in &self.in_flight {
+                self.peer.send_snapshot_part(page);
+            }
+        }
+    }
+
+    /// Returns `false` if the page cannot be read. Without a connection, the page waits for the next one.
     async fn send_page(&mut self, rates: &Rates) -> bool {
         match self.pages.next().await {
             Ok((page, is_last)) => {
                 self.is_sent = is_last;
                 rates.sent(self.partition, self.to(), page.0.len());
-                self.peer.send_snapshot_part(&page)
+                self.peer.send_snapshot_part(&page);
+                self.in_flight.push_back(page);
+                true
             }
             Err(error) => {
                 tracing::error!(%error, "cannot read a snapshot");
@@ -263,9 +278,19 @@ mod tests {
     /// A transfer: to whom, of which partition, and of which epoch.
     type Request = (u8, u8, u64);
 
-    /// Starts transfers to two peers, the `later` ones after both have connected again. Returns which ones
-    /// are under way.
-    async fn start(requests: &[Request], later: &[Request]) -> Vec<Request> {
+    /// The snapshot of an empty partition, which has one page.
+    fn outgoing(stores: &store::Stores, (to, partition, epoch): Request) -> OutgoingSnapshot {
+        OutgoingSnapshot {
+            to: NodeId(to),
+            partition: Partition(partition),
+            epoch: Epoch(epoch),
+            epoch_history: EpochHistory::default(),
+            snapshot: stores.snapshot(Partition(partition)),
+        }
+    }
+
+    /// Starts transfers to two peers. Returns which ones are under way.
+    async fn start(requests: &[Request]) -> Vec<Request> {
         let data_dir = tempfile::tempdir().unwrap();
         let (stores, _partitions) = store::test_support::open(data_dir.path());
         let peers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
@@ -273,22 +298,8 @@ mod tests {
             .iter()
             .for_each(|peer| peer.agreed(katakv_common::wire::greeting::FIRST));
         let mut sender = SnapshotSender::new(peers.iter().cloned().collect(), Arc::default(), Arc::default());
-        for (place, (to, partition, epoch)) in requests.iter().chain(later).enumerate() {
-            if place == requests.len() {
-                peers.iter().for_each(|peer| peer.disconnected());
-                peers
-                    .iter()
-                    .for_each(|peer| peer.agreed(katakv_common::wire::greeting::FIRST));
-            }
-            let partition = Partition(*partition);
-            let outgoing = OutgoingSnapshot {
-                to: NodeId(*to),
-                partition,
-                epoch: Epoch(*epoch),
-                epoch_history: EpochHistory::default(),
-                snapshot: stores.snapshot(partition),
-            };
-            sender.start(outgoing).await;
+        for request in requests {
+            sender.start(outgoing(&stores, *request)).await;
         }
         let transfers = sender.transfers.iter();
         transfers
@@ -300,19 +311,41 @@ mod tests {
     async fn a_node_gets_few_snapshots_at_a_time_and_those_of_the_newest_leader() {
         let two = [(1, 3, 5), (1, 4, 5)];
         assert_eq!(
-            start(&[two[0], two[1], (1, 6, 5), (2, 6, 5)], &[]).await,
+            start(&[two[0], two[1], (1, 6, 5), (2, 6, 5)]).await,
             [two[0], two[1], (2, 6, 5)]
         );
-        assert_eq!(
-            start(&[two[0], two[1], (1, 3, 6)], &[]).await,
-            [two[1], (1, 3, 6)]
-        );
+        assert_eq!(start(&[two[0], two[1], (1, 3, 6)]).await, [two[1], (1, 3, 6)]);
     }
 
-    /// The receiver may have restarted, and would never ask for the next page.
-    #[tokio::test]
-    async fn a_transfer_ends_with_its_connection() {
-        assert_eq!(start(&[(1, 3, 5), (1, 4, 5)], &[(1, 6, 5)]).await, [(1, 6, 5)]);
+    #[tokio::test(start_paused = true)]
+    async fn a_page_is_repeated_after_each_new_connection_until_the_leadership_ends() {
+        let data_dir = tempfile::tempdir().unwrap();
+        let (stores, _partitions) = store::test_support::open(data_dir.path());
+        let peer = Arc::new(PeerConnection::connected(NodeId(1), false));
+        let sender = SnapshotSender::new(
+            Peers::from_iter([Arc::clone(&peer)]),
+            Arc::default(),
+            Arc::default(),
+        );
+        let (channels, queues) = crate::snapshots::channels();
+        tokio::spawn(sender.run(queues.send));
+        let sent = async || {
+            tokio::time::sleep(2 * CHECK_INTERVAL).await;
+            let mut bytes = Vec::new();
+            let _ = timeout_at(Instant::now(), peer.take_frames(&mut bytes)).await;
+            bytes
+        };
+        channels.start(outgoing(&stores, (1, 3, 5)));
+        let begin_and_page = sent().await;
+        peer.notify_reachable();
+        let page = sent().await;
+        assert!(!page.is_empty() && begin_and_page.ends_with(&page));
+        assert!(sent().await.is_empty());
+        for (cancelled, expected) in [(4, page), (3, Vec::new())] {
+            channels.cancel(Partition(cancelled));
+            peer.agreed(katakv_common::wire::greeting::FIRST);
+            assert_eq!(sent().await, expected);
+        }
     }
 
     #[test]
@@ -329,18 +362,11 @@ mod tests {
     async fn a_transfer_goes_on_for_as_long_as_the_receiver_answers() {
         let data_dir = tempfile::tempdir().unwrap();
         let (stores, _partitions) = store::test_support::open(data_dir.path());
-        let (to, partition) = (NodeId(1), Partition(3));
+        let to = NodeId(1);
         let peer = Arc::new(PeerConnection::new(to));
         peer.agreed(katakv_common::wire::greeting::FIRST);
         let mut sender = SnapshotSender::new(Peers::from_iter([peer]), Arc::default(), Arc::default());
-        let outgoing = OutgoingSnapshot {
-            to,
-            partition,
-            epoch: Epoch(5),
-            epoch_history: EpochHistory::default(),
-            snapshot: stores.snapshot(partition),
-        };
-        sender.start(outgoing).await;
+        sender.start(outgoing(&stores, (1, 3, 5))).await;
         let id = sender.transfers[0].id;
         for _ in 0..3 {
             tokio::time::advance(platform::sizes().transfer_page_timeout).await;

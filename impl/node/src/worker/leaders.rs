@@ -4,6 +4,7 @@ use crate::bounds;
 use crate::driver::Driver;
 use crate::metrics::Metrics;
 use crate::reply_slot::ReplySlot;
+use crate::snapshots::SnapshotChannels;
 use katakv_common::wire::{ClientReply, Elections};
 use katakv_core::{Epoch, NodeId, PARTITIONS, Partition};
 use parking_lot::Mutex;
@@ -63,8 +64,8 @@ impl Leaders {
         self.watchers.push(known, reply_slot);
     }
 
-    /// Reports changes of leaders.
-    pub(super) fn report(&mut self, driver: &Driver, metrics: &Metrics) {
+    /// Reports changes of leaders, and cancels the snapshots of a leadership that has ended.
+    pub(super) fn report(&mut self, driver: &Driver, metrics: &Metrics, snapshots: &SnapshotChannels) {
         for partition in driver.partitions() {
             let node = driver.node(partition);
             let reported = &mut self.reported[usize::from(partition.0)];
@@ -74,6 +75,9 @@ impl Leaders {
             }
             if (reported.leader.is_some(), leader.is_some()) == (false, true) {
                 metrics.leader_found(reported.since.elapsed());
+            }
+            if reported.leader == Some(node.id()) {
+                snapshots.cancel(partition);
             }
             if reported.leader != leader {
                 reported.since = Instant::now();

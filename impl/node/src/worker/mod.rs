@@ -170,7 +170,7 @@ impl Worker {
         self.health
             .set_store_is_full(backpressure::is_store_full(self.driver.stores()));
         self.compact()?;
-        self.leaders.report(&self.driver, &self.metrics);
+        self.leaders.report(&self.driver, &self.metrics, &self.snapshots);
         match self.driver.stores().failure() {
             Some(error) => Err(ServeError::Store(error)),
             None => Ok(ControlFlow::Continue(())),
