@@ -13,7 +13,7 @@ use std::mem;
 #[derive(Debug)]
 pub struct Report {
     pub status: PartitionStatus,
-    /// Whether the replica has caught up since the node started.
+    /// Whether the replica has caught up since its start or its last outage.
     pub has_caught_up: bool,
     /// If the replica serves: the followers that cannot take over.
     pub unfit_followers: Option<Vec<(NodeId, Obstacle)>>,

@@ -5,6 +5,7 @@ use super::bounds;
 use super::disk_space::DiskSpace;
 use super::metrics::Metrics;
 pub use super::peer_connection::PeerHealth;
+use super::peer_outlooks::PeerOutlooks;
 use super::peers::Peers;
 use super::standing::Standing;
 use katakv_common::clock::Clock;
@@ -34,6 +35,7 @@ pub struct Health {
     pub clock: Arc<Clock>,
     /// Whether its replicas may do their duty at all.
     pub standing: Arc<Standing>,
+    pub peer_outlooks: Arc<PeerOutlooks>,
     /// Of the log and the store, once they are open.
     stopwatches: OnceLock<[Arc<Stopwatch>; 2]>,
     store_is_full: AtomicBool,

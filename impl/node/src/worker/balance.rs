@@ -4,9 +4,11 @@
 //! The placement says who should lead each partition (`Placement::leaders`), so nodes need not agree on it. Any
 //! other leader transfers its leadership once it has led for a while. Clients wait for a moment, as for every
 //! leadership transfer. So the balancer passes over a node that has had trouble lately, or loses what it gets.
+//! It also passes over a node that would reach fewer replicas than the current leader does.
 
 use super::Worker;
 use crate::error::ServeError;
+use katakv_core::takeover::has_worse_link;
 use katakv_core::{NodeId, Partition};
 use katakv_platform::Mechanism;
 use std::collections::BTreeMap;
@@ -40,6 +42,13 @@ struct Backoff {
     doubled: Option<Instant>,
 }
 
+impl Backoff {
+    /// The node has trouble `now`. `after` is the balancer's own delay.
+    fn note_trouble(&mut self, now: Instant, after: Duration) {
+        self.until = self.until.max(Some(now + after.min(STABLE_FOR)));
+    }
+}
+
 impl Balance {
     pub(super) fn new(after: Option<Duration>) -> Balance {
         Balance {
@@ -64,11 +73,27 @@ impl Worker {
         for partition in self.driver.partitions() {
             let to = wanted[usize::from(partition.0)];
             let node = self.driver.node(partition);
-            let is_free =
-                node.serving() && node.members().moving.is_none() && node.transfer_target().is_none();
-            let until = self.balance.backoffs.get(&to).and_then(|backoff| backoff.until);
-            let is_due = self.leaders.since(partition) + after <= now && until <= Some(now);
-            if is_free && is_due && self.obstacles(partition, to).is_empty() {
+            let members = node.members();
+            let is_free = node.serving()
+                && members.moving.is_none()
+                && node.transfer_target().is_none()
+                // The next leader would have to send a snapshot from its beginning.
+                && self.active_transfers.oldest(partition).is_none();
+            let due = self.leaders.since(partition) + after;
+            // The target's links are watched for a while before the transfer is due: one of them may flap.
+            let is_watched = is_free && due <= now + STABLE_FOR;
+            if !is_watched || !self.obstacles(partition, to).is_empty() {
+                continue;
+            }
+            let Some(links) = self.health.peer_outlooks.links_of(to) else {
+                continue;
+            };
+            let of_target = |peer| links.get(&peer).copied();
+            let of_leader = |peer| self.health.obstacle(peer).filter(|_| peer != self.driver.id());
+            let backoff = self.balance.backoffs.entry(to).or_default();
+            if has_worse_link(members, of_target, of_leader) {
+                backoff.note_trouble(now, after);
+            } else if due <= now && backoff.until <= Some(now) {
                 self.balance.given.insert(partition, (to, now));
                 Mechanism::Balanced.reached();
                 tracing::info!(%partition, %to, "transferring leadership, to balance the nodes");
@@ -82,8 +107,7 @@ impl Worker {
     fn back_off(&mut self, after: Duration, now: Instant) {
         let Balance { given, backoffs, .. } = &mut self.balance;
         for (peer, _) in self.health.obstacles() {
-            let backoff = backoffs.entry(peer).or_default();
-            backoff.until = backoff.until.max(Some(now + after.min(STABLE_FOR)));
+            backoffs.entry(peer).or_default().note_trouble(now, after);
         }
         given.retain(|partition, (to, at)| {
             let node = self.driver.node(*partition);

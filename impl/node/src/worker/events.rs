@@ -120,7 +120,7 @@ impl Worker {
             self.discard_snapshot(&frame);
             return Ok(());
         }
-        self.note_own_lag(frame.partition, &frame.message);
+        self.note_own_lag(frame.partition, from, &frame.message, connection);
         let must_drop = |frame: &PeerFrame| {
             let epoch = self.driver.node(frame.partition).epoch();
             self.disk_space.must_drop(&frame.message, epoch)

@@ -4,39 +4,82 @@
 use super::Worker;
 use crate::bounds;
 use crate::driver::committed_bytes_after;
+use crate::health::PeerHealth;
 use katakv_core::takeover::{Follower, Lag, Obstacle};
-use katakv_core::{Epoch, Index, Message, NodeId, Partition, Timer};
+use katakv_core::{Epoch, Index, Log, Message, NodeId, Partition, Timer};
+use katakv_net::handle::ConnectionHandle;
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+const CURRENT_FOR_MS: u64 = bounds::CURRENT_FOR.as_millis() as u64;
 
 /// The lags in one partition.
 #[derive(Debug, Default)]
 pub(super) struct Lags {
     own: Lag,
-    /// Whether the replica has kept up with a leader at some time since the node started.
+    /// Whether the replica has kept up with a leader at some time since its last outage.
     has_caught_up: bool,
+    /// The id of the connection on which a leader was last heard.
+    connection: Option<u64>,
+    /// Until this time, messages on that connection may date from before an outage. Their old commit index
+    /// would make the replica look up to date.
+    stale_until_ms: u64,
     /// The followers' lags in `epoch`, if the replica leads that epoch.
     followers: BTreeMap<NodeId, Lag>,
     epoch: Epoch,
 }
 
+impl Lags {
+    /// The replica has to show again that it keeps up, as after a restart.
+    fn note_outage(&mut self) {
+        self.own = Lag::default();
+        self.has_caught_up = false;
+    }
+}
+
 impl Worker {
-    /// The replica of `partition` is about to get `message`.
-    pub(super) fn note_own_lag(&mut self, partition: Partition, message: &Message) {
-        let (epoch, commit) = match message {
-            Message::Append { epoch, commit, .. } => (*epoch, *commit),
-            Message::Snapshot { epoch, snapshot } => (*epoch, snapshot.last().index),
-            _ => return,
-        };
+    /// Measures the lag of the replica of `partition`, which is about to get `message`.
+    ///
+    /// Lag alone does not make a node unready, or a high load would take all followers out of service. An
+    /// *outage* does, until the replica has caught up. Each of the three kinds is noted below.
+    pub(super) fn note_own_lag(
+        &mut self,
+        partition: Partition,
+        from: NodeId,
+        message: &Message,
+        connection: &ConnectionHandle,
+    ) {
         let node = self.driver.node(partition);
-        // A deposed leader, or one whose barrier is not committed, may know far less than is committed.
-        let is_current = !node.is_recalling() && [node.epoch(), node.applied().epoch] == [epoch; 2];
+        let lags = &mut self.lags[usize::from(partition.0)];
+        // The replica has heard no leader for longer than an election takes.
+        if node.leader().is_none() && !self.leaders.had_one_lately(partition) {
+            lags.note_outage();
+            lags.stale_until_ms = self.health.clock.steady_ms() + CURRENT_FOR_MS;
+        }
+        let Message::Append { epoch, commit, .. } = *message else {
+            return;
+        };
+        if connection.is_closed() {
+            return;
+        }
+        if lags.connection.replace(connection.id) != Some(connection.id) {
+            lags.stale_until_ms = 0;
+            // Entries were committed while the leader had no connection. A paused process notices only this.
+            if commit > node.log().last().index {
+                lags.note_outage();
+            }
+        }
         let applied = node.applied().index;
         let now_ms = self.health.clock.steady_ms();
-        let lags = &mut self.lags[usize::from(partition.0)];
-        lags.own
-            .note(commit, applied, now_ms, bounds::CURRENT_FOR.as_millis() as u64);
-        lags.has_caught_up |= is_current && !lags.own.is_late(applied, now_ms);
+        lags.own.note(commit, applied, now_ms, CURRENT_FOR_MS);
+        if !lags.own.is_late(applied, now_ms) {
+            // A deposed leader, or one whose barrier is not committed, may know far less than is committed.
+            let is_current = !node.is_recalling() && [node.epoch(), node.applied().epoch] == [epoch; 2];
+            lags.has_caught_up |= is_current && now_ms >= lags.stale_until_ms;
+        } else if self.health.ailment().is_some() || self.health.of(from) == PeerHealth::Silent {
+            // The replica hears its leader, but its disk takes nothing, or its acknowledgements are lost.
+            lags.has_caught_up = false;
+        }
     }
 
     /// Whether the replica may lack what was committed long ago.
@@ -46,7 +89,7 @@ impl Worker {
         !node.serving() && lag.is_late(node.applied().index, self.health.clock.steady_ms())
     }
 
-    /// Whether the replica has caught up since the node started. A high load cannot undo that.
+    /// Whether the replica has caught up since its start or its last outage. A high load cannot undo that.
     pub(super) fn has_caught_up(&self, partition: Partition) -> bool {
         self.lags[usize::from(partition.0)].has_caught_up || self.driver.node(partition).serving()
     }

@@ -6,16 +6,17 @@
 use super::Obstacle;
 use std::collections::VecDeque;
 
-/// An answer has stalled if it takes so much longer than the fastest recent one. Linux waits 200 ms before it
+/// An answer has stalled if it takes this much longer than the fastest recent one. Linux waits 200 ms before it
 /// sends a packet again.
 const STALL_MS: u64 = 150;
 /// For how long an answer counts.
 const RECENT_MS: u64 = 10_000;
-/// A link is lossy with so many more recent stalls than twice those of the steadiest link.
+/// A link is lossy if its recent stalls exceed twice those of the steadiest link by this number.
 const STALLS: usize = 3;
 /// A link is congested from this round trip on.
 const CONGESTED_MS: u64 = 1000;
-/// A peer may send answers without being asked.
+/// How many answers are kept for each peer. [`RECENT_MS`] alone would not bound the memory, because a faulty
+/// peer may send answers without being asked.
 const ANSWERS_MAX: usize = 64;
 
 /// The recent answers of one peer. Times are milliseconds of a steady clock.

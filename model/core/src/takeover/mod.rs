@@ -5,9 +5,10 @@
 //! all ask this module:
 //!
 //! - [`Follower::obstacles`]: what a leader holds against one follower;
-//! - [`awaited`]: whether some replicas of a partition can commit together.
+//! - [`awaited`]: whether some replicas of a partition can commit together;
+//! - [`has_worse_link`]: whether a follower would reach fewer replicas than its leader does.
 //!
-//! `lag.rs` and `link.rs` turn measurements into the facts that these two need. The criteria follow Vault's
+//! `lag.rs` and `link.rs` turn measurements into the facts that these need. The criteria follow Vault's
 //! autopilot: last contact, trailing log, and time of stability. Safety depends on none of this.
 
 mod lag;
@@ -117,7 +118,8 @@ impl Follower<'_> {
 /// A node that a partition has to wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Awaited {
-    /// The peer that reports the obstacle, unless that lies in the replica.
+    /// For an obstacle on a link: the peer at the other end, which has reported it. `None` if the obstacle is
+    /// the state of the replica itself, such as its lag.
     pub says: Option<NodeId>,
     /// What has to end.
     pub obstacle: Obstacle,
@@ -162,4 +164,25 @@ pub fn awaited(
     }
     let against = |leader| others().filter_map(move |node| between(leader, node));
     others().flat_map(against).min()
+}
+
+/// Whether a follower's link to one of the `members` is worse than its leader's link to that member. If so,
+/// the partition would lose an up-to-date copy by a leadership transfer. A member that is down makes no
+/// difference, since neither of the two reaches it.
+///
+/// `of_follower` and `of_leader` give what each of the two nodes holds against a peer.
+pub fn has_worse_link(
+    members: Members,
+    of_follower: impl Fn(NodeId) -> Option<Obstacle>,
+    of_leader: impl Fn(NodeId) -> Option<Obstacle>,
+) -> bool {
+    let badness = |obstacle| match obstacle {
+        // A peer that says that it is sick has answered.
+        None | Some(Obstacle::Sick(_)) => 0,
+        Some(Obstacle::Congested | Obstacle::Lossy) => 1,
+        Some(_) => 2,
+    };
+    members
+        .all()
+        .any(|member| badness(of_follower(member)) > badness(of_leader(member)))
 }

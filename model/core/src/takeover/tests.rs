@@ -71,6 +71,26 @@ fn nobody_is_awaited_exactly_if_some_leader_has_a_partner_in_each_group() {
 }
 
 #[test]
+fn a_follower_has_a_worse_link_only_if_its_leader_reaches_that_member_better() {
+    let members = Members::new([0, 1, 2].map(NodeId));
+    let sick = Some(Sick(Ailment::LogHangs));
+    for (peer, of_follower, of_leader, is_worse) in [
+        (2, Some(Silent), None, true),
+        (2, Some(Silent), sick, true),
+        (2, Some(Silent), Some(Lossy), true),
+        (2, Some(Congested), None, true),
+        (2, Some(Silent), Some(Silent), false),
+        (2, None, Some(Silent), false),
+        (2, sick, None, false),
+        (3, Some(Silent), None, false),
+    ] {
+        let against_peer = |obstacle: Option<Obstacle>| move |node| obstacle.filter(|_| node == NodeId(peer));
+        let found = has_worse_link(members, against_peer(of_follower), against_peer(of_leader));
+        assert_eq!(found, is_worse, "n{peer}: {of_follower:?}, {of_leader:?}");
+    }
+}
+
+#[test]
 fn the_reason_names_the_node_and_who_reports_it() {
     for (says, obstacle, text) in [
         (None, Behind { bytes: 0 }, "n2 has not caught up"),

@@ -164,11 +164,19 @@ impl SingleWorker {
 
 /// A message of the first follower.
 fn from_peer(partition: Partition, message: Message) -> Event {
+    on_connection(&new_connection(), partition, message)
+}
+
+fn new_connection() -> Arc<ConnectionHandle> {
+    Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into()))
+}
+
+fn on_connection(connection: &Arc<ConnectionHandle>, partition: Partition, message: Message) -> Event {
     Event::Peer {
         from: FOLLOWERS[0],
         frame: PeerFrame::new(partition, message),
         starts: Default::default(),
-        connection: Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into())),
+        connection: Arc::clone(connection),
         permit: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
     }
 }

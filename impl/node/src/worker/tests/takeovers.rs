@@ -1,6 +1,7 @@
 //! To whom a leader transfers its leadership, and for how long its writes pause.
 
 use super::*;
+use katakv_common::wire::Outlook;
 use katakv_core::takeover::{MISSED_HEARTBEATS_MAX, Obstacle};
 
 const TO: NodeId = FOLLOWERS[1];
@@ -95,8 +96,8 @@ async fn a_node_that_stops_passes_over_a_follower_with_a_bad_link() {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn the_balancer_waits_ever_longer_for_a_node_that_does_not_keep_what_it_gets() {
+/// A worker whose balancer waits for three seconds, and the one partition that it should give to `TO`.
+async fn unbalanced() -> (SingleWorker, Partition) {
     let configure = |config: &mut ServerConfig| config.balance_after = Some(Duration::from_secs(3));
     let mut single = SingleWorker::leading_with(configure).await;
     let wanted = single.worker.moves.layout.now().placement().leaders();
@@ -105,9 +106,38 @@ async fn the_balancer_waits_ever_longer_for_a_node_that_does_not_keep_what_it_ge
         .unwrap();
     single.input(P, Input::StepDown);
     single.lead(partition).await;
+    (single, partition)
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_balancer_waits_until_its_target_has_reached_all_replicas_for_a_while() {
+    // In each second the target reports a cut link (x), or none (o), or its answer is missing.
+    for reports in ["ooo", "oo   o", "xxxxooo", "oxoxooxooo"] {
+        for other_end in [NodeId(0), FOLLOWERS[0]] {
+            let (mut single, partition) = unbalanced().await;
+            for report in reports.chars() {
+                assert_eq!(single.target(partition), None, "{reports}");
+                if report != ' ' {
+                    single.worker.health.peer_outlooks.set(vec![Outlook {
+                        node: TO,
+                        peers: Vec::from_iter((report == 'x').then_some((other_end, Obstacle::Silent))),
+                        followers: Vec::new(),
+                    }]);
+                }
+                single.pass_heartbeats(20).await;
+            }
+            assert_eq!(single.target(partition), Some(TO), "{reports}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_balancer_waits_ever_longer_for_a_node_that_does_not_keep_what_it_gets() {
+    let (mut single, partition) = unbalanced().await;
     let connection = single.worker.peer_connections.get(TO).unwrap();
     let mut attempts = Vec::new();
     for second in 1..150 {
+        single.worker.health.peer_outlooks.set(Vec::new());
         // In the first seconds the link is congested.
         connection
             .link
@@ -124,6 +154,7 @@ async fn a_replica_that_has_caught_up_once_stays_ready_when_it_falls_behind() {
     let mut single = SingleWorker::leading().await;
     let partition = Partition(4);
     single.append(partition, vec![put(partition, 1)]).await;
+    let connection = new_connection();
     // The second heartbeat is of a deposed leader.
     for (epoch, commit, has_caught_up) in [
         (1, 9, false),
@@ -133,16 +164,54 @@ async fn a_replica_that_has_caught_up_once_stays_ready_when_it_falls_behind() {
         (1, 9, true),
     ] {
         advance(bounds::CURRENT_FOR).await;
-        let heartbeat = Message::Append {
-            epoch: Epoch(epoch),
-            prev: EntryId::ZERO,
-            commit: Index(commit),
-            entries: Default::default(),
-            durable: Index::ZERO,
-        };
-        single.iterate([from_peer(partition, heartbeat)]);
+        single.iterate([on_connection(&connection, partition, heartbeat(epoch, commit))]);
         advance(bounds::CURRENT_FOR).await;
         assert_eq!(single.worker.has_caught_up(partition), has_caught_up);
         assert_eq!(single.worker.is_late(partition), commit > 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_has_to_catch_up_again_after_each_kind_of_outage() {
+    let mut single = SingleWorker::leading().await;
+    let partition = Partition(4);
+    single.append(partition, vec![put(partition, 1)]).await;
+    let mut connection = new_connection();
+    for (before, commit, has_caught_up) in [
+        ("", 1, true),
+        ("a new connection", 9, false),
+        ("", 1, true),
+        // This heartbeat may have waited in the old connection.
+        ("no leader", 1, false),
+        ("", 1, true),
+        ("no leader", 1, false),
+        ("a new connection", 1, true),
+        ("no way back", 9, true),
+        ("", 9, false),
+    ] {
+        match before {
+            "a new connection" => connection = new_connection(),
+            "no way back" => single.worker.peer_connections.all()[0].disconnected(),
+            "no leader" => {
+                single.input(partition, Input::Timeout(Timer::Election));
+                advance(bounds::CURRENT_FOR).await;
+            }
+            _ => advance(bounds::CURRENT_FOR).await,
+        }
+        single.iterate([on_connection(&connection, partition, heartbeat(1, commit))]);
+        assert_eq!(single.worker.has_caught_up(partition), has_caught_up, "{before}");
+    }
+    // A new leader is no outage for a replica that has all that is committed.
+    single.iterate([1, 2].map(|epoch| from_peer(partition, heartbeat(epoch, 1))));
+    assert!(single.worker.has_caught_up(partition));
+}
+
+fn heartbeat(epoch: u64, commit: u64) -> Message {
+    Message::Append {
+        epoch: Epoch(epoch),
+        prev: EntryId::ZERO,
+        commit: Index(commit),
+        entries: Default::default(),
+        durable: Index::ZERO,
     }
 }
