@@ -51,6 +51,10 @@ pub(super) struct State {
     pub(super) stored: Stored,
     /// Whether its file system can be written past the page cache.
     pub(super) has_direct_writes: bool,
+    /// Whether a connection to the machine's own address succeeds. Behind a NAT without hairpinning it hangs.
+    pub(super) reaches_itself: bool,
+    /// Whether snapshot transfers wait as long as those of a real process before they give up.
+    pub(super) has_real_transfer_timeout: bool,
     pub(super) reached: BTreeSet<Mechanism>,
     /// The budgets of its last process, by name. Each says how much of that budget is taken.
     pub(super) budgets: BTreeMap<&'static str, Box<dyn Fn() -> usize + Send>>,
@@ -68,13 +72,15 @@ pub(super) fn current<T>(ask: impl FnOnce(&mut State) -> T) -> T {
     })
 }
 
-/// Where the running process finds `server`. Packets to its own machine do not pass the network, which readdresses all others.
-pub(super) fn route_to(server: SocketAddr) -> SocketAddr {
+/// Where the running process finds `server`, if there is a route. Packets to its own machine do not pass the
+/// network, which readdresses all others.
+pub(super) fn route_to(server: SocketAddr) -> Option<SocketAddr> {
     CURRENT.with_borrow(|machine| {
-        let own = machine.as_ref().filter(|own| own.address() == server.ip());
-        own.map_or(server, |own| {
-            SocketAddr::new(server.ip(), own.port(server.port()))
-        })
+        let Some(own) = machine.as_ref().filter(|own| own.address() == server.ip()) else {
+            return Some(server);
+        };
+        let address = SocketAddr::new(server.ip(), own.port(server.port()));
+        own.0.state.lock().reaches_itself.then_some(address)
     })
 }
 
@@ -132,6 +138,8 @@ impl Machine {
                 disk: DiskFaults::NONE,
                 stored: Stored::default(),
                 has_direct_writes: seed.is_multiple_of(2),
+                reaches_itself: true,
+                has_real_transfer_timeout: false,
                 reached: BTreeSet::new(),
                 budgets: BTreeMap::new(),
             }),
@@ -167,6 +175,14 @@ impl Machine {
         if before.failures != conditions.failures {
             self.run(|| FsContext::current(|context| context.fs.io_error_probability = conditions.failures));
         }
+    }
+
+    pub fn set_reaches_itself(&self, reaches_itself: bool) {
+        self.0.state.lock().reaches_itself = reaches_itself;
+    }
+
+    pub fn set_real_transfer_timeout(&self, is_real: bool) {
+        self.0.state.lock().has_real_transfer_timeout = is_real;
     }
 
     pub fn power(&self) -> Power {

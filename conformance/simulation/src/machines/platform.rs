@@ -49,7 +49,9 @@ impl Platform for Simulated {
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn TcpStream>>> {
-        let address = machine::route_to(address);
+        let Some(address) = machine::route_to(address) else {
+            return Box::pin(std::future::pending());
+        };
         Box::pin(async move { Ok(Box::new(Stream(net::TcpStream::connect(address).await?)) as _) })
     }
 
@@ -85,6 +87,12 @@ impl Platform for Simulated {
     }
 
     fn sizes(&self) -> &'static Sizes {
+        if current(|machine| machine.has_real_transfer_timeout) {
+            return &Sizes {
+                transfer_page_timeout: Sizes::REAL.transfer_page_timeout,
+                ..SIZES
+            };
+        }
         &SIZES
     }
 }

@@ -2,7 +2,7 @@
 
 use super::operator::Making;
 use super::world::{Lived, SECOND, World};
-use super::{detours, files, links, takeovers};
+use super::{detours, files, kubernetes, links, takeovers};
 use crate::cluster::host;
 use crate::cluster::process::{self, PORT};
 use crate::plan::FaultKind;
@@ -38,7 +38,7 @@ const CHAPTERS: [Chapter; 16] = [
     (FaultKind::FlippedBit, files::a_wrong_layout_spreads),
 ];
 
-const TAKEOVERS: [Chapter; 6] = [
+const TAKEOVERS: [Chapter; 10] = [
     (FaultKind::Stop, takeovers::a_restart_follows_a_long_absence),
     (FaultKind::Stop, takeovers::restarts_meet_another_fault),
     (
@@ -48,6 +48,10 @@ const TAKEOVERS: [Chapter; 6] = [
     (FaultKind::PacketLoss, takeovers::a_cable_is_bad),
     (FaultKind::CutLink, takeovers::clients_cannot_reach_a_leader),
     (FaultKind::CutLink, detours::a_leader_dies_behind_a_detour),
+    (FaultKind::CutLink, takeovers::the_balancer_meets_a_cut_link),
+    (FaultKind::Isolation, takeovers::outages_interrupt_a_snapshot),
+    (FaultKind::Stop, kubernetes::pods_without_hairpin_are_evicted),
+    (FaultKind::Stop, kubernetes::a_needed_pod_is_deleted),
 ];
 
 /// Within so many syncs, or round trips, each partition has a leader again.

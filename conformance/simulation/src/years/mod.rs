@@ -2,7 +2,8 @@
 //! and a router go on. After each chapter it must converge.
 //!
 //! - `world.rs`: the machines, and what the simulation knows of them;
-//! - `operator.rs`: what operators do; `chapters.rs`: what happens, with `links.rs`, `files.rs` and `takeovers.rs`;
+//! - `operator.rs` and `kubernetes.rs`: what operators do;
+//! - `chapters.rs`: what happens, with `links.rs`, `files.rs` and `takeovers.rs`;
 //! - `convergence.rs`: what must be true again after that;
 //! - `beginning.rs`: in place of the chapters, only the bootstrap, with more nodes and more faults.
 
@@ -11,8 +12,11 @@ mod chapters;
 mod convergence;
 mod detours;
 mod files;
+mod kubernetes;
 mod links;
 mod operator;
+#[cfg(test)]
+mod probe_tests;
 mod takeovers;
 mod world;
 
@@ -177,6 +181,26 @@ mod tests {
     #[test]
     fn the_balancer_gives_nothing_to_a_node_that_loses_packets() {
         live_through(takeovers::a_cable_is_bad, 0..3);
+    }
+
+    #[test]
+    fn the_balancer_gives_nothing_to_the_end_of_a_cut_link() {
+        live_through(takeovers::the_balancer_meets_a_cut_link, 0..3);
+    }
+
+    #[test]
+    fn a_snapshot_goes_on_after_each_outage() {
+        live_through(takeovers::outages_interrupt_a_snapshot, 0..2);
+    }
+
+    #[test]
+    fn a_node_that_cannot_reach_its_own_address_may_stop() {
+        live_through(kubernetes::pods_without_hairpin_are_evicted, 0..1);
+    }
+
+    #[test]
+    fn the_hook_of_a_needed_node_ends_within_the_grace_period() {
+        live_through(kubernetes::a_needed_pod_is_deleted, 0..1);
     }
 
     #[test]

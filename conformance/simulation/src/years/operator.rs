@@ -1,5 +1,6 @@
 //! What operators do. They run the code of the real commands, are interrupted, and try again when a command fails.
 
+use super::takeovers::BadLink;
 use super::world::{Lived, OPERATORS, ROUTER, SECOND, Slot, World};
 use crate::cluster::process::{CLUSTER, PORT};
 use crate::plan::FaultKind;
@@ -120,7 +121,14 @@ impl World<'_> {
         self.tell(format!("{node} is away: {kind}"));
         self.with_fault(kind, node, |world| {
             match kind {
-                FaultKind::Pause => return meanwhile(world),
+                FaultKind::Pause | FaultKind::FullDisk => return meanwhile(world),
+                FaultKind::Isolation => {
+                    let cut = BadLink::CutFromPeers(world.nodes[&node].machine);
+                    let before = world.bad_link.replace(cut);
+                    meanwhile(world)?;
+                    world.bad_link = before;
+                    return Ok(());
+                }
                 FaultKind::Stop => world.host(node).stop(),
                 FaultKind::PowerFailure => world.host(node).lose_power(),
                 _ => world.host(node).kill(),

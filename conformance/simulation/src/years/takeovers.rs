@@ -13,7 +13,7 @@ use rand::seq::SliceRandom;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The longest wait of a write during a failover on a fast network.
 const FAILOVER: Duration = Duration::from_millis(1500);
@@ -25,6 +25,13 @@ const NARROW_BYTES_PER_SECOND: u32 = 20 << 10;
 const LOSS: f64 = 0.15;
 /// Nodes have so long to notice a fault.
 const NOTICED_WITHIN: Duration = Duration::from_secs(8);
+/// The ways in which a node comes to miss writes.
+pub(super) const ABSENCES: [FaultKind; 4] = [
+    FaultKind::Stop,
+    FaultKind::Pause,
+    FaultKind::Isolation,
+    FaultKind::FullDisk,
+];
 
 /// What is wrong with the links of one machine.
 #[derive(Clone, Copy, Debug)]
@@ -35,6 +42,8 @@ pub enum BadLink {
     Lossy(usize),
     /// Nothing gets from the first machine to the second.
     Cut(usize, usize),
+    /// Nothing gets from or to the other nodes.
+    CutFromPeers(usize),
     /// Neither the router nor a client reaches the machine.
     CutFromClients(usize),
 }
@@ -52,6 +61,7 @@ impl BadLink {
                 is_between_nodes && [from, to].contains(&machine) && rng.random_bool(LOSS)
             }
             BadLink::Cut(one, other) => [from, to] == [one, other],
+            BadLink::CutFromPeers(machine) => is_between_nodes && [from, to].contains(&machine),
             BadLink::CutFromClients(machine) => {
                 from.min(to) == machine && (ROUTER..INSPECTOR).contains(&from.max(to))
             }
@@ -69,13 +79,27 @@ impl World<'_> {
         Ok((partition, replicas))
     }
 
-    /// `node` misses much of `partition`, and returns behind a narrow link.
-    fn fall_behind(&mut self, node: NodeId, partition: Partition) -> Lived {
+    /// Transfers the leadership of `partition` to `node`, in as many attempts as that takes.
+    pub(super) fn make_leader(&mut self, node: NodeId, partition: Partition) -> Lived {
+        let end = self.now + 30 * SECOND;
+        while let Err(error) =
+            self.ask(async move |client| client.transfer_leadership(partition, node).await)?
+        {
+            if self.now > end {
+                return Err(format!("{node} never leads: {error}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// `node` misses much of `partition` during an `absence`, and returns behind a narrow link.
+    pub(super) fn fall_behind(&mut self, node: NodeId, partition: Partition, absence: FaultKind) -> Lived {
         // The link would be too narrow for the applications.
         for machine in APPLICATIONS {
             self.hosts[machine].kill();
         }
-        self.without(node, FaultKind::Stop, |world| {
+        self.without(node, absence, |world| {
+            world.wait(2 * SECOND)?;
             let written = world.ask(async move |client| {
                 let keys = (0..).map(|number| format!("missed-{number}"));
                 let keys = keys.filter(|key| Partition::of_key(key.as_bytes()) == partition);
@@ -90,17 +114,18 @@ impl World<'_> {
             world.tell(format!(
                 "{node} has missed much of {partition}, and its link is narrow"
             ));
-            world.bad_link = Some(BadLink::Narrow(world.nodes[&node].machine));
             written.map_err(|error| format!("a write fails while one node is away: {error}"))
-        })
+        })?;
+        self.bad_link = Some(BadLink::Narrow(self.nodes[&node].machine));
+        Ok(())
     }
 
     /// Whether a probe of `node` says yes within `time`.
-    fn agrees(&mut self, node: NodeId, probe: &'static str, time: Duration) -> Lived<bool> {
+    pub(super) fn agrees(&mut self, node: NodeId, probe: &'static str, time: Duration) -> Lived<bool> {
         let end = self.now + time;
         let server = self.address(self.nodes[&node].machine, HTTP_PORT);
         while self.now < end {
-            if self.ask(move |_| get(server, probe))?.is_ok() {
+            if let Ok(Ok(_)) = self.ask(async move |_| timeout(5 * SECOND, get(server, probe)).await)? {
                 return Ok(true);
             }
             self.wait(SECOND / 5)?;
@@ -144,7 +169,7 @@ impl World<'_> {
     }
 
     /// The operator restarts `node`. That may cost `partition` a failover at most.
-    fn restart_under_load(&mut self, node: NodeId, partition: Partition) -> Lived {
+    pub(super) fn restart_under_load(&mut self, node: NodeId, partition: Partition) -> Lived {
         self.writing(partition, FAILOVER, |world| {
             world.without(node, FaultKind::Stop, |world| world.wait(2 * FAILOVER))
         })
@@ -160,18 +185,22 @@ impl World<'_> {
     }
 }
 
-/// A rolling restart in which the first node returns far behind. The operator waits for one of the two probes.
+/// One node returns far behind, and then another one is restarted. The operator waits for the first one's
+/// `/readyz`, or for the second one's `/stopz`, or leaves the stop to Kubernetes.
 pub(super) fn a_restart_follows_a_long_absence(world: &mut World<'_>) -> Lived {
     let (partition, [first, second, _]) = world.any_group()?;
-    world.fall_behind(first, partition)?;
-    if world.rng.random() {
-        if !world.agrees(first, "/readyz", 30 * SECOND)? {
-            return Err(format!("{first} is never ready"));
-        }
-        world.restart_under_load(second, partition)?;
-    } else if !world.restart_if_allowed(second, partition, 30 * SECOND)? {
+    let absence = world.one_of(&ABSENCES);
+    world.fall_behind(first, partition, absence)?;
+    let may_stop = match world.rng.random_range(0..4) {
+        0 => world.agrees(first, "/readyz", 30 * SECOND)?,
+        1 => world.agrees(second, "/stopz", 30 * SECOND)?,
+        2 => world.begin_eviction(second)?,
+        _ => world.run_pre_stop_hook(second)?,
+    };
+    if !may_stop {
         return Err(format!("{second} may never stop"));
     }
+    world.restart_under_load(second, partition)?;
     world.bad_link = None;
     world.start_clients();
     Ok(())
@@ -200,19 +229,9 @@ pub(super) fn restarts_meet_another_fault(world: &mut World<'_>) -> Lived {
 /// The operator asks that a node lead which is far behind. Writes go on, and the node leads in the end.
 pub(super) fn leadership_goes_to_a_node_far_behind(world: &mut World<'_>) -> Lived {
     let (partition, [node, ..]) = world.any_group()?;
-    world.fall_behind(node, partition)?;
+    world.fall_behind(node, partition, FaultKind::Stop)?;
     world.tell(format!("transfer-leadership {partition} --to {node}"));
-    world.writing(partition, FAILOVER, |world| {
-        let end = world.now + 30 * SECOND;
-        while let Err(error) =
-            world.ask(async move |client| client.transfer_leadership(partition, node).await)?
-        {
-            if world.now > end {
-                return Err(format!("{node} never leads: {error}"));
-            }
-        }
-        Ok(())
-    })?;
+    world.writing(partition, FAILOVER, |world| world.make_leader(node, partition))?;
     world.bad_link = None;
     world.start_clients();
     Ok(())
@@ -247,6 +266,57 @@ pub(super) fn a_cable_is_bad(world: &mut World<'_>) -> Lived {
         Ok(())
     })?;
     world.bad_link = None;
+    Ok(())
+}
+
+/// The link between the preferred leader of a partition and another replica is cut, while the third replica
+/// leads. The balancer must leave the leadership there, or the partition would lose one of its copies.
+pub(super) fn the_balancer_meets_a_cut_link(world: &mut World<'_>) -> Lived {
+    let (partition, mut replicas) = world.any_group()?;
+    let place = usize::from(partition.0);
+    let preferred = world.layout()?.placement().leaders()[place];
+    replicas.sort_by_key(|node| *node != preferred);
+    let [_, other, third] = replicas;
+    world.tell(format!(
+        "the link between {preferred} and {other} is cut, and {third} gets {partition}"
+    ));
+    let [from, to] = [preferred, other].map(|node| world.nodes[&node].machine);
+    world.bad_link = Some(BadLink::Cut(from, to));
+    world.with_fault(FaultKind::CutLink, preferred, |world| {
+        world.wait(2 * SECOND)?;
+        world.make_leader(third, partition)?;
+        world.wait(NOTICED_WITHIN)?;
+        if world.leaders()?[place] == Some(preferred) {
+            return Err(format!(
+                "{preferred} gets {partition}, although it does not reach {other}"
+            ));
+        }
+        Ok(())
+    })?;
+    world.bad_link = None;
+    Ok(())
+}
+
+/// A node needs a snapshot, and its network fails more often than the whole snapshot could be sent.
+pub(super) fn outages_interrupt_a_snapshot(world: &mut World<'_>) -> Lived {
+    let (partition, [node, ..]) = world.any_group()?;
+    for host in &world.hosts {
+        host.machine.set_real_transfer_timeout(true);
+    }
+    world.fall_behind(node, partition, FaultKind::Stop)?;
+    let mut outages = 0;
+    while !world.agrees(node, "/readyz", world.with_round_trips(4 * SECOND))? {
+        if outages == 8 {
+            return Err(format!("{node} never gets its snapshot of {partition}"));
+        }
+        outages += 1;
+        world.without(node, FaultKind::Isolation, |world| world.wait(2 * SECOND))?;
+    }
+    for host in &world.hosts {
+        host.machine.set_real_transfer_timeout(false);
+    }
+    world.bad_link = None;
+    world.start_clients();
     Ok(())
 }
 

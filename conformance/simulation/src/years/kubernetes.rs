@@ -1,0 +1,65 @@
+//! An operator that stops nodes as Kubernetes does with `impl/deploy/kubernetes.yaml`.
+//!
+//! An *eviction* waits for the disruption budget, which knows only `/readyz`, and then deletes the pod. A
+//! *deletion* runs the pod's preStop hook, and then sends SIGTERM whatever the hook has answered.
+
+use super::convergence::get;
+use super::world::{HTTP_PORT, Lived, SECOND, World};
+use crate::plan::FaultKind;
+use katakv_core::NodeId;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Both times are shorter than in the manifest, as the simulated data is smaller.
+const PRE_STOP_HOOK: &str = "/stopz?wait=30";
+const GRACE_PERIOD: Duration = Duration::from_secs(40);
+
+impl World<'_> {
+    /// Does all that an eviction does before SIGTERM. Returns whether the budget and the hook have agreed.
+    pub(super) fn begin_eviction(&mut self, node: NodeId) -> Lived<bool> {
+        self.tell(format!("{node} is to be evicted"));
+        for other in self.members() {
+            if other != node && !self.agrees(other, "/readyz", 30 * SECOND)? {
+                return Ok(false);
+            }
+        }
+        self.run_pre_stop_hook(node)
+    }
+
+    /// Returns whether the hook has agreed. Either way it must end within the grace period.
+    pub(super) fn run_pre_stop_hook(&mut self, node: NodeId) -> Lived<bool> {
+        self.tell(format!("the pod of {node} is deleted"));
+        let server = self.address(self.nodes[&node].machine, HTTP_PORT);
+        let answer = self.ask(async move |_| timeout(GRACE_PERIOD, get(server, PRE_STOP_HOOK)).await)?;
+        let answer = answer.map_err(|_| format!("the hook of {node} outlasts the grace period"))?;
+        Ok(answer.is_ok())
+    }
+}
+
+/// The machines of a partition are drained in turn. No pod can connect to its own published address.
+pub(super) fn pods_without_hairpin_are_evicted(world: &mut World<'_>) -> Lived {
+    let (partition, replicas) = world.any_group()?;
+    world.tell("no node reaches its own address".into());
+    for host in &world.hosts {
+        host.machine.set_reaches_itself(false);
+    }
+    for node in replicas {
+        if !world.begin_eviction(node)? {
+            return Err(format!("{node} may never stop"));
+        }
+        world.restart_under_load(node, partition)?;
+    }
+    Ok(())
+}
+
+/// A pod is deleted while another replica is down, as when a whole cluster is stopped. The hook waits in
+/// vain, and must still end.
+pub(super) fn a_needed_pod_is_deleted(world: &mut World<'_>) -> Lived {
+    let (_, [first, second, _]) = world.any_group()?;
+    world.without(first, FaultKind::Stop, |world| {
+        if world.run_pre_stop_hook(second)? {
+            return Err(format!("{second} may stop although {first} is down"));
+        }
+        world.without(second, FaultKind::Stop, |_| Ok(()))
+    })
+}

@@ -1,0 +1,116 @@
+//! The takeover check with its real inputs: what the probes of three running nodes answer for each kind of
+//! fault, with the leader in each position. The fault is always at n0.
+
+use super::convergence::get;
+use super::takeovers::{ABSENCES, BadLink};
+use super::world::{APPLICATIONS, HTTP_PORT, Lived, SECOND, World};
+use crate::plan::{FaultKind, LeftOut, Plan, Seed};
+use katakv_core::{NodeId, Partition, REPLICAS};
+
+const FAULTY: NodeId = NodeId(0);
+
+/// Runs `test` on three new clusters. In each, another node leads all partitions.
+fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> Lived) {
+    for leader in 0..3 {
+        let mut plan = Plan::new(&Seed::new(0).years(), &LeftOut::new());
+        plan.balance_after = None;
+        let record = tempfile::tempdir().unwrap();
+        let mut world = World::new(&mut plan, record.path(), REPLICAS);
+        world.found();
+        for machine in APPLICATIONS {
+            world.hosts[machine].kill();
+        }
+        world.converge().unwrap();
+        for partition in Partition::all() {
+            world.make_leader(NodeId(leader), partition).unwrap();
+        }
+        assert_eq!(test(&mut world, leader), Ok(()), "{fault}, and n{leader} leads");
+    }
+}
+
+/// Fails unless exactly these nodes are ready and may stop, and the metric of n2 agrees.
+fn expect(world: &mut World<'_>, ready: &[u8], may_stop: &[u8]) -> Lived {
+    for (probe, expected) in [("/readyz", ready), ("/stopz", may_stop)] {
+        for node in world.members() {
+            let agrees = world.agrees(node, probe, SECOND / 10)?;
+            if agrees != expected.contains(&node.0) {
+                return Err(format!("{probe} of {node} says {agrees}"));
+            }
+        }
+    }
+    let server = world.address(2, HTTP_PORT);
+    let metrics = world.ask(move |_| get(server, "/metrics"))?.unwrap();
+    let line = format!(
+        "katakv_failure_tolerance {}",
+        u8::from(may_stop.len() == REPLICAS)
+    );
+    if !metrics.lines().any(|found| found == line) {
+        return Err(format!("the metrics lack `{line}`"));
+    }
+    Ok(())
+}
+
+#[test]
+fn the_peers_of_a_faulty_node_are_ready_and_may_not_stop() {
+    for (fault, may_stop) in [
+        (FaultKind::Kill, &[][..]),
+        (FaultKind::Pause, &[]),
+        // A node that hears nobody cannot know that it is not needed.
+        (FaultKind::Isolation, &[]),
+        (FaultKind::FullDisk, &[0]),
+    ] {
+        with_each_leader(fault, |world, _| {
+            world.without(FAULTY, fault, |world| {
+                world.wait(3 * SECOND)?;
+                expect(world, &[1, 2], may_stop)
+            })?;
+            world.converge()?;
+            expect(world, &[0, 1, 2], &[0, 1, 2])
+        });
+    }
+}
+
+#[test]
+fn an_end_of_a_cut_link_may_stop_unless_it_leads() {
+    with_each_leader(FaultKind::CutLink, |world, leader| {
+        world.bad_link = Some(BadLink::Cut(0, 1));
+        world.wait(3 * SECOND)?;
+        match leader {
+            0 => expect(world, &[0, 2], &[1]),
+            1 => expect(world, &[1, 2], &[0]),
+            _ => expect(world, &[0, 1, 2], &[0, 1]),
+        }
+    });
+}
+
+/// n1 cannot tell whether n0 is only cut off from it, or has a second fault. n2 can.
+#[test]
+fn an_end_of_a_cut_link_may_not_stop_if_the_other_end_is_faulty() {
+    for fault in [FaultKind::Pause, FaultKind::FullDisk] {
+        with_each_leader(fault, |world, _| {
+            world.bad_link = Some(BadLink::Cut(0, 1));
+            world.without(FAULTY, fault, |world| {
+                world.wait(SECOND / 2)?;
+                assert!(!world.agrees(NodeId(1), "/stopz", 3 * SECOND)?, "{fault}");
+                Ok(())
+            })
+        });
+    }
+}
+
+#[test]
+fn a_node_that_returns_far_behind_is_ready_when_it_has_caught_up() {
+    let partition = Partition(5);
+    for absence in ABSENCES {
+        with_each_leader(absence, |world, _| {
+            world.fall_behind(FAULTY, partition, absence)?;
+            world.wait(SECOND / 5)?;
+            if world.agrees(FAULTY, "/readyz", 3 * SECOND)? {
+                return Err("n0 is ready too early".into());
+            }
+            assert!(!world.agrees(NodeId(1), "/stopz", SECOND / 10)?, "{absence}");
+            assert!(world.agrees(FAULTY, "/readyz", 30 * SECOND)?, "{absence}");
+            world.restart_under_load(NodeId(1), partition)
+        });
+    }
+}
