@@ -63,7 +63,8 @@ spec:
     metadata:
       labels: {app: katakv, tier: node}
     spec:
-      terminationGracePeriodSeconds: 30
+      # For the preStop hook, and then for the node to transfer its leaderships.
+      terminationGracePeriodSeconds: 90
       # The program never asks Kubernetes for anything.
       automountServiceAccountToken: false
       securityContext:
@@ -124,6 +125,11 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: HTTPS}
             periodSeconds: 2
+          # The disruption budget knows only who is ready. This waits until the other nodes can take over, but for a
+          # minute at most: then the node stops anyway, so that a whole cluster can be stopped.
+          lifecycle:
+            preStop:
+              httpGet: {path: "/stopz?wait=60", port: http, scheme: HTTPS}
           resources:
             requests: {cpu: "1", memory: 1Gi}
           volumeMounts: *mounts

@@ -89,6 +89,15 @@ fn services_and_probes_have_the_ports_of_the_configuration() {
 }
 
 #[test]
+fn a_pod_waits_for_stopz_and_still_has_time_to_stop() {
+    let hook = r#"preStop: httpGet: {path: "/stopz?wait=60", port: http, scheme: HTTPS}"#;
+    assert_has(
+        object("StatefulSet", "katakv"),
+        &[hook, "terminationGracePeriodSeconds: 90"],
+    );
+}
+
+#[test]
 fn each_id_up_to_six_gets_its_own_key() {
     for id in 0..=6 {
         let optional = if id < 3 { "" } else { "optional: true," };
@@ -102,13 +111,15 @@ fn each_id_up_to_six_gets_its_own_key() {
     }
 }
 
-/// In place of the programs that `roll` starts. It ends with the code 99 when it would wait.
+/// In place of the programs that `roll` starts. It ends with the code 99 after `$ROUNDS` rounds.
 const STAND_INS: &str = r#"
-    sleep() { exit 99; }
+    sleep() { (( --ROUNDS > 0 )) || exit 99; }
     command() {
         case "$*" in
             "kubectl --namespace storage get statefulset/"*) echo "storage 3 2 $OBSERVED new" ;;
             "kubectl --namespace storage get pods "*) echo "$PODS" ;;
+            "kubectl --namespace storage get --raw /api/v1/namespaces/storage/pods/https:"*:7201/proxy/stopz*)
+                [ -z "$STOPZ" ] || { echo "Error from server ($STOPZ)" >&2; return 1; } ;;
             "kubectl --namespace storage delete pod "*) echo "deleted $6" >&3 ;;
             "kubectl --namespace storage create --raw /api/v1/namespaces/storage/pods/"*/eviction*)
                 [ -z "$REFUSAL" ] || { echo "$REFUSAL" >&2; return 1; }
@@ -120,7 +131,8 @@ const STAND_INS: &str = r#"
 "#;
 
 /// What one round of `roll` does to the pods, and its exit code. Each pod is `old` or `new`, and in a state.
-fn roll(pods: &str, observed: &str, refusal: &str) -> (String, i32) {
+/// `settings` override the variables of [`STAND_INS`].
+fn roll(pods: &str, settings: &[(&str, &str)]) -> (String, i32) {
     let row = |(number, pod): (usize, &str)| {
         let (revision, state) = pod.split_once(' ').unwrap();
         let (ready, rest) = match state {
@@ -134,10 +146,17 @@ fn roll(pods: &str, observed: &str, refusal: &str) -> (String, i32) {
         format!("{ready} katakv-{number} uid-{number} {revision} {rest}")
     };
     let pods = Vec::from_iter(pods.split(", ").enumerate().map(row)).join("\n");
-    let variables = [("PODS", &*pods), ("OBSERVED", observed), ("REFUSAL", refusal)];
+    let variables = [
+        ("PODS", &*pods),
+        ("OBSERVED", "2"),
+        ("REFUSAL", ""),
+        ("STOPZ", ""),
+        ("ROUNDS", "1"),
+    ];
     let output = Command::new("bash")
         .args(["-c", STAND_INS])
         .envs(variables)
+        .envs(settings.iter().copied())
         .output()
         .unwrap();
     let done = String::from_utf8(output.stdout).unwrap();
@@ -163,7 +182,7 @@ fn roll_takes_no_node_away_that_the_others_need() {
         ("old ending, old sick, old sick", "evicted katakv-1 uid-1"),
         ("old sick, old sick", "evicted katakv-0 uid-0"),
     ] {
-        assert_eq!(roll(pods, "2", ""), (done.to_owned(), 99), "{pods}");
+        assert_eq!(roll(pods, &[]), (done.to_owned(), 99), "{pods}");
     }
     let (all_new, one_old) = (
         "new ready, new ready, new ready",
@@ -177,9 +196,31 @@ fn roll_takes_no_node_away_that_the_others_need() {
         (one_old, "2", "Error from server (Forbidden)", 1),
     ] {
         assert_eq!(
-            roll(pods, observed, refusal),
+            roll(pods, &[("OBSERVED", observed), ("REFUSAL", refusal)]),
             (String::new(), code),
             "{pods} {refusal}"
         );
+    }
+}
+
+#[test]
+fn roll_asks_stopz_of_each_pod_that_runs() {
+    let (needed, evicted) = ("ServiceUnavailable", "evicted katakv-2 uid-2");
+    for (pods, stopz, rounds, done, code) in [
+        ("new ready, new ready, old ready", needed, "62", "", 99),
+        ("new ready, new ready, old ready", "NotFound", "1", evicted, 99),
+        ("new ready, new ready, old ready", "Forbidden", "1", "", 1),
+        ("new ready, new ready, old crashing", needed, "1", evicted, 99),
+        ("new ready, new ready, old pending", needed, "1", evicted, 99),
+        (
+            "old sick, old sick, old sick",
+            needed,
+            "61",
+            "deleted katakv-2",
+            99,
+        ),
+    ] {
+        let found = roll(pods, &[("STOPZ", stopz), ("ROUNDS", rounds)]);
+        assert_eq!(found, (done.to_owned(), code), "{pods}: {stopz}");
     }
 }

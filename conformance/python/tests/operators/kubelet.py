@@ -100,13 +100,21 @@ class Pod:
         with self.log.open("a") as log:
             return subprocess.Popen(command, env=environment | {"HOSTNAME": self.name, "PATH": self.kubelet.path}, stdout=log, stderr=log)
 
-    def probe(self):
-        get = self.container["readinessProbe"]["httpGet"]
+    def probe(self, handler, seconds=5):
+        get = handler["httpGet"]
         [port] = (port["containerPort"] for port in self.container["ports"] if port["name"] == get["port"])
         try:
-            return OPENER.open(f"{get['scheme']}://{self.host}:{port}{get['path']}", timeout=5).status == 200
+            return OPENER.open(f"{get['scheme']}://{self.host}:{port}{get['path']}", timeout=seconds).status == 200
         except OSError:
             return False
+
+    def stop(self):
+        """Returns whether its preStop hook has succeeded. The process is stopped in any case."""
+        hook = self.container.get("lifecycle", {}).get("preStop")
+        has_agreed = hook and self.probe(hook, self.spec["terminationGracePeriodSeconds"])
+        self.process.terminate()
+        self.process.wait()
+        return has_agreed
 
     def follow(self):
         self.mount(is_first=False)
@@ -114,9 +122,11 @@ class Pod:
             self.process.kill()
         elif self.process.poll() is not None:
             self.process = self.start(self.container)
-        if (is_ready := self.probe()) != self.is_ready:
+        if (is_ready := self.probe(self.container["readinessProbe"])) != self.is_ready:
             ready = {"type": "Ready", "status": str(is_ready), "lastTransitionTime": f"{datetime.now(UTC):%FT%TZ}"}
-            self.kubelet.api(f"pods/{self.name}/status", "PATCH", {"status": {"phase": "Running", "conditions": [ready]}})
+            container = {"name": self.container["name"], "started": self.name not in self.kubelet.down}
+            status = {"phase": "Running", "podIP": self.host, "conditions": [ready], "containerStatuses": [container]}
+            self.kubelet.api(f"pods/{self.name}/status", "PATCH", {"status": status})
             self.is_ready = is_ready
 
 
@@ -127,7 +137,7 @@ class Kubelet(threading.Thread):
         self.pods, self.hosts = {}, {}
         #: The pods whose processes cannot run.
         self.down = set()
-        #: The nodes that were told to stop, each with the others that were ready then.
+        #: The nodes that were told to stop, each with the others that were ready then, and whether its hook agreed.
         self.stopped = []
         self.is_over = False
 
@@ -166,10 +176,9 @@ class Kubelet(threading.Thread):
         listed = {pod["metadata"]["uid"]: pod for pod in self.api("pods")["items"]}
         for uid in set(self.pods) - set(listed):
             gone = self.pods.pop(uid)
+            has_agreed = gone.stop()
             if "router" not in gone.name:
-                self.stopped.append((gone.name, self.ready()))
-            gone.process.terminate()
-            gone.process.wait()
+                self.stopped.append((gone.name, self.ready(), has_agreed))
         for uid, pod in listed.items():
             if uid not in self.pods:
                 self.pods[uid] = Pod(self, pod)

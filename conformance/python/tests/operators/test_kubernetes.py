@@ -17,6 +17,15 @@ pytestmark = pytest.mark.skipif(not shutil.which("kube-apiserver"), reason="ther
 
 DEPLOY, ROLL, REPLACE_SECRETS, SCALE = re.findall(r"```sh\n(.*?)```", (ROOT / "specs/deployment.md").read_text(), re.DOTALL)
 ALL = ["katakv-0", "katakv-1", "katakv-2"]
+#: The API server's proxy refuses pods at loopback addresses. So `roll`, which runs `command kubectl`, asks them directly.
+POD_PROXY = """
+command() {
+    [[ $* =~ pods/https:(.*):([0-9]+)/proxy(/[a-z]+) ]] || { builtin command "$@"; return; }
+    host=$(builtin command kubectl get pod "${BASH_REMATCH[1]}" --output 'jsonpath={.status.podIP}')
+    curl --silent --fail --insecure --noproxy '*' "https://$host:${BASH_REMATCH[2]}${BASH_REMATCH[3]}"
+}
+export -f command
+"""
 
 
 @pytest.fixture
@@ -85,13 +94,13 @@ def test_the_life_of_a_cluster(kubelet, start):
     kubelet.down = {"katakv-0"}
     until("it is down", lambda: kubelet.ready() == ALL[1:])
     kubelet.stopped.clear()
-    rolling = start("bash", "-euc", ROLL)
+    rolling = start("bash", "-euc", POD_PROXY + ROLL)
     until("it waits", lambda: "katakv-1 waits" in (kubelet.folder / "bash.log").read_text())
     time.sleep(2)
     assert kubelet.ready() == ALL[1:]
     kubelet.down = set()
     assert rolling.wait(120) == 0
-    assert kubelet.stopped == [(name, [other for other in ALL if other != name]) for name in ALL]
+    assert kubelet.stopped == [(name, [other for other in ALL if other != name], name != "katakv-0") for name in ALL]
     until("the old routers are gone", lambda: len(kubelet.pods) == 5)
     assert_all_kept()
 
