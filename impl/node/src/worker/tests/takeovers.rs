@@ -154,7 +154,7 @@ async fn a_replica_that_has_caught_up_once_stays_ready_when_it_falls_behind() {
     let mut single = SingleWorker::leading().await;
     let partition = Partition(4);
     single.append(partition, vec![put(partition, 1)]).await;
-    let connection = new_connection();
+    let connections = [new_connection(), new_connection()];
     // The second heartbeat is of a deposed leader.
     for (epoch, commit, has_caught_up) in [
         (1, 9, false),
@@ -164,7 +164,8 @@ async fn a_replica_that_has_caught_up_once_stays_ready_when_it_falls_behind() {
         (1, 9, true),
     ] {
         advance(bounds::CURRENT_FOR).await;
-        single.iterate([on_connection(&connection, partition, heartbeat(epoch, commit))]);
+        let connection = &connections[epoch as usize];
+        single.iterate([on_connection(connection, partition, heartbeat(epoch, commit))]);
         advance(bounds::CURRENT_FOR).await;
         assert_eq!(single.worker.has_caught_up(partition), has_caught_up);
         assert_eq!(single.worker.is_late(partition), commit > 1);

@@ -67,7 +67,7 @@ fn a_distant_or_stalling_follower_gets_few_reads_wherever_it_is_placed() {
 
 #[test]
 fn the_leader_serves_reads_only_if_it_is_much_faster_than_both_followers() {
-    for (of_leader, shares) in [(NEAR, [96, 2, 2]), (FAR, [2, 48, 50])] {
+    for (of_leader, shares) in [(NEAR, [96, 2, 2]), (FAR, [2, 50, 48])] {
         let takes = |node: usize, _| [of_leader, FAR, FAR][node];
         assert_eq!(Reader::new(Some(0)).read(100, takes), shares);
     }
