@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// Both times are shorter than in the manifest, as the simulated data is smaller.
-const PRE_STOP_HOOK: &str = "/stopz?wait=30";
+const HOOK_WAITS: Duration = Duration::from_secs(30);
 const GRACE_PERIOD: Duration = Duration::from_secs(40);
 
 impl World<'_> {
@@ -30,9 +30,16 @@ impl World<'_> {
     pub(super) fn run_pre_stop_hook(&mut self, node: NodeId) -> Lived<bool> {
         self.tell(format!("the pod of {node} is deleted"));
         let server = self.address(self.nodes[&node].machine, HTTP_PORT);
-        let answer = self.ask(async move |_| timeout(GRACE_PERIOD, get(server, PRE_STOP_HOOK)).await)?;
+        let path = format!("/stopz?wait={}", HOOK_WAITS.as_secs());
+        let began = self.now;
+        let answer = self.ask(async move |_| timeout(GRACE_PERIOD, get(server, &path)).await)?;
         let answer = answer.map_err(|_| format!("the hook of {node} outlasts the grace period"))?;
-        Ok(answer.is_ok())
+        match answer {
+            Err(why) if self.now < began + HOOK_WAITS => {
+                Err(format!("the hook of {node} does not wait: {why}"))
+            }
+            answer => Ok(answer.is_ok()),
+        }
     }
 }
 

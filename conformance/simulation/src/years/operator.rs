@@ -121,7 +121,7 @@ impl World<'_> {
         self.tell(format!("{node} is away: {kind}"));
         self.with_fault(kind, node, |world| {
             match kind {
-                FaultKind::Pause | FaultKind::FullDisk => return meanwhile(world),
+                FaultKind::Pause | FaultKind::FullDisk | FaultKind::HungDisk => return meanwhile(world),
                 FaultKind::Isolation => {
                     let cut = BadLink::CutFromPeers(world.nodes[&node].machine);
                     let before = world.bad_link.replace(cut);

@@ -2,7 +2,8 @@
 //! fault, with the leader in each position. The fault is always at n0.
 
 use super::convergence::get;
-use super::takeovers::{ABSENCES, BadLink};
+use super::links::put;
+use super::takeovers::{ABSENCES, BadLink, NOTICED_WITHIN};
 use super::world::{APPLICATIONS, HTTP_PORT, Lived, SECOND, World};
 use crate::plan::{FaultKind, LeftOut, Plan, Seed};
 use katakv_core::{NodeId, Partition, REPLICAS};
@@ -16,6 +17,8 @@ fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> Lived
         plan.balance_after = None;
         let record = tempfile::tempdir().unwrap();
         let mut world = World::new(&mut plan, record.path(), REPLICAS);
+        // A leader keeps its log for a follower whose disk is full, and a checkpoint must fit into a segment.
+        world.segment_bytes = 256 << 10;
         world.found();
         for machine in APPLICATIONS {
             world.hosts[machine].kill();
@@ -58,16 +61,37 @@ fn the_peers_of_a_faulty_node_are_ready_and_may_not_stop() {
         // A node that hears nobody cannot know that it is not needed.
         (FaultKind::Isolation, &[]),
         (FaultKind::FullDisk, &[0]),
+        (FaultKind::HungDisk, &[0]),
     ] {
         with_each_leader(fault, |world, _| {
             world.without(FAULTY, fault, |world| {
+                // A hung disk is noticed only by a write.
+                world
+                    .ask(async |client| put(&client, Partition(5), 1).await)?
+                    .unwrap();
                 world.wait(3 * SECOND)?;
                 expect(world, &[1, 2], may_stop)
             })?;
+            if fault == FaultKind::HungDisk {
+                // A simulated write that hangs never returns.
+                world.without(FAULTY, FaultKind::Kill, |_| Ok(()))?;
+            }
             world.converge()?;
             expect(world, &[0, 1, 2], &[0, 1, 2])
         });
     }
+}
+
+#[test]
+fn the_peers_of_a_node_that_loses_packets_may_not_stop() {
+    with_each_leader(FaultKind::PacketLoss, |world, _| {
+        world.bad_link = Some(BadLink::Lossy(0));
+        world.wait(NOTICED_WITHIN)?;
+        for peer in [1, 2].map(NodeId) {
+            assert!(!world.agrees(peer, "/stopz", SECOND)?, "{peer}");
+        }
+        Ok(())
+    });
 }
 
 #[test]
@@ -101,7 +125,7 @@ fn an_end_of_a_cut_link_may_not_stop_if_the_other_end_is_faulty() {
 #[test]
 fn a_node_that_returns_far_behind_is_ready_when_it_has_caught_up() {
     let partition = Partition(5);
-    for absence in ABSENCES {
+    for absence in ABSENCES.into_iter().chain([FaultKind::FullDisk]) {
         with_each_leader(absence, |world, _| {
             world.fall_behind(FAULTY, partition, absence)?;
             world.wait(SECOND / 5)?;

@@ -24,14 +24,9 @@ const NARROW_BYTES_PER_SECOND: u32 = 20 << 10;
 /// The share of its packets that a bad cable loses.
 const LOSS: f64 = 0.15;
 /// Nodes have so long to notice a fault.
-const NOTICED_WITHIN: Duration = Duration::from_secs(8);
+pub(super) const NOTICED_WITHIN: Duration = Duration::from_secs(8);
 /// The ways in which a node comes to miss writes.
-pub(super) const ABSENCES: [FaultKind; 4] = [
-    FaultKind::Stop,
-    FaultKind::Pause,
-    FaultKind::Isolation,
-    FaultKind::FullDisk,
-];
+pub(super) const ABSENCES: [FaultKind; 3] = [FaultKind::Stop, FaultKind::Pause, FaultKind::Isolation];
 
 /// What is wrong with the links of one machine.
 #[derive(Clone, Copy, Debug)]

@@ -3,7 +3,7 @@
 use super::takeovers::BadLink;
 use crate::cluster::host::{self, Host, Role};
 use crate::cluster::packets;
-use crate::cluster::process::{self, CLUSTER, PORT};
+use crate::cluster::process::{self, CLUSTER, PORT, SEGMENT_BYTES};
 use crate::history::History;
 use crate::machines::{Fate, Network, STEP};
 use crate::plan::{Fault, FaultKind, Plan};
@@ -84,6 +84,8 @@ pub struct World<'a> {
     pub chapter: usize,
     /// How many nodes the first configuration has.
     pub founders: usize,
+    /// The size of a WAL segment at the nodes that start from now on.
+    pub segment_bytes: u64,
     pub nodes: BTreeMap<NodeId, Node>,
     pub file: Arc<Mutex<File>>,
     /// When it has last converged, and to what.
@@ -122,6 +124,7 @@ impl<'a> World<'a> {
             now: Duration::ZERO,
             chapter: 0,
             founders,
+            segment_bytes: SEGMENT_BYTES,
             nodes: BTreeMap::new(),
             converged: (Duration::ZERO, Layout::of(&nodes)),
             file: Arc::new(Mutex::new(File { nodes, join })),
@@ -195,10 +198,12 @@ impl<'a> World<'a> {
 
     pub fn config(&self, id: NodeId) -> ServerConfig {
         let node = self.nodes[&id];
+        let mut config = process::node_config(id.0.into(), &self.file.lock().nodes, self.plan, self.record);
+        config.wal.segment_bytes = self.segment_bytes;
         ServerConfig {
             listen: Vec::from_iter(node.is_told_address.then(|| node.address.into())),
             http: Some(self.address(node.machine, HTTP_PORT).into()),
-            ..process::node_config(id.0.into(), &self.file.lock().nodes, self.plan, self.record)
+            ..config
         }
     }
 

@@ -103,7 +103,7 @@ impl SnapshotChannels {
 /// The receivers of [`SnapshotChannels`], until the tasks start.
 #[derive(Debug)]
 pub struct SnapshotQueues {
-    send: UnboundedReceiver<send::Event>,
+    pub(crate) send: UnboundedReceiver<send::Event>,
     receive: Vec<UnboundedReceiver<IncomingPart>>,
 }
 

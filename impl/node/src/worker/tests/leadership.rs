@@ -58,3 +58,15 @@ async fn a_follower_does_not_repeat_an_acknowledgement_at_once_but_answers_each_
         assert_eq!(single.sent().len(), usize::from(is_answered), "{epoch} {prev}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_steps_down_cancels_its_snapshots() {
+    let mut single = SingleWorker::leading().await;
+    let (channels, mut queues) = snapshots::channels();
+    single.worker.snapshots = channels;
+    single.input(P, Input::StepDown);
+    assert!(matches!(
+        queues.send.try_recv(),
+        Ok(snapshots::send::Event::Cancel(P))
+    ));
+}
