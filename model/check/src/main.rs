@@ -11,5 +11,6 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    katakv_model_search::watchdog::release_memory_with(|| mimalloc::collect(true));
     cli::run(cli::Args::parse())
 }

@@ -11,6 +11,13 @@ use web_time::Instant;
 
 static PROCESS_MIB_MAX: OnceLock<u64> = OnceLock::new();
 static SEARCH_SECONDS_MAX: OnceLock<u64> = OnceLock::new();
+static RELEASE_MEMORY: OnceLock<fn()> = OnceLock::new();
+
+/// Sets the function that makes the allocator return its free memory to the system. Without one, the memory
+/// of a search that has reached the limit stays resident, and the next search ends at once.
+pub fn release_memory_with(release: fn()) {
+    RELEASE_MEMORY.get_or_init(|| release);
+}
 
 /// Sets the user's limit for searches that get no flags, such as those of the Explorer.
 pub fn limit_process(mib: u64) {
@@ -25,6 +32,9 @@ pub fn limit_searches(seconds: u64) {
 /// `stop` with no more memory than [`limit_process`] allows, or else three quarters of what is free, and with
 /// the time of [`limit_searches`].
 pub fn within_free_memory(stop: Stop) -> Stop {
+    if let Some(release) = RELEASE_MEMORY.get().filter(|_| has_lacked_memory()) {
+        release();
+    }
     let limit = PROCESS_MIB_MAX.get().copied();
     let room = limit.unwrap_or_else(|| share(memory::free_mib(), 3, 4));
     Stop {

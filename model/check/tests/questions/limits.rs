@@ -87,6 +87,19 @@ fn every_request_about_a_game_stops_at_each_limit() -> io::Result<()> {
 }
 
 #[test]
+fn a_search_that_reaches_the_memory_limit_leaves_room_for_the_next() -> io::Result<()> {
+    let served = Served::start(&["--memory-mib=150"])?;
+    for (scope, end) in [("storm", "cut off"), ("tiny", "exhausted")] {
+        let find = json!({"ask": "find", "text": "false", "renews": false, "setting": {"scope": scope}, "path": [0]});
+        assert_eq!(
+            served.request("POST /.ask", &find.to_string())?["answer"]["end"],
+            end
+        );
+    }
+    Ok(())
+}
+
+#[test]
 fn explaining_the_paths_stops_at_the_time_limit() {
     let printed = run(&["find", "tiny", "n0.epoch > 0", "--count=2", "--seconds=0"], 0);
     assert!(printed.starts_with("Only 1 of 2 paths"), "{printed}");
@@ -147,7 +160,11 @@ fn the_explorer_refuses_an_oversized_request_and_serves_the_next() {
             body.len()
         )
     };
+    let with_values =
+        |count: usize| json!({"ask": "start", "text": "\",,", "x": vec![0; count - 3]}).to_string();
     for (rest, expected) in [
+        (chunked(&with_values(100_000)), r#"{"answer":"#),
+        (chunked(&with_values(100_001)), "100,000 JSON values"),
         (
             "Content-Length: 1099511627776\r\n\r\n{}".to_owned(),
             "at most 16 MiB",

@@ -20,8 +20,8 @@ const STATES_PER_POLL: usize = 256;
 /// The time and the memory that Stateright's search may use. Stateright itself only limits the states.
 struct Budget {
     stop: Stop,
-    /// When the search visited its first state, which is when the user asked for it.
-    started: OnceLock<Instant>,
+    /// The limits that apply, and since when. The search sets both at its first state, so on the user's click.
+    started: OnceLock<(Stop, Instant)>,
     visited: AtomicUsize,
     is_spent: AtomicBool,
 }
@@ -29,7 +29,7 @@ struct Budget {
 impl Budget {
     fn new(stop: Stop) -> Budget {
         Budget {
-            stop: watchdog::within_free_memory(stop),
+            stop,
             started: OnceLock::new(),
             visited: AtomicUsize::new(0),
             is_spent: AtomicBool::new(false),
@@ -38,9 +38,10 @@ impl Budget {
 
     /// Counts a visited state. Returns whether the search may continue.
     fn visit(&self) -> bool {
-        let started = *self.started.get_or_init(Instant::now);
+        let start = || (watchdog::within_free_memory(self.stop), Instant::now());
+        let (stop, started) = self.started.get_or_init(start);
         let visited = self.visited.fetch_add(1, Ordering::Relaxed);
-        if visited.is_multiple_of(STATES_PER_POLL) && watchdog::is_exceeded(&self.stop, started) {
+        if visited.is_multiple_of(STATES_PER_POLL) && watchdog::is_exceeded(stop, *started) {
             self.is_spent.store(true, Ordering::Relaxed);
         }
         !self.is_spent.load(Ordering::Relaxed)

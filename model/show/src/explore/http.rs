@@ -9,6 +9,8 @@ use std::time::Duration;
 /// Enough for the address of the longest trace.
 const HEAD_BYTES_MAX: u64 = 256 << 10;
 const BODY_BYTES_MAX: u64 = 16 << 20;
+/// Parsing takes over a hundred bytes for each JSON value, so the size of a body does not bound its memory.
+const JSON_VALUES_MAX: usize = 100_000;
 
 /// How long a client may stay silent before its connection is closed.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
@@ -26,7 +28,7 @@ type Refusal = (&'static str, &'static str);
 const MALFORMED: Refusal = ("400 Bad Request", "the request is incomplete, or is not HTTP");
 const TOO_LARGE: Refusal = (
     "413 Content Too Large",
-    "a request has at most 16 MiB, and its head 256 KiB",
+    "a request has at most 16 MiB and 100,000 JSON values, and its head 256 KiB",
 );
 
 pub(super) fn read(mut stream: &TcpStream) -> Result<Request, Refusal> {
@@ -66,13 +68,33 @@ pub(super) fn read(mut stream: &TcpStream) -> Result<Request, Refusal> {
     if reader.limit() == 0 {
         return Err(TOO_LARGE);
     }
+    let body = body.or(Err(MALFORMED))?;
+    if nested_values(&body) > JSON_VALUES_MAX {
+        return Err(TOO_LARGE);
+    }
     let mut words = head.split_whitespace().map(str::to_owned);
     Ok(Request {
         method: words.next().ok_or(MALFORMED)?,
         url: words.next().ok_or(MALFORMED)?,
         is_json: header("Content-Type") == Some("application/json"),
-        body: body.or(Err(MALFORMED))?,
+        body,
     })
+}
+
+/// Counts the items of all arrays and objects in `json`. An empty array or object counts as one item.
+fn nested_values(json: &str) -> usize {
+    let mut bytes = json.bytes();
+    let mut is_in_string = false;
+    let mut count = 0;
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_string = !is_in_string,
+            b',' | b'[' | b'{' if !is_in_string => count += 1,
+            _ => {}
+        }
+    }
+    count
 }
 
 /// `status` is a code and its reason, as in `200 OK`.
