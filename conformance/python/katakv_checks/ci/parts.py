@@ -137,6 +137,15 @@ PARTS = (
         seconds=200,
     ),
     Part(
+        "examples",
+        "the examples in --help",
+        "waiting",
+        ('conformance/python/run -m katakv_checks.examples "$programs"',),
+        needs=("install", "build"),
+        paths=rf"(impl|model/check|conformance)/src/cli/|{PYTHON}",
+        seconds=300,
+    ),
+    Part(
         "redis",
         "Redis's own tests, libraries of Redis, and the same commands on Redis",
         "waiting",

@@ -1,0 +1,89 @@
+"""Runs every example in the `--help` of the three programs, in order, with a fresh folder for each page.
+
+Usage: run -m katakv_checks.examples PROGRAMS [PAGE]. PROGRAMS is the folder with the programs. PAGE is a regular
+expression for the pages, as in 'katakv-model find'. examples.toml says what each example needs and how it ends.
+
+The examples name fixed ports and hosts. So each page runs in network and process namespaces of its own.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import tomllib
+from pathlib import Path
+from typing import Any
+
+from katakv_checks.cluster import run
+from katakv_checks.offered import PROGRAMS, of_help
+
+HERE = Path(__file__).parent
+RULES = tomllib.loads((HERE / "examples.toml").read_text())
+ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc"]
+#: Ends a page that hangs, even if this process is killed.
+BOUNDED = ["timeout", "--foreground", "--signal=KILL", "600"]
+
+
+def examples(text: str) -> list[str]:
+    """The commands in a help text. Two spaces or more separate a command from its description."""
+    lines = re.sub(r" \\\n +", " ", text).splitlines()
+    commands = [line[2:].split("  ")[0] for line in lines if re.match(r" {2}\S", line)]
+    return [command for command in commands if re.search(r"(^|[|;] |^\w+=\S+ )katakv(-\w+)?( |$)", command)]
+
+
+def matching(table: str, text: str, used: set[str]) -> list[Any]:
+    """The values in a table of examples.toml whose keys match `text`. Adds those keys to `used`."""
+    patterns = [pattern for pattern in RULES[table] if re.search(pattern, text)]
+    used.update(patterns)
+    return [RULES[table][pattern] for pattern in patterns]
+
+
+def script(page: str, commands: list[str], used: set[str]) -> str:
+    """The shell script that runs the examples of a page. examples.sh has its functions."""
+    lines = [f"source '{HERE / 'examples.sh'}'", *matching("page", page, used)]
+    for command in commands:
+        lines += matching("before", command, used)
+        [how] = matching("how", command, used) or ["ends 0"]
+        for placeholder, value in RULES["placeholder"].items():
+            if placeholder in command:
+                used.add(placeholder)
+                command = command.replace(placeholder, value)
+        lines += [f"{how} <<'EXAMPLE'", command, "EXAMPLE"]
+    return "\n".join(lines)
+
+
+def passes(programs: Path, text: str) -> bool:
+    with tempfile.TemporaryDirectory() as folder:
+        places = {"HOME": folder, "TMPDIR": folder, "ROOT": str(HERE.parents[2])}
+        environment = os.environ | places | {"PATH": f"{programs}:{os.environ['PATH']}"}
+        command = [*BOUNDED, *ISOLATED, "bash", "-c", text]
+        ended = subprocess.run(command, cwd=folder, env=environment, check=False)
+    return ended.returncode == 0
+
+
+def main(programs: Path, only: str) -> None:
+    offered = [line for program in PROGRAMS for line in of_help(programs, [program])]
+    pages = [line.removeprefix("command ") for line in offered if line.startswith("command ")]
+    used: set[str] = set()
+    failed, count = [], 0
+    for page in filter(re.compile(only).search, pages):
+        program, *words = page.split()
+        commands = examples(run(programs / program, *words, "--help").stdout)
+        count += len(commands)
+        if commands and not passes(programs, script(page, commands, used)):
+            failed.append(page)
+    if failed or count == 0:
+        sys.exit(f"{count} examples; these pages have failed: {failed}")
+    if not only and (unused := [key for table in RULES.values() for key in table if key not in used]):
+        sys.exit(f"these keys of examples.toml match nothing: {unused}")
+    print(f"{count} examples: none has failed")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) not in (2, 3):
+        sys.exit(__doc__)
+    if run(*ISOLATED, "true", code=None).returncode == 0:
+        main(Path(sys.argv[1]).resolve(), "".join(sys.argv[2:]))
+    else:
+        print("NOT CHECKED: the examples of --help. They need the right to create namespaces")
