@@ -62,19 +62,13 @@ impl Deadline {
         }
     }
 
-    /// The error says which limit is reached.
+    /// Fails once [`is_exceeded`] says so. The error names the limits.
     pub fn check(&mut self) -> Result<(), String> {
-        let now = Instant::now();
-        if (now - self.started).as_secs() >= self.stop.seconds_max {
+        if self.is_time_to_poll(Instant::now()) && is_exceeded(&self.stop, self.started) {
+            let seconds = self.stop.seconds_max;
+            let mib = memory_mib_max(&self.stop);
             return Err(format!(
-                "cut off at the time limit of {} s",
-                self.stop.seconds_max
-            ));
-        }
-        if self.is_time_to_poll(now) && is_out_of_memory(memory::resident_mib(), &self.stop) {
-            return Err(format!(
-                "cut off at the memory limit of {} MiB",
-                memory_mib_max(&self.stop)
+                "cut off at the time limit of {seconds} s, or the memory limit of {mib} MiB"
             ));
         }
         Ok(())

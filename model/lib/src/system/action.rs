@@ -248,8 +248,8 @@ impl fmt::Display for Action {
             Action::Regroup { wish, .. } => write!(f, "{node} is asked to {wish}"),
             Action::StepDown { .. } => write!(f, "{node} is sick, and steps down"),
             Action::NoOp { input, .. } => match input {
-                Input::Requests(requests) => {
-                    let request = Msg::Request(requests[0].clone());
+                Input::Requests(requests) if let [first, ..] = &requests[..] => {
+                    let request = Msg::Request(first.clone());
                     write!(f, "{node} gets a request that must change nothing: {request}")
                 }
                 Input::Timeout(timer) => write!(f, "{node} gets a late {timer:?} timeout"),

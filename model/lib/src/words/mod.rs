@@ -74,8 +74,10 @@ impl Action {
             Action::NoOp {
                 node,
                 input: Input::Requests(requests),
-            } if !requests[0].body.needs_leader() => {
-                format!("a client asks {node}: {}", requests[0].body)
+            } if let [request] = &requests[..]
+                && !request.body.needs_leader() =>
+            {
+                format!("a client asks {node}: {}", request.body)
             }
             _ => self.to_string(),
         }

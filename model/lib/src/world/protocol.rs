@@ -62,17 +62,12 @@ pub trait Protocol: Send + Sync {
             let records = node.records_in_flight();
             step(&Sound, node, Input::Synced(records), effects);
         }
-        if let (
-            Input::Requests(requests),
-            [
-                Effect::Reply {
-                    request: NO_REQUESTER,
-                    reply,
-                },
-            ],
-        ) = (&input, &mut effects[..])
+        if let Input::Requests(requests) = &input
+            && let [question] = &requests[..]
+            && question.id == NO_REQUESTER
+            && let [Effect::Reply { reply, .. }] = &mut effects[..]
         {
-            answer_as(self, node, &requests[0].body, reply);
+            answer_as(self, node, &question.body, reply);
         }
         self.edit_effects(&input, node, effects);
         if let Some(store) = self.edit_store(&before, node) {

@@ -1,6 +1,6 @@
 //! The client of a game: one session, its latest requests, and the harm that their answers show.
 
-use katakv_core::session::Token;
+use katakv_core::session::{Next, Read, Token};
 use katakv_core::{AckLevel, Effect, EntryId, Fate, Input, NodeId, Reply, RequestBody, RequestId};
 use katakv_model_lib::{Action, State, System, Transition, properties};
 use std::collections::BTreeMap;
@@ -113,11 +113,35 @@ impl Client {
                 && let Some(request) = self.take_awaited(node, Some(*request))
             {
                 self.receive(system, state, node, &request, reply);
+                if let (Action::NoOp { .. }, Reply::Value { .. } | Reply::Lost(_)) = (step, reply)
+                    && [self.read(system), system.rules.fall_back(self.read(system))].contains(&request)
+                {
+                    self.finish_read(system, state, node, reply);
+                }
                 self.send(node, request, Answer::Reply(reply.clone()));
             }
         }
         if let Some(why) = stale_read(system, state) {
             self.suffer(Harm::WrongAnswer(format!("A read is stale: {why}.")));
+        }
+    }
+
+    /// The request of the session's next read.
+    pub(super) fn read(&self, system: &System) -> RequestBody {
+        Read::session().request(&self.token, system.key().clone())
+    }
+
+    /// Takes the answer to a session read, with the code of the real client. The application accepts a loss.
+    fn finish_read(&mut self, system: &System, state: &State, node: NodeId, reply: &Reply) {
+        let seen = self.token.position();
+        match system.rules.receive(&mut Read::session(), &mut self.token, reply) {
+            Next::Request => {}
+            Next::Lost(range) => system.rules.forget(&mut self.token, &range),
+            _ => {
+                if let Some(why) = properties::wrong_value(system, state, node, seen) {
+                    self.suffer(Harm::WrongAnswer(why));
+                }
+            }
         }
     }
 

@@ -165,21 +165,22 @@ impl Cluster {
         !leads(node) && !node.is_vacant() && !has_given_up && (!hears_leader || node.is_recalling())
     }
 
-    /// Whether one leader has a quorum, and all members that it reaches have applied its whole log.
+    /// Whether `leader` has a quorum, and all members that it reaches follow it and have applied its log.
+    pub(super) fn is_done(&self, leader: &MemNode) -> bool {
+        let reaches = |id| self.connects(leader.id(), id);
+        let mut reached = self
+            .running()
+            .filter(|it| reaches(it.id()) && leader.members().contains(it.id()));
+        leader.members().quorum(reaches)
+            && reached.all(|node| {
+                node.applied() == leader.log().last() && node.membership().is_voter() && !self.times_out(node)
+            })
+    }
+
+    /// Whether there is one leader, which has nothing left to do.
     pub(super) fn is_calm(&self) -> bool {
-        self.leader().is_some_and(|leader| {
-            let reaches = |id| self.connects(leader.id(), id);
-            let is_done = |node: &MemNode| {
-                if reaches(node.id()) && leader.members().contains(node.id()) {
-                    node.applied() == leader.log().last()
-                        && node.membership().is_voter()
-                        && !self.times_out(node)
-                } else {
-                    !leads(node)
-                }
-            };
-            leader.members().quorum(reaches) && self.running().all(is_done)
-        })
+        let leaders = Vec::from_iter(self.running().filter(|node| leads(node)));
+        matches!(leaders[..], [leader] if self.is_done(leader))
     }
 
     /// Whether the cluster owes the client answers: it has had time, and at most one node has a fault. A node

@@ -5,7 +5,7 @@ use super::cluster::Cluster;
 use super::command::Command;
 use crate::own::onward;
 use crate::watchdog::Deadline;
-use katakv_model_lib::{Action, State, System, properties, scopes};
+use katakv_model_lib::{Action, CLIENT, State, System, properties, scopes};
 use katakv_model_trace::file::STEPS_MAX;
 use katakv_model_trace::{Claimed, Trace};
 use std::collections::VecDeque;
@@ -22,10 +22,13 @@ const ENDING_MAX: usize = 4;
 pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
     let start = Trace::new(&path.scope, path.mutant.as_deref(), Vec::new());
     let original = start.system().map_err(|error| error.to_string())?;
-    Ok(Arc::new(System::new(
-        scopes::playable(original.scope),
-        original.rules,
-    )))
+    let mut scope = original.scope;
+    // A scripted client would be the only writer, so it stays only if the path needs it.
+    let needs_script = |step: &Action| step.node() == CLIENT || matches!(step, Action::ClientRequest { .. });
+    if scope.has_writing_client() && !path.steps.iter().any(needs_script) {
+        scope = scopes::with(scope, "client=none,router=none,handovers=0").map_err(|it| it.to_string())?;
+    }
+    Ok(Arc::new(System::new(scopes::playable(scope), original.rules)))
 }
 
 /// A command that was played.

@@ -3,10 +3,11 @@
 use super::client::{Answer, Harm};
 use super::cluster::{Cluster, leads};
 use super::command::{Command, Verb};
-use katakv_core::session::{self, Next, Read};
+use katakv_core::session;
 use katakv_core::{AckLevel, NodeId, Reply, RequestBody};
+use katakv_model_lib::process::text::joined;
 use katakv_model_lib::transitions::no_op_request;
-use katakv_model_lib::{Action, MemNode, NetworkKind, System, properties};
+use katakv_model_lib::{Action, MemNode, NetworkKind, System, words};
 
 /// Under a wrong protocol, messages may go in circles.
 const FOLLOWING_STEPS_MAX: u16 = 600;
@@ -160,9 +161,11 @@ impl Run<'_> {
     fn wait(&mut self) -> Result<(), &'static str> {
         self.cluster.has_waited = false;
         self.settle();
-        for _ in 0..ROUNDS_MAX {
+        for round in 0..ROUNDS_MAX {
             let before = self.cluster.state.clone();
-            let heartbeats = self.fire_timers(|_, node| leads(node));
+            // Further heartbeats of a leader that has nothing left to do would only spend the budget.
+            let heartbeats =
+                self.fire_timers(|cluster, node| leads(node) && (round == 0 || !cluster.is_done(node)));
             let elections = self.fire_timers(Cluster::times_out);
             if self.is_paused {
                 break;
@@ -179,7 +182,7 @@ impl Run<'_> {
     }
 
     /// Fires the timers that are due, each after the last one has had its effect.
-    fn fire_timers(&mut self, is_due: fn(&Cluster, &MemNode) -> bool) -> Result<(), &'static str> {
+    fn fire_timers(&mut self, is_due: impl Fn(&Cluster, &MemNode) -> bool) -> Result<(), &'static str> {
         let mut result = Ok(());
         for id in self.cluster.ids() {
             if self.cluster.is_down(id) || !is_due(self.cluster, self.cluster.state.replica(id).node()) {
@@ -188,7 +191,8 @@ impl Run<'_> {
             match self.cluster.step_for(self.system, Verb::Timeout, id) {
                 Some(step) => self.follow(&step),
                 None => {
-                    result = Err("The scope does not allow another timeout here, or its budget is spent.")
+                    result =
+                        Err("The scope allows no more heartbeats or timeouts. “Start over” for new ones.")
                 }
             }
             self.settle();
@@ -216,13 +220,23 @@ impl Run<'_> {
 
     /// Writes at `node` if that serves, and otherwise at the leader, as a client does that is redirected.
     fn put(&mut self, verb: Verb, node: Option<NodeId>) -> Result<(), &'static str> {
+        if self.system.scope.has_writing_client() {
+            return Err("On this path only the scope's scripted client writes. “Start over” to put.");
+        }
         let asked = self
             .cluster
             .running()
             .find(|it| Some(it.id()) == node && it.serving());
         let Some(leader) = asked.or(self.cluster.leader()).map(MemNode::id) else {
             if self.cluster.owes_answers() {
-                let why = "no leader takes the put".to_owned();
+                let roles = self
+                    .cluster
+                    .running()
+                    .map(|it| format!("{} {}", it.id(), words::standing(it)));
+                let why = format!(
+                    "no leader takes the put (of the running nodes, {})",
+                    joined(roles, "; ")
+                );
                 self.cluster.client.suffer(Harm::NoAnswer(why));
             }
             return Err(NO_LEADER);
@@ -239,42 +253,29 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// A session read, with the session code of the real client. The application accepts a reported loss.
+    /// A session read. If the token has a position in doubt, a first request resolves that.
     fn get(&mut self, first: NodeId) -> Result<(), &'static str> {
-        let system = self.system;
-        let mut read = Read::session();
-        loop {
-            let token = self.cluster.client.token;
-            if !self.cluster.can_read_under(token.position()) {
-                return Err("The token names an entry that no log has, and the model has no such read.");
-            }
-            let Some((node, reply)) = self.ask_in_turn(first, read.request(&token, system.key().clone()))
-            else {
-                return Ok(());
-            };
-            let Cluster { client, state, .. } = &mut *self.cluster;
-            match system.rules.receive(&mut read, &mut client.token, &reply) {
-                Next::Request => continue,
-                Next::Lost(range) => system.rules.forget(&mut client.token, &range),
-                _ => {
-                    if let Some(why) = properties::wrong_value(system, state, node, token.position()) {
-                        client.suffer(Harm::WrongAnswer(why));
-                    }
-                }
-            }
-            return Ok(());
+        let token = self.cluster.client.token;
+        if !self.cluster.can_read_under(token.position()) {
+            return Err("The token names an entry that no log has, and the model has no such read.");
         }
+        let reply = self.ask_in_turn(first, self.cluster.client.read(self.system));
+        let is_resolved = token.in_doubt != self.cluster.client.token.in_doubt;
+        if is_resolved && matches!(reply, Some(Reply::Value { .. })) {
+            return self.get(first);
+        }
+        Ok(())
     }
 
     /// Asks one replica after another, until one answers. As in the model's client, a value counts even if it
     /// is older than the request: the real client's check for that must not hide the bug of a replica.
-    fn ask_in_turn(&mut self, first: NodeId, mut request: RequestBody) -> Option<(NodeId, Reply)> {
+    fn ask_in_turn(&mut self, first: NodeId, mut request: RequestBody) -> Option<Reply> {
         let mut ids = self.cluster.ids();
         ids.sort_by_key(|id| *id < first);
         for id in ids {
             if let Some(reply) = self.ask(id, request.clone()) {
                 if matches!(reply, Reply::Value { .. }) || session::is_final(&request, &reply) {
-                    return Some((id, reply));
+                    return Some(reply);
                 }
                 let is_member = self
                     .cluster

@@ -11,7 +11,7 @@ pub(crate) const STYLE: &str = include_str!("grid.css");
 const WITH_CONTENT_MAX: u64 = 6;
 
 /// How many indexes the sandbox shows.
-const LOG_END: u64 = 7;
+const LOG_END: u64 = 6;
 
 pub(crate) const LEGEND: &str = "<p class=\"legend\">A colour per epoch. \
     <i class=\"entry epoch1\">synced</i> \

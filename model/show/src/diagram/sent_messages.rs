@@ -2,7 +2,7 @@
 
 use super::opaque::{Caption, lane_of};
 use super::recorded::{RecordedStep, short};
-use katakv_core::{Effect, Input, Message, NodeId};
+use katakv_core::{Effect, Input, Message, NodeId, RequestId};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::words::records::node_name;
@@ -119,7 +119,7 @@ pub(crate) fn label(message: &Msg) -> String {
         };
     }
     let text = message.to_string();
-    let details = [", ", " last ", " hint ", " of ", " rebuild ", ": "];
+    let details = [", ", " last ", " hint ", " as of ", " of ", " rebuild ", ": "];
     let end = details.iter().filter_map(|details| text.find(details)).min();
     text[..end.unwrap_or(text.len())].to_owned()
 }
@@ -223,7 +223,9 @@ impl SentMessages {
                     self.send(number, node, *to, vec![Msg::Peer(message.clone())], false);
                 }
                 Effect::Reply { request, reply } => {
-                    let (actor, reply) = (system.sender_of(*request), Msg::Reply(*request, reply.clone()));
+                    let actor = system.sender_of(*request);
+                    // Under its own id, the reply to a request without effect would read as a token.
+                    let reply = Msg::Reply(actor.map_or(RequestId(0), |_| *request), reply.clone());
                     self.send(
                         number,
                         node,

@@ -1,14 +1,14 @@
 //! The words in an explanation that a reader who knows Raft has yet to learn.
 
 /// The stem of each word, and its meaning.
-const TERMS: [(&str, &str); 7] = [
+const TERMS: [(&str, &str); 8] = [
     (
         "barrier",
         "A barrier is the empty entry with which a leader begins its epoch.",
     ),
     (
         "fate",
-        "An entry's fate is committed, truncated or unknown; clients can ask for it.",
+        "An entry's fate is committed, truncated or unknown; “reports” means: if a client asked now.",
     ),
     (
         "quarantine",
@@ -26,7 +26,12 @@ const TERMS: [(&str, &str); 7] = [
     (
         "promise",
         "A promise is a vote or an acknowledgement. A restarted replica asks its peers what it had promised, \
-         to detect that its disk has lost data.",
+         to detect that its disk has lost data. “Promised” is a peer's answer: the vote and the last \
+         durable entry that the peer remembers of that replica.",
+    ),
+    (
+        "compaction",
+        "Of compacted entries a log keeps the epochs: “e2..5” says that epoch 2 ends at index 5.",
     ),
 ];
 

@@ -230,3 +230,55 @@ fn a_narrow_picture_has_a_line_for_each_message_in_flight() {
         assert_eq!(shown, (lines, is_shortened), "{width}");
     }
 }
+
+#[test]
+fn a_loss_that_the_correct_protocol_reports_is_explained() {
+    for (put, mutant, count) in [
+        ("leader", "no-owner-check", 1),
+        ("quorum", "commit-on-one-copy", 0),
+    ] {
+        let futures = explorer(request(
+            "futures",
+            Some(mutant),
+            &format!("put-{put}.1_kill_wait_get"),
+        ));
+        assert_eq!(
+            futures["answer"]["markup"]
+                .as_str()
+                .unwrap()
+                .matches("it may be lost")
+                .count(),
+            count
+        );
+    }
+}
+
+#[test]
+fn the_trace_of_a_game_keeps_its_token_and_its_harm() {
+    for mutant in [None, Some("fallback-drops-token")] {
+        let played = game("sandbox", mutant, "stall-n2_put-quorum_kill-n1_get-n1");
+        let opened = futures(&played.trace, "").wrong.cluster.client;
+        assert_eq!(opened.harm.is_some(), mutant.is_some());
+    }
+    let played = game("sandbox", None, "put-quorum_kill_wait_get");
+    let opened = futures(&played.trace, "").wrong.cluster.client;
+    assert_eq!(opened.token.newest.to_string(), "e2:3");
+}
+
+#[test]
+fn twenty_leaders_can_be_isolated() {
+    let round = "isolate_wait_reconnect-n0_reconnect-n1_reconnect-n2_wait_";
+    let game = game("sandbox", None, &round.repeat(20));
+    assert_eq!(game.turns.iter().find_map(|turn| turn.refusal), None);
+}
+
+#[test]
+fn a_board_after_a_path_says_what_it_leaves_out() {
+    let mut request = request("board", None, "");
+    request["setting"] = json!({"scope": "votes", "always": ["n1.epoch == 0"]});
+    request["path"] = json!([0, 1]);
+    let board = explorer(request).to_string();
+    for words in ["does not evaluate your own", "no fault lasts", "and restarts"] {
+        assert!(board.contains(words), "{words}");
+    }
+}

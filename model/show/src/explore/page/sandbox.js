@@ -20,6 +20,9 @@ let onBoard;
 let frame;
 let frameTimer = 0;
 
+/** The address of the lesson whose caption is shown. */
+let lessonHash = "";
+
 /** Whether the user has paused. An action then takes only its own step. */
 let isHeld = false;
 
@@ -66,6 +69,7 @@ async function showGame(address) {
   if (location.hash !== asked) return;
   game = board.address ? new Address(board.address) : address;
   isHeld &&= Boolean(shown && commandsOf(address));
+  if (lesson) lessonHash = asked;
   // A link from outside opens on the page's first lines.
   if (lesson && onBoard) sandbox.scrollIntoView();
   else if (futures) scrollTo(0, 0);
@@ -114,8 +118,11 @@ function showPause() {
 async function findHarm(from, tell) {
   searching.abort();
   const { signal } = (searching = new AbortController());
-  const progress = ({ walks = 0 }) => tell(`Searching: ${grouped(walks)} random continuations tried. Escape stops the search.`);
+  const progress = ({ walks = 0 }) => tell(`Searching: ${grouped(walks)} random continuations tried.`);
+  const showStop = (/** @type {boolean} */ isShown) =>
+    document.querySelectorAll("#stop, #stop-harm").forEach((button) => button.toggleAttribute("hidden", !isShown));
   tell("Searching.");
+  showStop(true);
   try {
     const { commands, walks } = await askGame({ want: "harm" }, from, { signal, progress });
     tell(commands ? "" : `No harm to the client was found in ${grouped(walks)} random continuations. That proves nothing.`);
@@ -123,6 +130,7 @@ async function findHarm(from, tell) {
   } catch (error) {
     if (searching.signal === signal) tell(signal.aborted ? "The search was stopped." : sentence(error));
   }
+  if (searching.signal === signal) showStop(false);
 }
 
 /** @param {string} text */
@@ -145,8 +153,16 @@ const GAME_BUTTONS = {
     play(frame && !isHeld ? frame.commands : commands);
     isHeld = true;
   },
-  undo: () => play(commandsOf(game).split("_").slice(0, -1).join("_")),
+  undo() {
+    const commands = commandsOf(game).split("_");
+    const [last, limit] = (commands.pop() ?? "").split(".");
+    // A paused game goes back by one step.
+    if (isHeld && Number(limit) > 0) commands.push(`${last}.${Number(limit) - 1}`);
+    play(commands.join("_"));
+  },
+  replay: () => (location.hash === lessonHash ? route() : go(lessonHash)),
   break: () => findHarm(game, sayInGame),
+  "stop-harm": () => searching.abort("stopped"),
   futures: () => go(game.with("futures", !game.query.has("futures"))),
   "as-steps": async () => go(await askGame({ want: "steps" })),
   async save() {

@@ -4,6 +4,7 @@ use super::stage;
 use crate::diagram::{LEGEND, escape};
 use crate::explore::address::Setting;
 use crate::explore::banner::paragraphs;
+use crate::explore::terms;
 use katakv_core::{AckLevel, NodeId, Timer};
 use katakv_model_lib::{MemNode, Scope, Start, scopes};
 use katakv_model_mutants::{self as mutants, Mutant};
@@ -20,7 +21,7 @@ pub(super) struct Extent {
     pub(super) steps: usize,
 }
 
-/// What `page/sandbox.js` shows. `lesson` is markup.
+/// What `page/sandbox.js` shows. `lesson` is markup that stands above the controls.
 pub(super) fn answer(game: &Game, shown: Option<Extent>, lesson: &str) -> Value {
     let commands = game.commands();
     let is_new = |frame: &&Frame| {
@@ -61,7 +62,7 @@ fn markup(game: &Game, paused_at: Option<u16>, lesson: &str) -> String {
         _ if let Some(refusal) = game.turns.last().and_then(|turn| turn.refusal) => refusal.to_owned(),
         (Some(_), _) => format!("Paused after step {}", stage::step_text(game, steps)),
         (None, Some(leader)) => format!("{} leads. No timer fires until you let it.", leader.id()),
-        (None, None) => "Nobody leads. “Run until quiet” lets the timers fire.".to_owned(),
+        (None, None) => "Nobody leads. If a majority can talk, “Run until quiet” elects.".to_owned(),
     };
     let parts = stage::parts(game, &game.cluster, None, &caption);
     let nodes = game.cluster.ids().into_iter().zip(&parts[1..]).map(|(id, part)| {
@@ -154,9 +155,13 @@ pub(super) fn findings(game: &Game) -> String {
     let properties = match (game.violated_at, game.violations().first()) {
         (Some(step), Some(why)) => paragraphs("broken", [&*format!("After step {step}, {why}")]),
         _ if harm.is_some() => String::new(),
-        _ => paragraphs("holds", ["No step so far has violated a safety property."]),
+        _ => paragraphs(
+            "holds",
+            ["No step so far has violated a built-in safety property."],
+        ),
     };
-    paragraphs("broken harm", harm.as_deref()) + &properties
+    let terms = terms::explained(&properties);
+    paragraphs("broken harm", harm.as_deref()) + &properties + &paragraphs("terms", terms.as_deref())
 }
 
 fn verdict(game: &Game) -> String {
@@ -188,7 +193,7 @@ fn history(game: &Game) -> String {
             ["Try it: put a value, kill the leader, run until quiet, and get the value from its successor."],
         )
     } else {
-        entry("The path so far", path, &[])
+        entry("The path so far, after which no fault lasts", path, &[])
     };
     let turns = game
         .turns

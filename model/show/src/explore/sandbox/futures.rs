@@ -97,7 +97,11 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
     }
     let ending = |game: &Game, other| {
         let class = game.cluster.client.harm.as_ref().map_or("holds", |_| "broken");
-        paragraphs(class, [&*game.ending(other).join("\n")])
+        let mut text = game.ending(other).join("\n");
+        if game.cluster.client.harm.is_none() && text.contains("LOST") {
+            text += "\nThat write had only level leader: it may be lost, as long as the client is told.";
+        }
+        paragraphs(class, [&*text])
     };
     Ok(format!(
         include_str!("futures.html"),

@@ -91,7 +91,8 @@ pub(in crate::explore) fn answer(number: usize, place: usize) -> Result<Value, S
         .map_or("", |_| " <i>The cluster is yours now.</i>");
     let caption = format!(
         "<div class=\"lesson {class}\"><h2>{number}. {} <small>the {class} design</small></h2>\
-         <p>{}{invitation}</p><a id=\"onward\" href=\"{next}\">{label}</a></div>",
+         <p>{}{invitation}</p><span><a id=\"onward\" href=\"{next}\">{label}</a> \
+         <button id=\"replay\">Replay</button></span></div>",
         lesson.question,
         escape(&scene.text)
     );

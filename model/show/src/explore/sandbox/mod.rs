@@ -28,6 +28,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// A search reports its progress after this many walks.
 const WALKS_PER_REPORT: u64 = 50;
 
+const OWN_ARE_IGNORED: &str =
+    "<p class=\"bug\">The sandbox does not evaluate your own properties and constraints.</p>";
+
 /// A request about a game.
 #[derive(Deserialize)]
 pub(super) struct Play {
@@ -80,7 +83,11 @@ impl Play {
         let deadline = &mut Deadline::new(world.plain.scope.stop);
         let start = world.claimed(path)?.trace;
         Ok(match self.want {
-            Want::Board { shown } => board::answer(&played(&start, &commands, deadline)?, shown, ""),
+            Want::Board { shown } => {
+                let mut own = world.own.always.iter().chain(&world.own.only);
+                let note = own.next().map_or("", |_| OWN_ARE_IGNORED);
+                board::answer(&played(&start, &commands, deadline)?, shown, note)
+            }
             Want::Trace => json!(played(&start, &commands, deadline)?.text(&[])?),
             Want::Steps => {
                 let trace = played(&start, &commands, deadline)?.trace;
