@@ -88,6 +88,7 @@ impl Promises {
             offers: self.offers.iter().cloned().collect(),
             limits: self.limits.iter().cloned().collect(),
             keeps_going: self.keep_going,
+            output: Some(shared.output.to_owned()),
         };
         let verdict = match &self.replay {
             Some(file) => plan.replay(&shared.program, file),

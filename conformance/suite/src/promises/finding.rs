@@ -31,6 +31,14 @@ outlives `start`. If you cannot avoid those, add \"deterministic\": false to the
 const ONLY_SLOW: &str =
     "Later processes have taken the same steps in time, so the machine may have been busy. Raise --timeout.";
 
+/// How the files of the finding at this `place` are named.
+pub fn file_stem(place: usize) -> String {
+    match place {
+        0 => "finding".to_owned(),
+        _ => format!("finding-{}", place + 1),
+    }
+}
+
 /// A path at whose end a node breaks a promise, or does not keep to the lines.
 pub struct Finding {
     pub(super) alarm: Alarm,

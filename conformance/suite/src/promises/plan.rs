@@ -10,6 +10,7 @@ use super::world::ask_for_offers;
 use crate::process::Program;
 use katakv_model_search::shard::Shard;
 use serde_json::{Map, Value};
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// What to search.
@@ -30,6 +31,8 @@ pub struct Plan {
     pub limits: Map<String, Value>,
     /// Whether the search goes on after a finding, and reports each different one.
     pub keeps_going: bool,
+    /// Where a search saves the path of each finding at once, in case it is interrupted later.
+    pub output: Option<PathBuf>,
 }
 
 /// A limit or an offer that the user has given does not fit the node.

@@ -17,6 +17,9 @@ const STEPS_MAX: usize = 150_000;
 const RESTART_STEPS: usize = 200;
 const HANG_STEPS: usize = 2000;
 
+/// How many attempts the whole path gets, if the node is not deterministic.
+const TRIES: usize = 8;
+
 /// While a hang is shrunk, an answer that takes longer counts as one.
 const HANG: Duration = Duration::from_millis(300);
 
@@ -47,6 +50,10 @@ pub fn shrink(nodes: &mut Nodes, offers: &Offers, path: &Path, kind: Kind, time_
         steps: 0,
         progress: Progress::new(),
     };
+    // If the whole path hardly ever replays, an attempt says nothing about the steps that it leaves out.
+    if !offers.deterministic && !(0..TRIES).any(|_| shrinker.attempt(path.steps.clone())) {
+        shrinker.steps += STEPS_MAX;
+    }
     shrinker.end_all_faults();
     loop {
         let before = shrinker.best.steps.len();

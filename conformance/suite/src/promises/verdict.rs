@@ -2,7 +2,7 @@
 //! ever "holds".
 
 use super::alarm::Guarantee;
-use super::finding::{Finding, REPLAYS};
+use super::finding::{Finding, REPLAYS, file_stem};
 use super::offers::{Links, Offers, Reads};
 use super::recovery::Fault;
 use super::scripted::Scenario;
@@ -206,11 +206,7 @@ impl Verdict {
         let may_hide_others = is_only_one && self.effort.is_cut_short && self.effort.rounds > 0;
         for (place, finding) in self.findings.iter().enumerate() {
             text += &format!("FAILED. {finding}\n");
-            let stem = match place {
-                0 => "finding".to_owned(),
-                _ => format!("finding-{}", place + 1),
-            };
-            match finding.save(dir, &stem, self.replayed.as_deref()) {
+            match finding.save(dir, &file_stem(place), self.replayed.as_deref()) {
                 Ok(files) => {
                     let files = files.map(|file| file.map(|file| file.display().to_string()));
                     json["findings"][place]["files"] = files.iter().flatten().cloned().collect();
@@ -240,7 +236,7 @@ impl Verdict {
             text += &match self.replayed {
                 Some(_) => format!("The node is not deterministic, so the path had up to {REPLAYS} tries.\n"),
                 None => format!(
-                    "Walks that diverged and were dropped: {}.\n",
+                    "Walks and branches that diverged and were dropped: {}.\n",
                     grouped(self.effort.diverged)
                 ),
             };

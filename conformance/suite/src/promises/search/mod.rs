@@ -6,7 +6,7 @@ mod tries;
 
 use super::action::Action;
 use super::alarm::{Alarm, Guarantee, Kind};
-use super::finding::REPLAYS;
+use super::finding::{REPLAYS, file_stem};
 use super::nodes::Nodes;
 use super::offers::{Offers, Setup};
 use super::path::{Path, Replayed};
@@ -26,6 +26,7 @@ use katakv_model_search::mix::archive::{Archive, PathEnd};
 use katakv_model_search::mix::dice::Dice;
 use scenarios::Sequences;
 use std::collections::BTreeSet;
+use std::fs;
 use std::sync::Arc;
 use std::time::Instant;
 use tries::Tries;
@@ -200,7 +201,7 @@ impl<'a> Search<'a> {
     /// ends the search.
     fn get_past(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
         let Err(raised) = outcome else { return Ok(()) };
-        let (_, alarm) = &*raised;
+        let (path, alarm) = &*raised;
         if self.nodes.expects(alarm) {
             self.effort.diverged += 1;
             return Ok(());
@@ -210,21 +211,37 @@ impl<'a> Search<'a> {
         }
         // Each further hang would cost the whole timeout, and the other kinds make all results doubtful.
         let is_harmless = matches!(alarm.kind, Kind::Breaks(_) | Kind::Exits | Kind::Garbles);
-        if !self.plan.keeps_going || !is_harmless || self.found.len() + 1 == FINDINGS_MAX {
+        if !is_harmless {
             return Err(raised);
+        }
+        self.announce(path, alarm);
+        if !self.plan.keeps_going || self.found.len() + 1 == FINDINGS_MAX {
+            return Err(raised);
+        }
+        self.found.push(*raised);
+        Ok(())
+    }
+
+    /// Names a finding and saves its path before it is shrunk, so that Ctrl-C or a time limit cannot erase it.
+    fn announce(&mut self, path: &Path, alarm: &Alarm) {
+        let summary = sentence(alarm);
+        if let Some(dir) = &self.plan.output {
+            let file = dir.join(file_stem(self.found.len())).with_extension("json");
+            // The verdict writes this file again, and reports an error then.
+            let _ = fs::create_dir_all(dir).and_then(|()| fs::write(file, path.to_text(&summary)));
         }
         self.progress.clear();
         let steps = grouped(self.effort.steps);
+        let next = if self.plan.keeps_going {
+            ", and the search goes on"
+        } else {
+            ""
+        };
         let cause = alarm
             .cause()
             .map(|line| format!(" Its stderr: {}", printable(line)));
-        note(format_args!(
-            "Found after {steps} steps, and the search goes on: {}{}",
-            sentence(alarm),
-            cause.unwrap_or_default()
-        ));
-        self.found.push(*raised);
-        Ok(())
+        let cause = cause.unwrap_or_default();
+        note(format_args!("Found after {steps} steps{next}: {summary}{cause}"));
     }
 
     /// A new execution on empty disks.

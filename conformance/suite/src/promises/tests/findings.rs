@@ -50,6 +50,18 @@ fn a_finding_is_shrunk_to_what_it_needs() {
 }
 
 #[test]
+fn a_finding_is_saved_before_it_is_shrunk() {
+    let dir = tempfile::tempdir().unwrap();
+    let plan = Plan {
+        output: Some(dir.path().join("new")),
+        ..plan(1, 1000)
+    };
+    let (_, json) = told(&plan.search(&variant(MISTAKE)).unwrap());
+    let saved = Path::read(&dir.path().join("new/finding.json")).unwrap();
+    assert_eq!(json["finding"]["steps_before_shrinking"], saved.steps.len());
+}
+
+#[test]
 fn a_saved_finding_is_a_regression_test() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("finding.json");

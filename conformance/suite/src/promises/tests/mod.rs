@@ -28,6 +28,7 @@ fn plan(seed: u64, steps: usize) -> Plan {
         offers: Map::new(),
         limits: Map::new(),
         keeps_going: false,
+        output: None,
     }
 }
 
