@@ -54,7 +54,7 @@ func (n *toy) Stop()           {}
 func TestTheScriptGetsItsAnswers(t *testing.T) {
 	runtime.GOMAXPROCS(1)
 	lines := map[byte][]string{}
-	for line := range strings.Lines(string(Must(os.ReadFile("../script.txt")))) {
+	for line := range strings.Lines(string(Must(os.ReadFile("../tokio/script.txt")))) {
 		lines[line[0]] = append(lines[line[0]], line[1:])
 	}
 	var answers bytes.Buffer

@@ -47,7 +47,7 @@ impl Node for Toy {
 #[test]
 fn the_script_gets_its_answers() {
     let mut current = None;
-    let script = include_str!("../../script.txt").lines();
+    let script = include_str!("../script.txt").lines();
     let lines: Vec<_> = script.filter(|line| line.starts_with(['>', '<'])).collect();
     assert!(!lines.is_empty());
     for pair in lines.chunks(2) {
