@@ -90,7 +90,8 @@ func TestSnapshotLoopBug(t *testing.T)     { run(t, snapshotLoop, true) }
 func TestSnapshotLoopControl(t *testing.T) { run(t, snapshotLoop, false) }
 
 // A follower keeps an entry that conflicts with the snapshot that it has installed. So it refuses the next
-// append, and the leader can only send the snapshot again. Only the follower runs.
+// append, and the leader can only send the snapshot again. Only the follower runs. The test stands for a
+// leader that has compacted its log past the conflict, as it does once that is TrailingLogs entries old.
 func snapshotLoop(t *testing.T, nodes []*node, hasConflict bool) {
 	follower, deposed, leader := nodes[0], nodes[1], nodes[2]
 	follower.start(t)
