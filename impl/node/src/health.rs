@@ -42,6 +42,9 @@ pub struct Health {
     /// How many keys with a TTL each partition has here.
     pub(crate) ttl_keys: [AtomicU32; katakv_core::PARTITIONS as usize],
     diagnosis: Mutex<Diagnosis>,
+    /// When the node last examined itself, and when it last found that it had been paused.
+    examined_at: Mutex<Option<Instant>>,
+    resumed_at: Mutex<Option<Instant>>,
     /// When it has last warned of slow disks or links.
     warned: Mutex<Option<Instant>>,
     /// Notified whenever the backlog of a slow link to or from a peer has moved on.
@@ -83,6 +86,18 @@ impl Health {
         let waited = Duration::from_micros(log.waiting_us.max(store.waiting_us));
         let hangs = matches!(self.ailment(), Some(Ailment::LogHangs | Ailment::StoreHangs));
         hangs && waited >= bounds::ITERATION_TIMEOUT
+    }
+
+    /// Whether the process has stood still until a moment ago, as in a suspended virtual machine. Its replicas
+    /// look up to date then, until they hear what they have missed.
+    pub fn was_just_paused(&self) -> bool {
+        let resumed_at = *self.resumed_at.lock();
+        self.is_examination_overdue() || resumed_at.is_some_and(|at| at.elapsed() < bounds::CURRENT_FOR)
+    }
+
+    fn is_examination_overdue(&self) -> bool {
+        let examined_at = *self.examined_at.lock();
+        examined_at.is_some_and(|at| at.elapsed() >= bounds::CURRENT_FOR)
     }
 
     pub fn of(&self, peer: NodeId) -> PeerHealth {
@@ -275,6 +290,10 @@ impl Health {
     }
 
     pub(crate) fn examine(&self) {
+        if self.is_examination_overdue() {
+            *self.resumed_at.lock() = Some(Instant::now());
+        }
+        *self.examined_at.lock() = Some(Instant::now());
         let peers = self
             .peers
             .all()
@@ -341,6 +360,16 @@ mod tests {
             assert_eq!(health.ailment(), ailment, "{part} for {seconds} s");
             assert_eq!(health.log_hangs(), ailment == Some(Ailment::LogHangs));
             assert_eq!(health.has_hung_for_long(), seconds == 10);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_is_known_at_once_and_for_a_second() {
+        let health = health();
+        for (ms, was_paused) in [(5000, false), (999, false), (1000, true), (999, true), (1, false)] {
+            advance(Duration::from_millis(ms)).await;
+            assert_eq!(health.was_just_paused(), was_paused, "after {ms} ms");
+            health.examine();
         }
     }
 

@@ -128,7 +128,6 @@ fn a_node_that_returns_far_behind_is_ready_when_it_has_caught_up() {
     for absence in ABSENCES.into_iter().chain([FaultKind::FullDisk]) {
         with_each_leader(absence, |world, _| {
             world.fall_behind(FAULTY, partition, absence)?;
-            world.wait(SECOND / 5)?;
             if world.agrees(FAULTY, "/readyz", 3 * SECOND)? {
                 return Err("n0 is ready too early".into());
             }

@@ -52,6 +52,7 @@ impl NodeProbe {
             None => why,
         };
         match self.inbox.reports().await {
+            Some(_) if self.health.was_just_paused() => Some("this node has just been paused".to_owned()),
             Some(partitions) => why_not_ready(&partitions).map(with_cause),
             None => Some("the workers do not answer".to_owned()),
         }
