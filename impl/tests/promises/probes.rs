@@ -38,7 +38,13 @@ async fn a_node_may_stop_only_while_both_of_its_peers_count() {
     let status = nodes.cli().run("status", 0).await;
     status.prints("failure tolerance: 0 more nodes may fail; p0 needs n0, because ");
     answers(http, "/stopz", 503, "n2 does not answer").await;
-    answers(http, "/readyz", 200, "ready").await;
+    answers(
+        http,
+        "/readyz",
+        200,
+        "ready, and must not stop: n2 does not answer",
+    )
+    .await;
     nodes.kill(NodeId(1));
     answers(
         http,

@@ -107,6 +107,21 @@ fn an_end_of_a_cut_link_may_stop_unless_it_leads() {
     });
 }
 
+#[test]
+fn readyz_warns_of_a_silent_peer_unless_a_recent_check_allows_the_stop() {
+    with_each_leader(FaultKind::CutLink, |world, leader| {
+        world.bad_link = Some(BadLink::Cut(0, 1));
+        // An end of the link that is ready.
+        let server = world.address(usize::from(leader % 2), HTTP_PORT);
+        for (seconds, warns) in [(2, true), (2, leader != 2), (7, true)] {
+            world.wait(seconds * SECOND)?;
+            let text = world.ask(move |_| get(server, "/readyz"))?.unwrap();
+            assert_eq!(text.contains("must not stop"), warns, "n{leader} leads");
+        }
+        Ok(())
+    });
+}
+
 /// n1 cannot tell whether n0 is only cut off from it, or has a second fault. n2 can.
 #[test]
 fn an_end_of_a_cut_link_may_not_stop_if_the_other_end_is_faulty() {

@@ -35,6 +35,7 @@ use std::future::pending;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use survey::LatestSurvey;
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The format of the text for Prometheus.
@@ -47,6 +48,10 @@ const PAGE_POLICY: &str =
 
 /// How old the reports of the nodes may be for `/status` and `/metrics`. `/stopz` always gets new ones.
 const SURVEY_AGE_MAX: Duration = Duration::from_secs(1);
+/// A scrape that has waited this long for the reports shows a failure tolerance of 0.
+const SCRAPE_WAIT_MAX: Duration = Duration::from_secs(2);
+/// For how long `/readyz` omits a warning that the takeover check has refuted.
+const REFUTED_FOR: Duration = Duration::from_secs(5);
 /// The longest wait that `/stopz?wait=SECONDS` accepts.
 const STOP_WAIT_SECONDS_MAX: u64 = 3600;
 /// The pause between two checks during that wait.
@@ -62,6 +67,8 @@ pub(crate) struct HttpState {
     /// With them, it is HTTPS.
     credentials: Option<Credentials>,
     survey: Arc<LatestSurvey>,
+    /// If the last takeover check has allowed a stop in spite of an unfit peer: that warning, and the time.
+    refuted: Arc<Mutex<Option<(String, Instant)>>>,
 }
 
 /// Serves for ever. A new connection takes the place of the oldest one, so a probe always finds a place.
@@ -127,6 +134,7 @@ impl HttpState {
             bounds,
             credentials,
             survey: Arc::default(),
+            refuted: Arc::default(),
         }
     }
 
@@ -152,7 +160,7 @@ impl HttpState {
                 self.node.as_ref().and_then(|(_, node)| node.why_not_alive()),
                 "alive",
             ),
-            "/readyz" => verdict(self.why_not_ready().await, "ready"),
+            "/readyz" => verdict(self.why_not_ready().await, self.ready_text().await),
             "/stopz" => match stop_wait(uri) {
                 Some(wait) => verdict(self.why_needed(wait).await, "may stop"),
                 None => text(
@@ -186,9 +194,29 @@ impl HttpState {
         let Some((_, node)) = &self.node else {
             return Some(self.bounds.text());
         };
-        let survey = self.survey.get(&self.cluster, SURVEY_AGE_MAX).await;
-        node.metrics(survey.reports().failure_tolerance(&self.cluster.layout()))
-            .await
+        let survey = timeout(SCRAPE_WAIT_MAX, self.survey.get(&self.cluster, SURVEY_AGE_MAX)).await;
+        let layout = self.cluster.layout();
+        let tolerance = survey.map_or(0, |survey| survey.reports().failure_tolerance(&layout));
+        node.metrics(tolerance).await
+    }
+
+    fn unfit_peer(&self) -> Option<String> {
+        let (own, node) = self.node.as_ref()?;
+        node.unfit_peer(*own, &self.cluster.layout())
+    }
+
+    /// What a ready process answers. It warns of an unfit peer, unless the takeover check has just allowed a
+    /// stop anyway. A probe cannot wait for that check, so the check runs in the background for the next one.
+    async fn ready_text(&self) -> String {
+        let Some(warning) = self.unfit_peer() else {
+            return "ready".to_owned();
+        };
+        let http_state = self.clone();
+        tokio::spawn(async move { http_state.why_needed(Duration::ZERO).await });
+        match &*self.refuted.lock().await {
+            Some((refuted, at)) if *refuted == warning && at.elapsed() < REFUTED_FOR => "ready".to_owned(),
+            _ => format!("ready, and must not stop: {warning}"),
+        }
     }
 
     /// Why the cluster needs this process, if it still does after `wait`.
@@ -196,10 +224,12 @@ impl HttpState {
         let (own, _) = self.node.as_ref()?;
         let deadline = Instant::now() + wait;
         loop {
+            let warning = self.unfit_peer();
             let survey = self.survey.get(&self.cluster, Duration::ZERO).await;
-            let why = survey.reports().why_needed(*own, &self.cluster.layout())?;
-            if Instant::now() >= deadline {
-                return Some(why);
+            let why = survey.reports().why_needed(*own, &self.cluster.layout());
+            *self.refuted.lock().await = warning.zip(why.is_none().then(Instant::now));
+            if why.is_none() || Instant::now() >= deadline {
+                return why;
             }
             sleep(STOP_CHECKED_EVERY).await;
         }
@@ -217,7 +247,7 @@ impl HttpState {
 fn stop_wait(uri: &Uri) -> Option<Duration> {
     let mut parameters = uri.query().unwrap_or_default().split('&');
     let wait = parameters.find_map(|parameter| parameter.strip_prefix("wait="));
-    let seconds = wait.unwrap_or("0").parse().ok()?;
+    let seconds = wait.unwrap_or("0").trim_end_matches('s').parse().ok()?;
     (seconds <= STOP_WAIT_SECONDS_MAX).then(|| Duration::from_secs(seconds))
 }
 
@@ -312,7 +342,7 @@ mod tests {
         let (http_state, _) = node_alone();
         for (query, code, minutes) in [
             ("", 503, 0),
-            ("other=1&wait=60", 503, 1),
+            ("other=1&wait=60s", 503, 1),
             ("wait=3601", 400, 0),
             ("wait=soon", 400, 0),
         ] {

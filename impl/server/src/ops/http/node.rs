@@ -1,5 +1,8 @@
 //! What a node answers.
 
+use katakv_common::placement::Layout;
+use katakv_core::takeover::Obstacle;
+use katakv_core::{NodeId, Partition};
 use katakv_node::health::Health;
 use katakv_node::inbox::{Inbox, Report};
 use katakv_node::metrics::Metrics;
@@ -20,6 +23,17 @@ impl NodeProbe {
         }
         let ailment = self.health.ailment().filter(|_| self.health.has_hung_for_long());
         ailment.map(|ailment| ailment.to_string())
+    }
+
+    /// A peer that is sick or silent, if there is one. That only suggests that this node is needed.
+    pub(super) fn unfit_peer(&self, own: NodeId, layout: &Layout) -> Option<String> {
+        let shares = |peer| {
+            Partition::all().any(|partition| layout.holds(own, partition) && layout.holds(peer, partition))
+        };
+        let is_unfit = |obstacle| matches!(obstacle, Obstacle::Sick(_) | Obstacle::Silent);
+        let mut obstacles = self.health.obstacles();
+        let (peer, obstacle) = obstacles.find(|(peer, obstacle)| shares(*peer) && is_unfit(*obstacle))?;
+        Some(format!("{peer} {obstacle}"))
     }
 
     /// Resolves when the node has read its data, and serves.
@@ -67,7 +81,8 @@ fn why_not_ready(replicas: &[Report]) -> Option<String> {
     };
     let leaderless = "these partitions have no known leader";
     let not_counting = "the replicas of these partitions do not count yet, as `katakv status` explains";
-    let behind = "the replicas of these partitions have not caught up";
+    let behind =
+        "the replicas of these partitions have not caught up since an outage or since this node started";
     list(leaderless, |replica| replica.status.leader.is_none())
         .or_else(|| list(not_counting, |replica| !replica.status.counts()))
         .or_else(|| list(behind, |replica| !replica.has_caught_up))
@@ -77,7 +92,7 @@ fn why_not_ready(replicas: &[Report]) -> Option<String> {
 mod tests {
     use super::*;
     use katakv_common::wire::PartitionStatus;
-    use katakv_core::{Epoch, Membership, NodeId, Partition};
+    use katakv_core::{Epoch, Membership, Partition};
     use katakv_node::bounds;
     use tokio::time::timeout;
 
@@ -95,7 +110,7 @@ mod tests {
         }
         assert_eq!(why_not_ready(&replicas), None);
         replicas[5].has_caught_up = false;
-        assert!(why_not_ready(&replicas).unwrap().ends_with("caught up: p5"));
+        assert!(why_not_ready(&replicas).unwrap().ends_with("started: p5"));
         replicas[3].status.recalling = true;
         replicas[7].status.membership = Membership::Learner { rebuild_id: 1 };
         let why = why_not_ready(&replicas).unwrap();
@@ -119,7 +134,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_node_with_a_full_disk_is_alive_and_not_ready() {
+    async fn a_node_with_a_full_disk_is_alive_and_not_ready_and_only_those_who_share_with_it_are_needed() {
         use katakv_node::{disk_space::DiskSpace, peer_connection::PeerConnection};
         let peers = [(1, false), (2, true)]
             .map(|(peer, is_low)| Arc::new(PeerConnection::connected(NodeId(peer), is_low)));
@@ -141,5 +156,12 @@ mod tests {
             "this node is sick: its disk is nearly full"
         );
         assert_eq!(probe.why_not_alive(), None);
+
+        let layout = Layout::of(&[std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3].into());
+        assert_eq!(
+            probe.unfit_peer(NodeId(0), &layout).unwrap(),
+            "n2 is sick: its disk is nearly full"
+        );
+        assert_eq!(probe.unfit_peer(NodeId(3), &layout), None);
     }
 }
