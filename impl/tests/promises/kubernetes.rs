@@ -120,6 +120,7 @@ const STAND_INS: &str = r#"
             "kubectl --namespace storage get pods "*) echo "$PODS" ;;
             "kubectl --namespace storage get --raw /api/v1/namespaces/storage/pods/https:"*:7201/proxy/stopz*)
                 [ -z "$STOPZ" ] || { echo "Error from server ($STOPZ)" >&2; return 1; } ;;
+            *:7201/proxy/metrics*) printf '%s 1\n' ${GAUGES:-} ;;
             "kubectl --namespace storage delete pod "*) echo "deleted $6" >&3 ;;
             "kubectl --namespace storage create --raw /api/v1/namespaces/storage/pods/"*/eviction*)
                 [ -z "$REFUSAL" ] || { echo "$REFUSAL" >&2; return 1; }
@@ -212,15 +213,21 @@ fn roll_asks_stopz_of_each_pod_that_runs() {
         ("new ready, new ready, old ready", "Forbidden", "1", "", 1),
         ("new ready, new ready, old crashing", needed, "1", evicted, 99),
         ("new ready, new ready, old pending", needed, "1", evicted, 99),
-        (
-            "old sick, old sick, old sick",
-            needed,
-            "61",
-            "deleted katakv-2",
-            99,
-        ),
     ] {
         let found = roll(pods, &[("STOPZ", stopz), ("ROUNDS", rounds)]);
         assert_eq!(found, (done.to_owned(), code), "{pods}: {stopz}");
+    }
+    // In the end a pod that is not ready goes anyway, unless it is a fit leader.
+    for (gauges, done) in [
+        ("", "deleted katakv-1"),
+        ("katakv_serving katakv_sick", "deleted katakv-1"),
+        ("katakv_serving", ""),
+    ] {
+        let settings = [("STOPZ", needed), ("ROUNDS", "61"), ("GAUGES", gauges)];
+        assert_eq!(
+            roll("old sick, old sick, old ready", &settings).0,
+            done,
+            "{gauges}"
+        );
     }
 }
