@@ -41,6 +41,7 @@ pub(crate) fn run_watched(
     options: SearchOptions,
     progress: impl FnMut(Stage) + Send,
 ) -> Result<ScopeReport, String> {
+    crate::watchdog::release_memory();
     scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
     let search = |system, rules| {
         let mut system = own.watch(system, Some(Duration::from_secs(scope.stop.seconds_max)))?;

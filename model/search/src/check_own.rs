@@ -33,6 +33,9 @@ pub fn run(
     mut found_early: impl FnMut(&Outcome),
 ) -> Result<(ScopeReport, OwnReport), String> {
     let is_changed = !own.restriction().is_empty() || !scopes::names().contains(&scope.name);
+    // The built-in scopes are known to recover under the sound rules, and a constraint only removes states.
+    let is_known_to_recover = mutant.is_none() && scopes::names().contains(&scope.name);
+    let may_be_stuck = scope.recoverability && !is_known_to_recover;
     let (mut scope, spent, mut found) = (own.fit(scope), Spent::default(), OwnReport::default());
     let system = move || System::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
     // Takes the property out of `own` that is violated at the end of `trace`.
@@ -49,12 +52,16 @@ pub fn run(
             options,
             &mut progress,
         )?;
-        // A search of the actors leaves out recoverability, which is known only of the built-in scopes.
-        if options.actors && scope.recoverability && report.exhausted && (is_changed || mutant.is_some()) {
+        // A search of the actors, or with a constraint, leaves out recoverability.
+        if may_be_stuck && report.exhausted && report.recovery.is_none() && report.counterexample.is_none() {
             let plain = own.constraints().watch(system(), None)?;
             report.recovery = check::find_stuck_states(&plain, report.unique, &mut progress);
             report.exhausted = report.recovery.is_some();
             report.counterexample = report.recovery.as_ref().and_then(|it| it.nearest.clone());
+            // Under a constraint, a stuck state is a real one, but finding none proves nothing.
+            report
+                .recovery
+                .take_if(|found| found.stuck == 0 && !own.only.is_empty());
         }
         report
             .counterexample

@@ -6,6 +6,7 @@ use katakv_model_lib::process::{memory, terminal::note};
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
 use std::{process, thread};
 use web_time::Instant;
 
@@ -17,6 +18,19 @@ static RELEASE_MEMORY: OnceLock<fn()> = OnceLock::new();
 /// of a search that has reached the limit stays resident, and the next search ends at once.
 pub fn release_memory_with(release: fn()) {
     RELEASE_MEMORY.get_or_init(|| release);
+}
+
+/// Before a search: returns what an earlier one has left behind at the memory limit.
+pub(crate) fn release_memory() {
+    if let Some(release) = RELEASE_MEMORY.get().filter(|_| has_lacked_memory()) {
+        release();
+    }
+}
+
+/// `usual`, or the user's time limit if that is shorter, but at least a second.
+pub(crate) fn shortened(usual: Duration) -> Duration {
+    let limit = SEARCH_SECONDS_MAX.get().copied();
+    limit.map_or(usual, |seconds| usual.min(Duration::from_secs(seconds.max(1))))
 }
 
 /// Sets the user's limit for searches that get no flags, such as those of the Explorer.
@@ -32,9 +46,7 @@ pub fn limit_searches(seconds: u64) {
 /// `stop` with no more memory than [`limit_process`] allows, or else three quarters of what is free, and with
 /// the time of [`limit_searches`].
 pub fn within_free_memory(stop: Stop) -> Stop {
-    if let Some(release) = RELEASE_MEMORY.get().filter(|_| has_lacked_memory()) {
-        release();
-    }
+    release_memory();
     let limit = PROCESS_MIB_MAX.get().copied();
     let room = limit.unwrap_or_else(|| share(memory::free_mib(), 3, 4));
     Stop {

@@ -13,6 +13,7 @@ use katakv_model::show::{json, junit, table};
 use katakv_model::{Scope, ScopeSet};
 use katakv_model_lib::scopes::Guarantee;
 use katakv_model_search::check_own::{self, OwnReport};
+use katakv_model_search::own::onward::keep_budgets;
 use katakv_model_search::own::{Outcome, Own};
 use katakv_model_show::{live_check, outcomes};
 use katakv_model_trace::{Claimed, Question, comment};
@@ -169,7 +170,6 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let prefix = Prefix::new(trace, args.mutant.as_deref(), &args.limits)?;
     let chosen = args.scopes(&prefix)?;
     let scopes: Vec<_> = Result::from_iter(chosen.iter().map(|scope| prefix.scope(*scope)))?;
-    let budgets: Vec<_> = Result::from_iter(chosen.iter().map(|scope| prefix.budgets(*scope)))?;
     let constraints = Own {
         from: prefix.steps(),
         ..args.own.own(&scopes)?.constraints()
@@ -187,22 +187,26 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     };
     args.then.show.check(&scopes)?;
     args.then.handle_interrupts();
-    let (reports, own) = check_safety(args, &scopes, &budgets, &prefix, options)?;
+    let (reports, own) = check_safety(args, &scopes, &chosen, &prefix, options)?;
     let (mut outcomes, mut progress) = (own.always, Progress::new());
     let always = outcomes.len();
-    for (property, scope) in liveness
-        .iter()
-        .flat_map(|property| scopes.iter().map(move |scope| (property, scope)))
-    {
-        let outcome = property.check(*scope, prefix.mutant, &constraints, |so_far| {
-            progress.show(|| format!("liveness in {}: {so_far}", scope.name))
-        });
-        progress.clear();
-        outcomes.push(outcome.map_err(|problem| error(USAGE, problem))?);
+    for property in &liveness {
+        for (scope, chosen) in scopes.iter().zip(&chosen) {
+            let outcome = property.check(*scope, prefix.mutant, &constraints, |so_far| {
+                progress.show(|| format!("liveness in {}: {so_far}", scope.name))
+            });
+            progress.clear();
+            let mut outcome = outcome.map_err(|problem| error(USAGE, problem))?;
+            outcome
+                .path
+                .iter_mut()
+                .for_each(|path| keep_budgets(path, chosen));
+            outcomes.push(outcome);
+        }
     }
-    let violations = reports.iter().zip(&budgets).filter_map(|(report, budgets)| {
+    let violations = reports.iter().zip(&chosen).filter_map(|(report, chosen)| {
         let mut path = claimed(report)?;
-        path.claim.budgets.clone_from(budgets);
+        keep_budgets(&mut path, chosen);
         Some(path)
     });
     let violations = violations.map(|claimed| args.then.show.explain(claimed));
@@ -312,7 +316,7 @@ fn tell_early(args: &Args, violation: &Outcome) {
 fn check_safety(
     args: &Args,
     scopes: &[Scope],
-    budgets: &[Option<String>],
+    chosen: &[Scope],
     prefix: &Prefix,
     options: SearchOptions,
 ) -> Result<(Vec<ScopeReport>, OwnReport), ExitCode> {
@@ -349,10 +353,10 @@ fn check_safety(
         },
     );
     let (mut reports, mut all) = (Vec::new(), OwnReport::default());
-    for (result, budgets) in results.into_iter().zip(budgets) {
+    for (result, chosen) in results.into_iter().zip(chosen) {
         let (report, mut found) = result.map_err(|problem| error(USAGE, problem))?;
         for path in found.always.iter_mut().flat_map(|outcome| &mut outcome.path) {
-            path.claim.budgets.clone_from(budgets);
+            keep_budgets(path, chosen);
         }
         all.always.extend(found.always);
         all.unused.extend(

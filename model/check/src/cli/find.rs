@@ -12,6 +12,7 @@ use katakv_model::{System, Trace};
 use katakv_model_lib::process::memory;
 use katakv_model_search::distinct::Paths;
 use katakv_model_search::find::Goal;
+use katakv_model_search::own::onward::keep_budgets;
 use katakv_model_search::watchdog;
 use katakv_model_trace::{Claimed, Question::Find};
 use serde_json::json;
@@ -101,9 +102,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         Some(question) => (args.scope.as_str(), question),
         None => (prefix.scope_name().expect("clap asks for --from"), &args.scope),
     };
-    let scope = args.with.scope(scope)?;
-    let budgets = prefix.budgets(scope)?;
-    let scope = args.limits.on(prefix.scope(scope)?);
+    let chosen = args.with.scope(scope)?;
+    let scope = args.limits.on(prefix.scope(chosen)?);
     let question = Question::new(asked).map_err(|problem| error(USAGE, problem))?;
     args.then.show.check(&[scope])?;
     args.then.handle_interrupts();
@@ -120,7 +120,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let explain = |steps: &Vec<_>| {
         let trace = Trace::new(scope.name, mutant, steps.clone());
         let mut claimed = Claimed::new(trace, Find(asked.clone()));
-        claimed.claim.budgets.clone_from(&budgets);
+        keep_budgets(&mut claimed, &chosen);
         args.then.show.explain(claimed)
     };
     // Explaining the paths has the same limits as the search. The memory that the search has freed is still

@@ -10,6 +10,7 @@ use katakv_model::show::json::verdict_text;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
 use katakv_model_search::own::Own;
+use katakv_model_search::own::onward::keep_budgets;
 use katakv_model_show::outcomes;
 use serde_json::json;
 use std::process::ExitCode;
@@ -82,9 +83,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let prefix = Prefix::new(args.from.as_deref(), args.mutant.as_deref(), &args.limits)?;
     let scope_of = |property: &&BuiltIn| {
         let name = prefix.scope_name().unwrap_or(property.scope().name);
-        prefix.scope(args.with.scope(name)?)
+        args.with.scope(name)
     };
-    let scopes = chosen.iter().map(scope_of).collect::<Result<Vec<_>, _>>()?;
+    let originals: Vec<_> = Result::from_iter(chosen.iter().map(scope_of))?;
+    let scopes: Vec<_> = Result::from_iter(originals.iter().map(|scope| prefix.scope(*scope)))?;
     let own = Own {
         from: prefix.steps(),
         ..Own::default()
@@ -92,13 +94,18 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     args.then.show.check(&scopes)?;
     args.then.handle_interrupts();
     let (mut progress, mut found) = (Progress::new(), Vec::new());
-    for (property, scope) in chosen.into_iter().zip(scopes) {
+    for ((property, scope), original) in chosen.into_iter().zip(scopes).zip(&originals) {
         let outcome = property
             .property()
             .check(args.limits.on(scope), prefix.mutant, &own, |so_far| {
                 progress.show(|| format!("{}: {so_far}", property.name))
             });
-        found.push(outcome.map_err(|problem| error(USAGE, problem))?);
+        let mut outcome = outcome.map_err(|problem| error(USAGE, problem))?;
+        outcome
+            .path
+            .iter_mut()
+            .for_each(|path| keep_budgets(path, original));
+        found.push(outcome);
     }
     progress.clear();
     let paths = args.then.show.explain_all(&mut found)?;

@@ -4,7 +4,7 @@ use super::scope_args::Limits;
 use super::{USAGE, error};
 use katakv_core::Sound;
 use katakv_model::mutants::Mutant;
-use katakv_model::{Action, Scope, Trace};
+use katakv_model::{Action, Scope, Trace, mutants, scopes};
 use katakv_model_search::own::onward;
 use katakv_model_show::trace_source::{self, SourceError};
 use std::process::ExitCode;
@@ -23,13 +23,20 @@ impl Prefix {
     pub(super) fn new(from: Option<&str>, mutant: Option<&str>, limits: &Limits) -> Result<Prefix, ExitCode> {
         let read = |name| limits.load(name, || trace_source::with_claim(name, None, 0));
         let claimed = from.map(read).transpose();
-        let claimed = claimed.map_err(|problem| match problem {
+        let mut claimed = claimed.map_err(|problem| match problem {
             SourceError::NoWitness(scope) => error(
                 USAGE,
                 format_args!("--from: {scope} is a scope. Name a trace, which `find -o FILE` writes"),
             ),
             other => error(USAGE, format_args!("--from: {other}")),
         })?;
+        // A mutant's counterexample to liveness has far more timeouts than the scope that was searched.
+        let searched = from
+            .and_then(mutants::find)
+            .and_then(|mutant| scopes::find(mutant.scope));
+        if let Some((claimed, searched)) = claimed.as_mut().zip(searched) {
+            onward::keep_budgets(claimed, &searched);
+        }
         let scope = claimed.as_ref().map(onward::original_scope).transpose();
         let scope = scope.map_err(|problem| error(USAGE, format_args!("--from: {problem}")))?;
         let trace = claimed.map(|claimed| claimed.trace);
@@ -48,12 +55,6 @@ impl Prefix {
         self.trace
             .as_ref()
             .map_or(Vec::new(), |trace| trace.steps.clone())
-    }
-
-    /// What a path through [`Prefix::scope`] has to carry, so that the next `--from` gets the budgets of
-    /// `scope`.
-    pub(super) fn budgets(&self, scope: Scope) -> Result<Option<String>, ExitCode> {
-        Ok(onward::budgets(&scope, &self.scope(scope)?))
     }
 
     /// `scope` with budgets that count from the end of the trace.

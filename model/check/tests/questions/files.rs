@@ -182,3 +182,16 @@ fn prove_prints_its_text_or_its_questions_and_draws_a_counterexample() {
         assert_eq!(names, Vec::from_iter(wrong.iter().map(|wrong| wrong.name)));
     }
 }
+
+#[test]
+fn a_folder_does_not_hide_the_scope_of_its_name() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder.path().join("base")).unwrap();
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_katakv-model"));
+    let output = command
+        .args(["check", "base"])
+        .current_dir(&folder)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+}

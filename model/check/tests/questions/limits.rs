@@ -100,6 +100,20 @@ fn a_search_that_reaches_the_memory_limit_leaves_room_for_the_next() -> io::Resu
 }
 
 #[test]
+fn the_page_reads_only_the_first_trace_of_a_file() {
+    let open = |text: &str| explorer(json!({"ask": "read", "name": "a", "text": text}));
+    let json = json!(Trace::new("base", None, Vec::new()));
+    for text in [
+        "scope: base\nscope: tiny\nscope: nonsense\n",
+        &format!("{json}\n{{"),
+    ] {
+        assert_eq!(open(text), open("scope: base"));
+    }
+    let huge = json!({"scope": vec![0; 400_000]}).to_string();
+    assert!(open(&huge)["error"].to_string().contains("too large"));
+}
+
+#[test]
 fn explaining_the_paths_stops_at_the_time_limit() {
     let printed = run(&["find", "tiny", "n0.epoch > 0", "--count=2", "--seconds=0"], 0);
     assert!(printed.starts_with("Only 1 of 2 paths"), "{printed}");

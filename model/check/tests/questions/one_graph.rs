@@ -125,3 +125,26 @@ fn a_random_walk_to_a_violation_needs_each_of_its_steps() {
         );
     }
 }
+
+#[test]
+fn a_constraint_neither_hides_a_stuck_state_nor_invents_one() {
+    let stuck = run(
+        &[
+            "check",
+            "first-start-rebuild",
+            "--mutant=founder-is-doubted",
+            "--only=true",
+        ],
+        1,
+    );
+    assert!(stuck.contains("STUCK"), "{stuck}");
+    let without_syncs = run(
+        &[
+            "check",
+            "base with writes=1,recoverability=true",
+            "--only=last.kind != 'sync'",
+        ],
+        0,
+    );
+    assert!(!without_syncs.contains("within"), "{without_syncs}");
+}

@@ -221,4 +221,9 @@ fn a_search_goes_on_after_a_liveness_counterexample() {
         1,
     );
     whole(&from(&cycle, &["find", "n2.epoch == 2"], 0), &cycle);
+    let after_cycle = from(&cycle, &["find", "true"], 0);
+    let after_mutant = run(&["find", "--from", "waits-for-every-peer", "true"], 0);
+    for printed in [after_cycle, after_mutant] {
+        assert!(!printed.contains("=100"), "the budgets stay small: {printed}");
+    }
 }

@@ -157,6 +157,8 @@ fn root(scope: &Scope) -> Scope {
 pub fn chosen(name_or_file: &str, bounds: &str) -> Result<Scope, ScopeError> {
     let path = Path::new(name_or_file);
     let is_name = is_built_in(name_or_file) || Guarantee::in_place_of_scope(name_or_file).is_some();
+    // `base` and `sandbox` belong to no set, and are likely names of folders.
+    let is_name = is_name || (path.is_dir() && find(name_or_file).is_some());
     let is_file = !is_name && (path.exists() || name_or_file.ends_with(".toml"));
     if !is_file {
         return with(by_name(name_or_file)?, bounds);

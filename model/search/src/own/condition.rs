@@ -36,7 +36,7 @@ impl<'a> Moment<'a> {
             last,
             before: before.unwrap_or(state),
             away: None,
-            time: EVALUATION_TIMEOUT,
+            time: crate::watchdog::shortened(EVALUATION_TIMEOUT),
         }
     }
 }

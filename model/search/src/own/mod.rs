@@ -246,13 +246,10 @@ impl Watching {
         state: &mut State,
         arrival: Arrival<'_>,
     ) -> bool {
-        let time = self.time.map_or(EVALUATION_TIMEOUT, |time| {
-            time.saturating_sub(self.started.elapsed())
-        });
-        let moment = Moment {
-            time,
-            ..Moment::new(system, state, arrival)
-        };
+        let mut moment = Moment::new(system, state, arrival);
+        if let Some(time) = self.time {
+            moment.time = time.saturating_sub(self.started.elapsed());
+        }
         let violated = match first_false(only, &moment) {
             Ok(None) => first_false(&self.own.always, &moment),
             Ok(Some(_)) if arrival.is_some() => return false,

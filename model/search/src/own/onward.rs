@@ -26,9 +26,18 @@ pub fn original_scope(Claimed { trace, claim }: &Claimed) -> Result<Scope, Strin
 pub fn budgets(scope: &Scope, larger: &Scope) -> Option<String> {
     let raised = larger.fields();
     let fields = scope.fields().into_iter();
-    let budgets = fields.filter(|(key, value)| !value.is_boolean() && raised[key] != *value);
+    // The steps of a trace may need the other differences, which are no budgets.
+    let budgets = fields
+        .filter(|(key, value)| !value.is_boolean() && !["network", "unsteady"].contains(&key.as_str()))
+        .filter(|(key, value)| raised[key] != *value);
     let json = joined(budgets.map(|(key, value)| format!("{key}={value}")), ",");
     (!json.is_empty()).then(|| json.replace('"', "").replace(':', "="))
+}
+
+/// Notes in `path`, a result of a search of `scope`, the budgets that the path's own scope has raised.
+pub fn keep_budgets(path: &mut Claimed, scope: &Scope) {
+    let larger = scopes::by_name(&path.trace.scope).ok();
+    path.claim.budgets = larger.and_then(|larger| budgets(scope, &larger));
 }
 
 /// The scope in which, after `trace`, as much is left of each budget as `scope` has in its first state.

@@ -68,11 +68,11 @@ pub fn analyze(
         if met.is_new {
             visit(met.place + 1)?;
             let needed = repair.timers_needed(met.state);
-            recovers.push(needed.is_some());
+            recovers.push(needed.is_some() || has_excluded_fair_step(system, met.state));
             timers = timers.max(needed.unwrap_or(0));
         }
         if let Some((from, step)) = &met.step
-            && let Action::Deliver { .. } | Action::Sync { .. } | Action::Timeout { .. } = step.action
+            && is_fair(step.action)
         {
             steps.push((*from as u32, met.place as u32));
         }
@@ -97,6 +97,25 @@ pub fn analyze(
         timers,
         nearest: nearest.map(|place| Trace::new(system.scope.name, mutant, reached.path(place))),
     })
+}
+
+fn is_fair(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::Deliver { .. } | Action::Sync { .. } | Action::Timeout { .. }
+    )
+}
+
+/// Whether a user's constraint hides a fair step of `state`. That step might lead to a recovery, so such a
+/// state must not be reported as stuck.
+fn has_excluded_fair_step(system: &System, state: &State) -> bool {
+    if system.watchers.is_empty() {
+        return false;
+    }
+    let mut actions = Vec::new();
+    system.enabled(state, &mut actions);
+    let mut fair = actions.iter().filter(|action| is_fair(action));
+    fair.any(|action| system.follow(state, action).is_none() && system.perform(state, action).is_some())
 }
 
 /// For one state of a scope that is too large to analyze: deliveries and syncs after which no repair is found, if the scope

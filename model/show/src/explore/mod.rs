@@ -13,7 +13,7 @@
 //! | `sandbox/` | games of high-level actions, the lessons, and "Run on to the harm" |
 //! | `search` | "Find from here" |
 //! | `server`, `explored` | the server in front of Stateright's, and the model that Stateright's gets |
-//! | `http` | requests of bounded size |
+//! | `http`, `upload` | requests and files of bounded size |
 //! | `page/` | the scripts and styles that are added to Stateright's page |
 
 mod address;
@@ -30,14 +30,14 @@ pub mod server;
 mod start;
 mod state_panel;
 mod terms;
+mod upload;
 
 pub use address::Setting;
 pub use banner::View;
 
 use address::World;
-use katakv_model_lib::process::{panic_guard::guard_panic, text_file};
+use katakv_model_lib::process::panic_guard::guard_panic;
 use katakv_model_search::own::Language;
-use katakv_model_trace::{Claimed, file::ReadError};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -136,13 +136,7 @@ impl Explorer {
         Ok(match ask {
             Ask::Start => json!(start::page()),
             Ask::Open { name } => json!(address(start::trace(&name, self.saved)?)?),
-            Ask::Read { name, text } => {
-                let traces = Claimed::parse(&text_file::plain(&text));
-                let traces = traces.map_err(|it| ReadError::Line(name.into(), it).to_string())?;
-                json!(address(
-                    traces.into_iter().next().ok_or("the file holds no trace")?
-                )?)
-            }
+            Ask::Read { name, text } => json!(address(upload::first_trace(&name, &text)?)?),
             Ask::Next => world()?.next(&path)?,
             Ask::Taken => world()?
                 .walk(&path)?

@@ -135,7 +135,7 @@ function showStatus(json, progress, text) {
 }
 
 const allHold = (/** @type {number} */ unique) =>
-  `The search has visited all ${grouped(unique)} unique states: every property holds in each${restriction()}.`;
+  `The search has visited all ${grouped(unique)} unique states: every safety property holds in each${restriction()}.`;
 
 async function watchStateright(hasBegun = false) {
   /** @type {StatusJson} */

@@ -1,0 +1,43 @@
+//! Reads the first trace of a file that the user has opened in the page.
+
+use katakv_model_lib::process::text_file;
+use katakv_model_trace::{Claimed, file::ReadError};
+use serde::de::IgnoredAny;
+
+/// Enough for the longest trace. Each value takes far more memory than its text.
+const JSON_VALUES_MAX: usize = 400_000;
+
+pub(super) fn first_trace(name: &str, text: &str) -> Result<Claimed, String> {
+    let text = text_file::plain(text);
+    let head = if text_file::is_json(&text) {
+        first_json_value(&text)?
+    } else {
+        up_to_second_scope(&text)
+    };
+    let traces = Claimed::parse(head).map_err(|error| ReadError::Line(name.into(), error).to_string())?;
+    Ok(traces.into_iter().next().ok_or("the file holds no trace")?)
+}
+
+/// Malformed JSON is returned whole, so that the parser can say what is wrong.
+fn first_json_value(text: &str) -> Result<&str, String> {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    let first = match values.next() {
+        Some(Ok(_)) => &text[..values.byte_offset()],
+        _ => text,
+    };
+    match first.matches([',', '[', '{']).nth(JSON_VALUES_MAX) {
+        Some(_) => Err("the file is too large for the page: open a file with a single trace".to_owned()),
+        None => Ok(first),
+    }
+}
+
+/// The second `scope:` line is kept, because it tells the parser that the words before it are a title.
+fn up_to_second_scope(text: &str) -> &str {
+    let mut scopes = 0;
+    let kept = text.split_inclusive('\n').take_while(|line| {
+        let is_kept = scopes < 2;
+        scopes += usize::from(line.trim_start().starts_with("scope:"));
+        is_kept
+    });
+    &text[..kept.map(str::len).sum()]
+}
