@@ -209,6 +209,8 @@ async function begin() {
 
 showPage("none");
 document.title = "KataKV: a Raft-based key-value store to play with";
+// Stateright's script reads the address once before `begin`, and knows no games.
+addEventListener("unhandledrejection", (event) => event.reason?.message === "Invalid view: 'play'" && event.preventDefault());
 // Otherwise the browser would request an icon.
 document.head.insertAdjacentHTML("beforeend", '<link rel="icon" href="data:," />');
 element(".main-flex-right > .hscroll").remove();

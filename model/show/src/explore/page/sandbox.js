@@ -26,6 +26,12 @@ let lessonHash = "";
 /** Whether the user has paused. An action then takes only its own step. */
 let isHeld = false;
 
+/**
+ * After a pause in an animation: the commands of each frame from there on, and those of the whole game.
+ * @type {string[]}
+ */
+let interrupted = [];
+
 const commandsOf = (/** @type {Address} */ address) => address.query.get("do") ?? "";
 const isPaused = () => isHeld || (!frame && Boolean(onBoard?.board.isPaused));
 
@@ -69,6 +75,7 @@ async function showGame(address) {
   if (location.hash !== asked) return;
   game = board.address ? new Address(board.address) : address;
   isHeld &&= Boolean(shown && commandsOf(address));
+  if (!isHeld) interrupted = [];
   if (lesson) lessonHash = asked;
   // A link from outside opens on the page's first lines.
   if (lesson && onBoard) sandbox.scrollIntoView();
@@ -125,7 +132,11 @@ async function findHarm(from, tell) {
   showStop(true);
   try {
     const { commands, walks } = await askGame({ want: "harm" }, from, { signal, progress });
-    tell(commands ? "" : `No harm to the client was found in ${grouped(walks)} random continuations. That proves nothing.`);
+    const advice = from.query.has("mutant")
+      ? "“Open it step by step” shows how the checker catches this bug."
+      : "No bug is on: choose one in the menu.";
+    const hint = onBoard ? ` ${advice}` : "";
+    tell(commands ? "" : `No harm to the client was found in ${grouped(walks)} random continuations. That proves nothing.${hint}`);
     if (commands) play(commands, from);
   } catch (error) {
     if (searching.signal === signal) tell(signal.aborted ? "The search was stopped." : sentence(error));
@@ -138,6 +149,23 @@ function sayInGame(text) {
   document.getElementById("searched")?.replaceChildren(text);
 }
 
+/** @param {Frame} at */
+function interrupt(at) {
+  // The animation has removed the frames that it has shown.
+  const frames = [at, ...(onBoard?.board.frames ?? [])];
+  interrupted = [...new Set([...frames.map((it) => it.commands), commandsOf(game)])];
+  stopAnimation();
+  game = game.playing(at.commands);
+  history.pushState(null, "", String(game));
+  route();
+}
+
+/** What is left of the interrupted animation, unless the user has gone another way. */
+function remaining() {
+  const place = interrupted.indexOf(commandsOf(game));
+  return place < 0 ? [] : interrupted.slice(place + 1);
+}
+
 /**
  * What each button does, by its id. Rust has put the `commands` on the button.
  * @type {Record<string, (commands: string) => unknown>}
@@ -146,11 +174,12 @@ const GAME_BUTTONS = {
   pause(commands) {
     isHeld = !isPaused();
     showPause();
-    if (!isHeld) play(commands);
-    else if (frame) play(frame.commands);
+    if (!isHeld) play(remaining().at(-1) ?? commands);
+    else if (frame) interrupt(frame);
   },
   step(commands) {
-    play(frame && !isHeld ? frame.commands : commands);
+    if (frame && !isHeld) interrupt(frame);
+    else play(remaining()[0] ?? commands);
     isHeld = true;
   },
   undo() {

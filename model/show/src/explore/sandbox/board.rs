@@ -6,7 +6,7 @@ use crate::explore::address::Setting;
 use crate::explore::banner::paragraphs;
 use crate::explore::terms;
 use katakv_core::{AckLevel, NodeId, Timer};
-use katakv_model_lib::{MemNode, Scope, Start, scopes};
+use katakv_model_lib::{Disks, MemNode, Scope, Start, scopes};
 use katakv_model_mutants::{self as mutants, Mutant};
 use katakv_model_search::play::{Command, Frame, Game, Verb};
 use serde::{Deserialize, Serialize};
@@ -131,6 +131,9 @@ fn buttons(game: &Game, id: NodeId) -> String {
             (Verb::Timeout, "heartbeat"),
         ),
     ];
+    if game.system.scope.disks == Disks::Immediate {
+        all.retain(|(verb, _)| *verb != Verb::Stall);
+    }
     // The client's own buttons reach only the latest leader.
     if replica.node().serving() && cluster.leader().map(MemNode::id) != Some(id) {
         all.push((Verb::Put(AckLevel::Quorum), "put here"));
@@ -167,7 +170,9 @@ pub(super) fn findings(game: &Game) -> String {
 fn verdict(game: &Game) -> String {
     let is_broken = game.cluster.client.harm.is_some() || game.violated_at.is_some();
     let compare = is_broken.then_some("<button id=\"futures\">Compare with the correct protocol</button>");
-    findings(game) + compare.unwrap_or_default()
+    let unharmed = game.violated_at.filter(|_| game.cluster.client.harm.is_none());
+    let remark = unharmed.map(|_| "No harm to the client yet. “Break it for me” searches on from here.");
+    findings(game) + &paragraphs("remark", remark) + compare.unwrap_or_default()
 }
 
 /// Each command with its answers. Its steps are folded.
