@@ -5,7 +5,7 @@
 use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
 use super::offers::Offers;
-use super::path::Path;
+use super::path::{Path, Replays};
 use super::recovery::{SHORT_TIME_LIMIT, TIME_LIMIT};
 use super::shrink::shrink;
 use super::story::{Story, sentence};
@@ -47,9 +47,7 @@ pub struct Finding {
     story: Option<Story>,
     /// The length of the path before it was shrunk.
     walked: usize,
-    /// How often new processes have taken the path, and how often that has raised the alarm again.
-    tried: usize,
-    repeated: usize,
+    replays: Replays,
 }
 
 impl Finding {
@@ -118,19 +116,19 @@ impl Finding {
             path: path.clone(),
             story: None,
             walked: path.steps.len(),
-            tried,
-            repeated: 0,
+            replays: Replays { tried, repeated: 0 },
         };
         for _ in 0..tried {
             nodes.keep_logs();
             let replayed = path.replay(nodes, offers, TIME_LIMIT);
             if let Some(alarm) = replayed.alarm.filter(|alarm| alarm.kind == first.kind) {
-                finding.repeated += 1;
+                finding.replays.repeated += 1;
                 finding.alarm = alarm;
                 finding.path = replayed.taken;
             }
             nodes.tidy();
         }
+        finding.path.replays = Some(finding.replays);
         if finding.is_reproducible() || !matches!(first.kind, Kind::NotDeterministic | Kind::Hangs) {
             let mut recorded = nodes.playback(&finding.alarm);
             finding.story = Some(Story::of(&mut recorded, offers, &finding.path));
@@ -147,7 +145,7 @@ impl Finding {
 
     /// Whether a replay has raised the alarm again.
     pub fn is_reproducible(&self) -> bool {
-        self.repeated > 0
+        self.replays.repeated > 0
     }
 
     fn title(&self) -> String {
@@ -164,7 +162,7 @@ impl Finding {
             "steps": self.path.steps.len(),
             "steps_before_shrinking": self.walked,
             "reproducible": self.is_reproducible(),
-            "replays": {"tried": self.tried, "repeated": self.repeated},
+            "replays": self.replays,
             "answers": self.alarm.answers,
             "stderr": self.alarm.stderr,
             "path": self.path,
@@ -221,7 +219,7 @@ impl fmt::Display for Finding {
         } = &self.alarm;
         writeln!(f, "{}", sentence(&self.alarm))?;
         if self.story.is_some() {
-            let Finding { repeated, tried, .. } = self;
+            let Replays { repeated, tried } = self.replays;
             writeln!(
                 f,
                 "New processes have repeated this in {repeated} of {tried} replays."

@@ -47,6 +47,16 @@ pub struct Path {
     /// The fault that does not end then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Fault>,
+    /// How well the finding replayed when it was saved.
+    #[serde(skip_serializing)]
+    pub replays: Option<Replays>,
+}
+
+/// How often new processes have taken a path, and how often that has raised its alarm again.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Replays {
+    pub tried: usize,
+    pub repeated: usize,
 }
 
 fn fewest_replicas() -> u8 {
@@ -76,12 +86,14 @@ impl Path {
             steps,
             recovery: None,
             lasting: None,
+            replays: None,
         }
     }
 
     pub fn with_steps(&self, steps: Vec<Action>) -> Path {
         Path {
             steps,
+            replays: None,
             ..self.clone()
         }
     }
@@ -170,6 +182,7 @@ impl Path {
             ("steps", format!("[{steps}\n  ]")),
             ("recovery", json(&self.recovery)),
             ("lasting", json(&self.lasting)),
+            ("replays", json(&self.replays)),
         ];
         let fields = fields.map(|(key, value)| format!("  \"{key}\": {value}"));
         format!("{{\n{}\n}}\n", fields.join(",\n"))

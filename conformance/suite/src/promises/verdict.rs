@@ -4,6 +4,7 @@
 use super::alarm::Guarantee;
 use super::finding::{Finding, REPLAYS, file_stem};
 use super::offers::{Links, Offers, Reads};
+use super::path::Replays;
 use super::recovery::Fault;
 use super::scripted::Scenario;
 use super::world::World;
@@ -51,6 +52,8 @@ pub struct Effort {
     pub judged: [usize; Guarantee::ALL.len()],
     /// How many steps of a replay were taken as they were saved, and how many were saved.
     pub replayed: Option<(usize, usize)>,
+    /// How well the finding replayed when it was saved.
+    pub saved_replays: Option<Replays>,
 }
 
 impl Effort {
@@ -181,6 +184,30 @@ impl Verdict {
         lines.collect()
     }
 
+    /// Lines on what has weakened the search or the replay.
+    fn caveats(&self) -> String {
+        let mut text = String::new();
+        if !self.offers.deterministic {
+            let diverged = grouped(self.effort.diverged);
+            text += &match self.replayed {
+                Some(_) => format!("With deterministic=false, the path had up to {REPLAYS} tries.\n"),
+                None => format!("Walks and branches that diverged and were dropped: {diverged}.\n"),
+            };
+        }
+        if let Some(Replays { tried, repeated }) = self.effort.saved_replays
+            && repeated < tried
+        {
+            text += &format!(
+                "When this finding was saved, only {repeated} of {tried} replays repeated it. \
+                 So a replay may pass although the bug is still there.\n"
+            );
+        }
+        if !self.effort.is_cut_short {
+            text += &self.missed_goals();
+        }
+        text
+    }
+
     fn searched(&self) -> String {
         let Effort { seed, rounds, .. } = self.effort;
         match self.effort.replayed {
@@ -232,18 +259,7 @@ impl Verdict {
                 grouped(self.effort.changes)
             );
         }
-        if !self.offers.deterministic {
-            text += &match self.replayed {
-                Some(_) => format!("The node is not deterministic, so the path had up to {REPLAYS} tries.\n"),
-                None => format!(
-                    "Walks and branches that diverged and were dropped: {}.\n",
-                    grouped(self.effort.diverged)
-                ),
-            };
-        }
-        if !self.effort.is_cut_short {
-            text += &self.missed_goals();
-        }
+        text += &self.caveats();
         text += &self.searched();
         if self.findings.is_empty() {
             text += "\nNothing was found on these paths. That proves nothing about the others.";
@@ -292,7 +308,10 @@ impl Verdict {
         let case = |guarantee: Option<Guarantee>, standing, words: String| {
             let (verdict, text) = match standing {
                 Standing::Broken => (check::Verdict::Fails, joined(self.failures(guarantee), "\n")),
-                Standing::NothingFound => (check::Verdict::Holds, format!("{words}\n{}", self.searched())),
+                Standing::NothingFound => (
+                    check::Verdict::Holds,
+                    format!("{words}\n{}{}", self.caveats(), self.searched()),
+                ),
                 Standing::NotTested(_) => (check::Verdict::NotExhausted, words),
             };
             let name = guarantee.map_or("answers", Guarantee::name).to_owned();

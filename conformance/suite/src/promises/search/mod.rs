@@ -167,6 +167,7 @@ impl<'a> Search<'a> {
         let level = path.lasting.map_or(path.recovery, |_| Some(Level::Quorum));
         let level = level.filter(|level| offers.levels.contains(level));
         path.recovery = level.or(Some(offers.levels[0]));
+        self.effort.saved_replays = path.replays;
         self.effort.replayed = Some((0, path.steps.len()));
         self.follow(&path, offers)?;
         if !offers.deterministic {

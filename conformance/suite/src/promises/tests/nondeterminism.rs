@@ -57,6 +57,8 @@ fn a_violation_is_reported_and_saved_with_how_often_it_replays() {
         // The 22nd start is the last try of this replay.
         let again = plan.replay(&program, &dir.path().join("finding.json")).unwrap();
         assert_eq!(again.findings.is_empty(), repeated == 0, "{pattern}");
+        let warning = format!("only {repeated} of {tried} replays");
+        assert_eq!(told(&again).0.contains(&warning), repeated < tried, "{pattern}");
     }
 }
 
