@@ -32,7 +32,7 @@ fn a_replica_that_joins_is_drawn_and_explored() {
 
 #[test]
 fn correct_membership_changes_raise_no_alarm() {
-    let (text, json) = assert_nothing_found(&raft(&[]), 15_000);
+    let (text, json) = assert_nothing_found(&raft(&[]), 22_500);
     assert!(json["changes"].as_u64() > Some(10), "{text}");
 }
 
