@@ -25,14 +25,24 @@ pub struct PeerOutlooks {
 }
 
 impl PeerOutlooks {
-    /// What `node` holds against each of its peers, or `None` without a recent answer. Each call has the
-    /// nodes asked again. A program before 0.5.0 cannot answer, and is taken to reach everybody.
+    /// The bad links of `node`, by their other end, or `None` without recent answers. Each call has the nodes
+    /// asked again. A report from either end counts: a firewall may block only one direction, and a program
+    /// before 0.5.0 reports nothing.
     pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, Obstacle>> {
         self.wanted.notify_one();
         let latest = self.latest.lock();
         let (_, outlooks) = latest.as_ref().filter(|(at, _)| at.elapsed() < VALID_FOR)?;
-        let of_node = outlooks.iter().filter(|outlook| outlook.node == node);
-        Some(of_node.flat_map(|outlook| outlook.peers.clone()).collect())
+        let mut links = BTreeMap::new();
+        for outlook in outlooks {
+            for &(peer, obstacle) in &outlook.peers {
+                if [outlook.node, peer].contains(&node) && !matches!(obstacle, Obstacle::Sick(_)) {
+                    let other_end = if peer == node { outlook.node } else { peer };
+                    let worst = links.entry(other_end).or_insert(obstacle);
+                    *worst = obstacle.min(*worst);
+                }
+            }
+        }
+        Some(links)
     }
 
     pub(crate) fn set(&self, outlooks: Vec<Outlook>) {

@@ -85,11 +85,12 @@ impl Worker {
             if !is_watched || !self.obstacles(partition, to).is_empty() {
                 continue;
             }
-            let Some(links) = self.health.peer_outlooks.links_of(to) else {
+            let links = [to, self.driver.id()].map(|node| self.health.peer_outlooks.links_of(node));
+            let [Some(target_links), Some(own_links)] = links else {
                 continue;
             };
-            let of_target = |peer| links.get(&peer).copied();
-            let of_leader = |peer| self.health.obstacle(peer).filter(|_| peer != self.driver.id());
+            let of_target = |peer| target_links.get(&peer).copied();
+            let of_leader = |peer| own_links.get(&peer).copied();
             let backoff = self.balance.backoffs.entry(to).or_default();
             if has_worse_link(members, of_target, of_leader) {
                 backoff.note_trouble(now, after);

@@ -111,15 +111,15 @@ async fn unbalanced() -> (SingleWorker, Partition) {
 
 #[tokio::test(start_paused = true)]
 async fn the_balancer_waits_until_its_target_has_reached_all_replicas_for_a_while() {
-    // In each second the target reports a cut link (x), or none (o), or its answer is missing.
+    // In each second one end reports a cut link (x), or none (o), or the answer is missing.
     for reports in ["ooo", "oo   o", "xxxxooo", "oxoxooxooo"] {
-        for other_end in [NodeId(0), FOLLOWERS[0]] {
+        for (node, other_end) in [(TO, NodeId(0)), (TO, FOLLOWERS[0]), (FOLLOWERS[0], TO)] {
             let (mut single, partition) = unbalanced().await;
             for report in reports.chars() {
                 assert_eq!(single.target(partition), None, "{reports}");
                 if report != ' ' {
                     single.worker.health.peer_outlooks.set(vec![Outlook {
-                        node: TO,
+                        node,
                         peers: Vec::from_iter((report == 'x').then_some((other_end, Obstacle::Silent))),
                         followers: Vec::new(),
                     }]);
