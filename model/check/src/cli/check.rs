@@ -232,7 +232,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     } else {
         let restricted = (!restriction.is_empty()).then(|| {
             format!(
-                "The search was restricted: these verdicts apply{}",
+                "The search was restricted: these verdicts apply{}. No witness was required",
                 &restriction[1..]
             )
         });

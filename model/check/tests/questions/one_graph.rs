@@ -148,3 +148,10 @@ fn a_constraint_neither_hides_a_stuck_state_nor_invents_one() {
     );
     assert!(!without_syncs.contains("within"), "{without_syncs}");
 }
+
+#[test]
+fn a_bound_that_changes_nothing_keeps_the_required_witnesses() {
+    let shows = |bounds| scopes::chosen("tiny", bounds).unwrap().shows;
+    assert!(!shows("").is_empty() && shows("writes=2").is_empty());
+    assert_eq!(shows("writes=1"), shows(""));
+}

@@ -136,6 +136,10 @@ pub fn with(scope: Scope, bounds: &str) -> Result<Scope, ScopeError> {
         return Ok(scope);
     }
     let changed = bounds::set(scope, bounds::parse(bounds)?)?;
+    // The scope's witnesses are still required if no bound has really changed.
+    if changed.fields() == scope.fields() {
+        return Ok(changed);
+    }
     Ok(bounds::renamed(
         file::without_claims(changed, &scope),
         &root(&scope),
