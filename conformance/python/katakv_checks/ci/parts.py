@@ -183,12 +183,12 @@ PARTS = (
     ),
     Part(
         "libraries",
-        "five consensus libraries: each finding is repeated",
+        "seven consensus libraries: each finding is repeated",
         "computing",
         ('conformance/examples/libraries/check "$programs/katakv-conformance"',),
         needs=("install", "build"),
         paths=r"conformance/(suite|examples/libraries)/",
-        seconds=300,
+        seconds=500,
     ),
     Part(
         "cvc5",
