@@ -1,7 +1,7 @@
 //! The client of a game: one session, its latest requests, and the harm that their answers show.
 
 use katakv_core::session::{Next, Read, Token};
-use katakv_core::{AckLevel, Effect, EntryId, Fate, Input, NodeId, Reply, RequestBody, RequestId};
+use katakv_core::{AckLevel, Effect, EntryId, Fate, Input, Log, NodeId, Reply, RequestBody, RequestId};
 use katakv_model_lib::{Action, State, System, Transition, properties};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -78,6 +78,11 @@ pub struct Client {
     pub harm: Option<Harm>,
     /// What the answers so far have said about entries.
     fates: BTreeMap<EntryId, Fate>,
+    /// A position in doubt that has left the token before any replica was asked about it.
+    unchecked: Option<EntryId>,
+    /// Acknowledged entries that a crash has removed from their leader's log. Level leader allows the loss of
+    /// a write in a failover, but not in that way.
+    unsynced: Vec<EntryId>,
 }
 
 impl Client {
@@ -107,6 +112,9 @@ impl Client {
             while let Some(request) = self.take_awaited(node, None) {
                 self.send(node, request, Answer::Down);
             }
+        }
+        if let Action::Crash { .. } = step {
+            self.unsynced.extend(forgotten_by(state, node));
         }
         for effect in transition.effects.iter() {
             if let Effect::Reply { request, reply } = effect
@@ -141,6 +149,16 @@ impl Client {
                 if let Some(why) = properties::wrong_value(system, state, node, seen) {
                     self.suffer(Harm::WrongAnswer(why));
                 }
+                let replica = state.replica(node).node();
+                let is_lost = |at: &EntryId| {
+                    system.rules.fate(replica.log(), replica.applied(), *at) == Fate::Truncated
+                };
+                if let Some(at) = self.unchecked.filter(is_lost) {
+                    self.suffer(Harm::WrongAnswer(format!(
+                        "An acknowledged write is gone, and the client is not told: {at} was rolled back, but \
+                         the get at {node} succeeds."
+                    )));
+                }
             }
         }
     }
@@ -173,9 +191,8 @@ impl Client {
             (_, Reply::Written { at, .. }) => {
                 self.token.record_write(*at);
                 let newest = self.token.newest;
-                self.token
-                    .in_doubt
-                    .take_if(|lower| !system.rules.leaves_in_doubt(*lower, newest));
+                let is_dropped = |lower: &mut EntryId| !system.rules.leaves_in_doubt(*lower, newest);
+                self.unchecked = self.token.in_doubt.take_if(is_dropped).or(self.unchecked);
                 if request.write_level() != Some(AckLevel::Leader) {
                     self.learn(state, node, *at, Fate::Committed);
                 }
@@ -189,6 +206,12 @@ impl Client {
                 lost.push(EntryId::new(range.epoch, range.last));
                 for at in lost {
                     self.learn(state, node, at, Fate::Truncated);
+                }
+                if let Some(at) = self.unsynced.iter().find(|at| range.contains(**at)) {
+                    self.suffer(Harm::WrongAnswer(format!(
+                        "An acknowledged write is gone: {at} was said to be on the leader's disk, but has not \
+                         survived the leader's crash."
+                    )));
                 }
             }
             (_, Reply::Fate { at, fate, lost }) if *fate != Fate::Unknown => {
@@ -231,6 +254,18 @@ impl Client {
             )),
         });
     }
+}
+
+/// The entries that `id` has acknowledged in its current epoch, and lacks although its disk is whole.
+fn forgotten_by(state: &State, id: NodeId) -> impl Iterator<Item = EntryId> {
+    let node = state.replica(id).node();
+    let own = state
+        .ledger
+        .acks
+        .iter()
+        .filter(move |ack| ack.node == id && !ack.is_disk_lost && !node.is_vacant());
+    own.map(|ack| ack.at)
+        .filter(|at| at.epoch == node.epoch() && *at > node.log().last())
 }
 
 /// The model itself judges linearizable reads, and those of its client actors.

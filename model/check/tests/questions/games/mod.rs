@@ -73,6 +73,31 @@ fn the_sound_protocol_harms_no_client() {
 }
 
 #[test]
+fn a_write_at_level_leader_may_be_lost_but_not_unsynced_or_in_silence() {
+    for (mutant, commands, words) in [
+        (
+            "write-hides-a-loss",
+            "isolate-n0_put-leader_wait_put-quorum_get-n1",
+            "is not told",
+        ),
+        (
+            "acknowledge-before-sync",
+            "stall-n0_isolate-n0_put-leader_kill-n0_wait_get-n1",
+            "leader's crash",
+        ),
+    ] {
+        let harm = |mutant| game("sandbox", mutant, commands).cluster.client.harm;
+        assert!(
+            harm(Some(mutant)).unwrap().to_string().contains(words),
+            "{mutant}"
+        );
+        assert_eq!(harm(None), None);
+    }
+    let synced = game("sandbox", None, "isolate-n0_put-leader_kill-n0_wait_get-n1");
+    assert_eq!(synced.cluster.client.harm, None);
+}
+
+#[test]
 fn two_leaders_end_in_a_lost_write() {
     let printed = run(&["mutants", "vote-not-persisted", "--harm"], 0);
     for words in [
