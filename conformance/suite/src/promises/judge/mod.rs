@@ -50,6 +50,8 @@ pub struct Judge {
     next_get: u64,
     /// The highest position at which a read was answered.
     read_at: Option<EntryId>,
+    /// The keys that a recovery still has to read. An answer with the key's value, or with none, removes one.
+    pub unread: BTreeSet<String>,
     pub views: [View; REPLICAS_MAX],
     /// How often each promise was put to the test, since the search has last collected this.
     pub judged: [usize; Guarantee::ALL.len()],
@@ -95,6 +97,7 @@ impl Judge {
             gets: BTreeMap::new(),
             next_get: FIRST_GET,
             read_at: None,
+            unread: BTreeSet::new(),
             views: Default::default(),
             judged: Default::default(),
         }

@@ -185,6 +185,7 @@ impl Judge {
 
     fn shows(&mut self, node: u8, get: &Get, found: Option<&str>, at: EntryId) -> Result<(), Objection> {
         let key = &get.key;
+        self.unread.remove(key);
         let read = Shown {
             node,
             index: at.index,

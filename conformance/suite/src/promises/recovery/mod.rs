@@ -42,6 +42,9 @@ const WAVES_MAX: usize = 16;
 /// The time limit also ends after so many steps for each of its beats, and for each step before the recovery.
 const STEPS_EACH: usize = 6;
 
+/// How often each replica is asked again for a key that no replica has answered.
+const READ_RETRIES: usize = 3;
+
 /// No walk writes this key, so no late write replaces the new one.
 const KEY: &str = "new";
 
@@ -133,6 +136,9 @@ impl<'a> Recovery<'a> {
         self.steps_max = self.world.scaled(STEPS_EACH) * (time_limit as usize + self.world.steps);
         self.disconnect_the_unreachable()?;
         self.settle()?;
+        let judge = &mut self.world.judge;
+        let acknowledged = judge.writes.values().filter(|fate| fate.acknowledged.is_some());
+        judge.unread = acknowledged.map(|fate| fate.write.key.clone()).collect();
         while self.now < time_limit && self.taken.len() < self.steps_max {
             self.put(level)?;
             // Clients come ever more seldom, so that what they cause does not keep the replicas from catching
@@ -143,7 +149,7 @@ impl<'a> Recovery<'a> {
             if self.acknowledged().is_some() {
                 self.read()?;
                 if self.lack().is_none() {
-                    break;
+                    return self.retry_reads();
                 }
             }
         }
@@ -218,6 +224,21 @@ impl<'a> Recovery<'a> {
             }
         }
         self.settle()
+    }
+
+    /// Concurrent reads may contend, and all be refused. That would hide a lost write, so this asks again for
+    /// each such key, at one replica at a time. With a cut link no replica owes an answer.
+    fn retry_reads(&mut self) -> Result<(), Alarm> {
+        if self.world.setup.offers.reads == Reads::None || matches!(self.lasting, Some(Fault::Cut(_))) {
+            return Ok(());
+        }
+        for node in self.present.repeat(READ_RETRIES) {
+            for key in self.world.judge.unread.clone() {
+                self.take(Action::Read { node, key: Some(key) })?;
+                self.settle()?;
+            }
+        }
+        Ok(())
     }
 
     /// Syncs and delivers, until nothing is left or the clock must go on.

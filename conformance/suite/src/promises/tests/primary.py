@@ -42,6 +42,8 @@ class Replica:
                 self.reply(request, "value", end, value="v9")
             case "n1-hides-values" if self.id == 1:
                 self.reply(request, "value", end)
+            case "loses-k-and-is-busy" if get["key"] == "k":
+                self.reply(request, "busy" if self.is_contended else "value", end)
             case "always-lost":
                 self.reply(request, "lost")
             case "lost-when-behind" if seen > end:
@@ -67,6 +69,7 @@ class Replica:
             case "members":
                 self.members = event["members"]
             case "requests":
+                self.is_contended = len({request["key"] for request in event["requests"]}) > 1
                 for request in event["requests"]:
                     getattr(self, request["type"])(request)
             case "message" if self.id == 0:
