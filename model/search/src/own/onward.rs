@@ -70,6 +70,22 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     let larger = scopes::with(scope, &raised.join(",")).map_err(|error| {
         format!("with what the trace has spent, the budgets are too large: {error}. Lower them with --with")
     })?;
+    // A timeout needs budget even if it spends none, as in the cycle of a counterexample to liveness.
+    let spare = |key: &str| {
+        let of = |scope| bounds(scope, end).into_iter().find(|(name, ..)| *name == key);
+        let ((_, bound, spent), (_, recorded, _)) = of(&larger).zip(of(&original.scope))?;
+        (bound == spent && spent < recorded).then(|| format!("{key}={}", spent + 1))
+    };
+    let timeouts = ["pre_votes", "heartbeats", "epochs"];
+    let larger = (0..=timeouts.len())
+        .flat_map(|count| {
+            scopes::with(
+                larger,
+                &joined(timeouts[..count].iter().filter_map(|key| spare(key)), ","),
+            )
+        })
+        .find(|scope| taken(&System::new(*scope, rules), &trace.steps).is_ok())
+        .unwrap_or(larger);
     taken(&System::new(larger, rules), &trace.steps).map_err(|step| {
         format!(
             "step {step} of the trace (“{}”) is not possible in the scope {}, or not under these rules. \
