@@ -15,6 +15,7 @@ OTHERS = {
     "faults",
     "operators",
     "documents",
+    "examples",
     "redis",
     "golden",
     "explorer",
