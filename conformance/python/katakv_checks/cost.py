@@ -19,11 +19,12 @@ PROFILES = Path(__file__).parents[3] / "target" / "cost"
 #: Callgrind slows a node down. With slower timers, no election starts, and heartbeats keep their small share.
 SLOW_TIMERS = ["--heartbeat-ms", 500, "--election-min-ms", 3000, "--election-max-ms", 5000]
 SHORT_SECONDS, LONG_SECONDS = 1, 4
+#: Gets come first, or they would be charged for the flushes that puts leave behind.
 LOADS = {
-    "put, 1 client": ["--clients", 1],
-    "put, 64 clients": ["--clients", 64],
     "get, 1 client": ["--clients", 1, "--reads", 100, "--keys", 100],
     "get, 64 clients": ["--clients", 64, "--reads", 100, "--keys", 100],
+    "put, 1 client": ["--clients", 1],
+    "put, 64 clients": ["--clients", 64],
 }
 
 #: Runs a load for some seconds. Returns the number of operations, and a count over the three nodes and the client.
