@@ -223,7 +223,7 @@ fn a_search_goes_on_after_a_liveness_counterexample() {
     whole(&from(&cycle, &["find", "n2.epoch == 2"], 0), &cycle);
     let after_cycle = from(&cycle, &["find", "true"], 0);
     let after_mutant = run(&["find", "--from", "waits-for-every-peer", "true"], 0);
-    let chained = from(&after_mutant, &["find", "true"], 0);
+    let chained = from(&after_mutant, &["find", "true", "--with=epochs=1"], 0);
     for printed in [after_cycle, after_mutant, chained] {
         assert!(!printed.contains("=100"), "the budgets stay small: {printed}");
     }

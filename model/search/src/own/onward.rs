@@ -53,9 +53,10 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
         // The writes of a client actor are in its script.
         let is_scripted = key == "writes" && scope.client.is_some_and(|script| !script.writes.is_empty());
         if at_end > at_first && !is_scripted && bound != UNBOUNDED {
+            // The steps before the first state count too, and may already have spent more than the bound.
             raised.push(format!(
                 "{key}={}",
-                u16::from(bound) + u16::from(at_end - at_first)
+                u16::from(bound.max(at_first)) + u16::from(at_end - at_first)
             ));
         }
     }
@@ -70,21 +71,13 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     let larger = scopes::with(scope, &raised.join(",")).map_err(|error| {
         format!("with what the trace has spent, the budgets are too large: {error}. Lower them with --with")
     })?;
-    // A timeout needs budget even if it spends none, as in the cycle of a counterexample to liveness.
-    let spare = |key: &str| {
-        let of = |scope| bounds(scope, end).into_iter().find(|(name, ..)| *name == key);
-        let ((_, bound, spent), (_, recorded, _)) = of(&larger).zip(of(&original.scope))?;
-        (bound == spent && spent < recorded).then(|| format!("{key}={}", spent + 1))
-    };
-    let timeouts = ["pre_votes", "heartbeats", "epochs"];
-    let larger = (0..=timeouts.len())
-        .flat_map(|count| {
-            scopes::with(
-                larger,
-                &joined(timeouts[..count].iter().filter_map(|key| spare(key)), ","),
-            )
-        })
-        .find(|scope| taken(&System::new(*scope, rules), &trace.steps).is_ok())
+    // An election timeout needs a further epoch even if its pre-vote fails, and so spends none.
+    let one_more = scopes::with(larger, &format!("epochs={}", larger.epochs + 1));
+    let allows_trace = |scope: &Scope| taken(&System::new(*scope, rules), &trace.steps).is_ok();
+    let larger = [larger]
+        .into_iter()
+        .chain(one_more)
+        .find(allows_trace)
         .unwrap_or(larger);
     taken(&System::new(larger, rules), &trace.steps).map_err(|step| {
         format!(
