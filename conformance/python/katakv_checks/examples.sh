@@ -85,9 +85,11 @@ await() {
 cluster() {
     katakv dev "$@" > dev.log 2>&1 &
     dev=$!
+    await grep "Ctrl-C stops" dev.log
     await katakv put greeting hello --session s.txt --level all
 }
 
+no_nodes_of_bench() { ! grep -qsa 'katakv-bench[/]' /proc/[0-9]*/cmdline; }
 stop_cluster() { kill "$dev" && wait "$dev"; }
 
 config() {

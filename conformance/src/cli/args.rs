@@ -42,13 +42,15 @@ Examples:
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
   katakv-conformance replay --guarantee failover
                                           every edge of the graphs in which a guarantee is checked
-  katakv-conformance replay --traces FILE a counterexample or another trace, on real nodes
+  katakv-conformance replay --traces FILE
+                                          a counterexample or another trace, on real nodes
   katakv-conformance test -- COMMAND...   your own implementation of a replica, stage by stage
   katakv-conformance test --promises -- COMMAND...
                                           your own protocol: does it keep its guarantees?
   katakv-conformance simulate             whole clusters with faults, each from one seed
   katakv-conformance validate DIR         check what `katakv serve --record DIR` has recorded
-  katakv-conformance show DIR -o why.html the steps that have led to what is wrong there
+  katakv-conformance show DIR -o why.html
+                                          the steps that have led to what is wrong there
   katakv-conformance failover --kills 5   kill -9 the leader of three real processes, five times
 
 Exit codes:
