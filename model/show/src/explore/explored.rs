@@ -6,54 +6,21 @@ use super::listed::{NAMED_MAX, properties_of};
 use crate::diagram::Sight;
 use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::process::panic_guard::guard_panic;
-use katakv_model_lib::{Action, Stop, properties};
-use katakv_model_search::watchdog;
+use katakv_model_lib::{Action, properties};
+use katakv_model_search::watchdog::Deadline;
 use stateright::{Model, Path, Property};
 use std::panic;
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Instant;
-
-/// Reading the process's memory costs as much as many states, so the limits are checked only this often.
-const STATES_PER_POLL: usize = 256;
-
-/// The time and the memory that Stateright's search may use. Stateright itself only limits the states.
-struct Budget {
-    stop: Stop,
-    /// The limits that apply, and since when. The search sets both at its first state, so on the user's click.
-    started: OnceLock<(Stop, Instant)>,
-    visited: AtomicUsize,
-    is_spent: AtomicBool,
-}
-
-impl Budget {
-    fn new(stop: Stop) -> Budget {
-        Budget {
-            stop,
-            started: OnceLock::new(),
-            visited: AtomicUsize::new(0),
-            is_spent: AtomicBool::new(false),
-        }
-    }
-
-    /// Counts a visited state. Returns whether the search may continue.
-    fn visit(&self) -> bool {
-        let start = || (watchdog::within_free_memory(self.stop), Instant::now());
-        let (stop, started) = self.started.get_or_init(start);
-        let visited = self.visited.fetch_add(1, Ordering::Relaxed);
-        if visited.is_multiple_of(STATES_PER_POLL) && watchdog::is_exceeded(stop, *started) {
-            self.is_spent.store(true, Ordering::Relaxed);
-        }
-        !self.is_spent.load(Ordering::Relaxed)
-    }
-}
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(super) struct Explored<M> {
     model: M,
     /// The properties that Stateright lists by name.
     named: Vec<&'static str>,
     banner: Option<Banner>,
-    budget: Budget,
+    /// The search's limits of time and memory. They count from its first state, so from the user's click.
+    deadline: Mutex<Option<Deadline>>,
+    is_cut_off: AtomicBool,
 }
 
 impl<M: SystemModel> Explored<M> {
@@ -62,10 +29,11 @@ impl<M: SystemModel> Explored<M> {
             .as_ref()
             .and_then(|it| Some(properties_of(it.system(), it.opened.states.last()?)));
         Explored {
-            budget: Budget::new(model.system().scope.stop),
             model,
             named: named.unwrap_or_default(),
             banner,
+            deadline: Mutex::default(),
+            is_cut_off: AtomicBool::new(false),
         }
     }
 
@@ -74,15 +42,23 @@ impl<M: SystemModel> Explored<M> {
         properties::names(violated.unwrap_or_default())
     }
 
+    fn is_within_limits(&self) -> bool {
+        let mut deadline = self.deadline.lock().expect("nothing panics while it is locked");
+        let deadline = deadline.get_or_insert_with(|| Deadline::new(self.model.system().scope.stop));
+        self.is_cut_off
+            .fetch_or(deadline.check().is_err(), Ordering::Relaxed);
+        !self.is_cut_off.load(Ordering::Relaxed)
+    }
+
     /// Stateright reports a search as done however it has ended. So this property fails wherever the search is
-    /// incomplete: the model has panicked, a state was dropped, or the budget is spent.
+    /// incomplete: the model has panicked, a state was dropped, or a limit is reached.
     fn can_go_on(&self, state: &M::State) -> bool {
         let system = self.model.system();
         let goes_on = guard_panic(|| {
             properties::violated(system, M::view(state));
             self.model.next_states(state)
         });
-        self.budget.visit() && goes_on.is_some() && !system.observed.has_gaps.load(Ordering::Relaxed)
+        self.is_within_limits() && goes_on.is_some() && !system.observed.has_gaps.load(Ordering::Relaxed)
     }
 
     /// Whether the property holds that is listed at this place.
@@ -115,8 +91,8 @@ impl<M: SystemModel> Model for Explored<M> {
     /// Stateright's search cannot be cancelled, so this ends the search's thread by unwinding it, which also
     /// frees the queue. Only that thread gets here, after it has recorded the failure of `can_go_on`.
     fn within_boundary(&self, _: &M::State) -> bool {
-        if self.budget.is_spent.load(Ordering::Relaxed) {
-            panic::resume_unwind(Box::new("the search's budget is spent"));
+        if self.is_cut_off.load(Ordering::Relaxed) {
+            panic::resume_unwind(Box::new("the search has reached a limit"));
         }
         true
     }
