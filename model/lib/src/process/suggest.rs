@@ -8,7 +8,7 @@ pub fn unknown(what: &str, name: &str, known: &[&str], listed_by: &str) -> Strin
     unknown_with(what, name, known, &format!("{listed_by} lists them"))
 }
 
-/// The same, with other words for where `all` names are.
+/// As [`unknown`], but the text `all` says where the user finds every name.
 pub fn unknown_with(what: &str, name: &str, known: &[&str], all: &str) -> String {
     let typed = name.to_lowercase();
     let likeness = |known: &str| {

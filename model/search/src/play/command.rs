@@ -107,7 +107,7 @@ impl From<Verb> for Command {
 }
 
 impl Command {
-    /// The same command with another limit.
+    /// Sets after how many following steps the command pauses the cluster.
     pub fn limited(self, limit: Option<u16>) -> Command {
         Command { limit, ..self }
     }

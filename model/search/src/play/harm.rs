@@ -21,7 +21,7 @@ pub const WALKS_MAX: u64 = 8_000;
 /// Once an answer is wrong, the search looks for a better case only up to this many walks.
 const WALKS_TO_IMPROVE: u64 = 3_000;
 
-/// Of each kind of finding, the search shrinks this many, and keeps the shortest.
+/// The search shrinks this many findings of each kind, and keeps the shortest.
 const CANDIDATES: usize = 6;
 
 /// What commands can lead to, the most telling first.
@@ -34,7 +34,7 @@ enum Finding {
     Violation,
 }
 
-/// The same game under a mutant's rules, and under the sound ones.
+/// One game played twice: under a mutant's rules, and under the sound ones.
 pub struct Futures {
     /// Under the rules of the path.
     pub wrong: Game,

@@ -154,8 +154,8 @@ pub(crate) fn compact(trace_steps: &TraceSteps, sight: &Sight<'_>) -> [String; 2
     excerpt(trace_steps, sight, 0..trace_steps.steps.len())
 }
 
-/// The same with only these `rows`. The others have no height, so their messages cross the edge of the
-/// picture.
+/// Draws only these `rows` of the diagram. Other rows have no height, so their messages cross the edge of
+/// the picture.
 pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<usize>) -> [String; 2] {
     let lanes = Lanes::of(trace_steps);
     let width = sight.width.max(lanes.end() + TEXT_MIN);
