@@ -1,16 +1,24 @@
-//! What a data directory is. Every command that reads or makes one asks [`Survey::condition`].
+//! Classifies a node's data directory: unused, safe to start from, or in need of a rebuild from its peers.
+//! Every command that opens or creates a directory fills in a [`Survey`], and calls [`Survey::condition`].
 //!
-//! A directory that has lost a file must not pass for a new one, nor for one of a release that never had that file. So each
-//! answer rests on something that is there:
+//! A node that has lost a file may have forgotten a vote or an acknowledged entry. So its directory must not
+//! be mistaken for a new one, or for one from an older release that never had that file. Each verdict
+//! therefore rests on files that are present:
 //!
-//! - The file `origin` comes last when a directory is made, and lists the other small files.
-//! - An intact `origin` without that list is what shows an older release.
-//! - Some files show that others have existed, in every release.
+//! - The file `origin` is written last when a directory is created, and lists the other metadata files.
+//! - An intact `origin` without that list was written by release 0.4.0 or earlier.
+//! - In every release, some files imply others. For example, `layout` implies a log and a store.
+//!
+//! Two files are easy to confuse:
+//!
+//! - `origin` (`Part::Origin`) records its own inode and creation time, which reveals a copied directory.
+//! - `founding` (`Part::Founding`) records the node's part in the *founding*: the cluster's bootstrap.
+//!   Despite its name, the type `Origin` is the content of this file.
 
 use crate::Origin;
 use std::collections::BTreeSet;
 
-/// A part of a data directory. If several are lacking, the first in this order is named.
+/// A file or subdirectory of a data directory. If several are missing, the first in this order is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     /// The write-ahead log.
@@ -19,15 +27,15 @@ pub enum Part {
     NewestSegment,
     /// The tables of the storage engine.
     Store,
-    /// The file with the node's [`Origin`].
+    /// The file `founding`: what the node knows about its cluster's bootstrap, stored as an [`Origin`].
     Founding,
-    /// The file with the node's copy of the layout.
+    /// The file with the node's copy of the layout: the cluster's nodes, and the partitions that each holds.
     Layout,
     /// The file with the node's [`UpgradeState`](crate::UpgradeState).
     Version,
-    /// The file that switches the bootstrap timeout off.
+    /// The marker file that makes the bootstrap wait for all nodes, with no timeout for unreachable ones.
     WaitsForAll,
-    /// The file that tells the directory from a copy.
+    /// The file `origin`, which reveals whether the directory is a copy, and lists the other metadata files.
     Origin,
 }
 
@@ -36,7 +44,7 @@ pub enum Part {
 pub struct Survey {
     /// Whether the directory exists, and holds anything.
     pub has_content: bool,
-    /// Whether a command has begun to make the directory.
+    /// Whether the marker file `unfinished` exists. A command keeps it there while creating the directory.
     pub is_unfinished: bool,
     /// The parts that are there, and can be read.
     pub intact: BTreeSet<Part>,
@@ -44,38 +52,43 @@ pub struct Survey {
     pub damaged: BTreeSet<Part>,
     /// The parts that the file `origin` lists. `None` without such a list.
     pub listed: Option<BTreeSet<Part>>,
-    /// Whether the file `origin` shows that the directory is a copy, or was set aside.
+    /// Whether the file `origin` shows that the directory may be stale: either a copy, or the old data that a
+    /// rebuild has moved out of the way.
     pub is_copy: bool,
-    /// The content of the file `founding`.
+    /// The content of the file `founding`: what the node knows about its cluster's bootstrap.
     pub founding: Option<Origin>,
-    /// Whether the node has promised a version whose programs all write the file `founding`.
+    /// Whether the file `version` rules out a downgrade below wire version 14 (`UpgradeState::promised`).
+    /// Every release from that version on writes the file `founding`, so that file must exist.
     pub has_promised_foundings: bool,
-    /// Whether the node has promised a version whose programs all replace the file `origin` when they start.
+    /// Whether the file `version` rules out a downgrade below wire version 15. Every release from that
+    /// version on rewrites the file `origin` at startup, so `origin` then shows which release ran last.
     pub has_promised_bootstraps: bool,
 }
 
-/// What a data directory is.
+/// The verdict on a data directory: whether a node may start from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// No node has run there. `init` and `restore` may fill it.
+    /// No node has run in the directory. `init` and `restore` may fill it.
     Vacant,
-    /// The directory lacks nothing that can be shown to have existed.
+    /// Every part that is known to have existed is intact, so the node may start.
     Whole,
-    /// The directory may lack a promise, so its node must not start from it.
+    /// The directory may have lost a vote or an acknowledged entry, so the node must not start from it. The
+    /// node has to rejoin as a learner, and get its data from its peers.
     NeedsRebuild(Flaw),
 }
 
-/// Why a directory may lack a promise.
+/// Why a directory needs a rebuild.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
     /// This part is missing or damaged.
     Lacks(Part),
-    /// The node may have run elsewhere since. Only an operator can rule that out.
+    /// The directory is a copy, and the node may have voted or acknowledged entries since the copy was made.
+    /// Only an operator can rule that out.
     Copy,
 }
 
 impl Survey {
-    /// What the directory is.
+    /// Classifies the directory. If a copy also lacks a part, the missing part is reported.
     pub fn condition(&self) -> Condition {
         if !self.has_content || (self.is_unfinished && !self.may_have_run()) {
             return Condition::Vacant;
@@ -87,22 +100,26 @@ impl Survey {
         }
     }
 
-    /// Whether a log and a store may be created in the directory. The store is created first, so a crash may have
-    /// left that. Any other part shows that both have existed.
+    /// Whether an empty log and store may be created in the directory. The store is created first, so a store
+    /// alone may be left from a crash during creation. Any other part proves that both log and store have
+    /// existed, and creating them again would hide their loss.
     pub fn may_be_new(&self) -> bool {
         self.intact.union(&self.damaged).all(|part| *part == Part::Store)
     }
 
-    /// Whether the last program that has run here is later than 0.5.0. Only such programs list the file that names
-    /// the newest segment.
+    /// Whether the last release that ran in this directory is later than 0.5.0. Only those releases list
+    /// `Part::NewestSegment` in the file `origin`.
     pub fn is_later_than_0_5_0(&self) -> bool {
         self.listed
             .as_ref()
             .is_some_and(|listed| listed.contains(&Part::NewestSegment))
     }
 
-    /// Whether the last program that has run here is known to be 0.5.0, the first one to write a list. After a
-    /// downgrade, 0.4.0 drops the list. Older programs would leave it, unless a promise keeps them out.
+    /// Whether the last release that ran in this directory is known to be 0.5.0.
+    ///
+    /// 0.5.0 was the first to list files in `origin`, but the node may have been downgraded since. 0.4.0
+    /// would have rewritten `origin` without the list. Still older releases would have left the list in
+    /// place, so the list is proof only if the file `version` keeps those releases from starting.
     pub fn is_of_0_5_0(&self) -> bool {
         self.listed.is_some() && !self.is_later_than_0_5_0() && self.has_promised_bootstraps
     }
@@ -111,7 +128,9 @@ impl Survey {
         self.intact.contains(&part) || self.damaged.contains(&part)
     }
 
-    /// 0.4.0 could leave its mark of an unfinished directory in one that it had finished.
+    /// Whether a node may have run in the directory: `origin` exists, or the node may have taken part in a
+    /// bootstrap. The marker `unfinished` does not settle the question, because 0.4.0 could leave the marker
+    /// behind in a finished directory.
     fn may_have_run(&self) -> bool {
         let has_taken_part = match &self.founding {
             Some(Origin::Pending(pending)) => pending.is_bound(),
@@ -121,7 +140,7 @@ impl Survey {
         self.has(Part::Origin) || has_taken_part
     }
 
-    /// The parts that the directory has had.
+    /// The parts that are known to have existed, and so must be intact.
     fn expected(&self) -> BTreeSet<Part> {
         let mut expected = BTreeSet::from([Part::Origin]);
         expected.extend(&self.damaged);
@@ -138,7 +157,8 @@ impl Survey {
         if let Some(Origin::Committed { .. }) = self.founding {
             expected.insert(Part::Version);
         }
-        // The bootstrap timeout matters only until the node knows its founding.
+        // `WaitsForAll` only affects the bootstrap. Once the node knows the bootstrap's outcome, losing the
+        // file is harmless.
         if self.founding.as_ref().is_some_and(Origin::is_decided) {
             expected.remove(&Part::WaitsForAll);
         }

@@ -1,10 +1,11 @@
 //! The client's half of read-your-writes, as a pure state machine. [`session_read`](crate::session_read) is
 //! the replica's half.
 //!
-//! A session has a [`Token`] for each partition: the log position that the session has seen. Every read
-//! carries that position. A replica answers only if it has applied that very entry, and answers LOST if a
-//! failover has truncated the entry. Only the client stores the token, so nodes and routers keep no state
-//! for a session.
+//! A session has a [`Token`] for each partition: the newest log position that the session has written or
+//! read. A *position* is an entry's epoch (Raft's term) and index, written as in `e1:5`. A *session read*
+//! carries that position in its request, and may go to any replica. The replica returns a value only if it
+//! has applied that very entry, and answers LOST if a failover has truncated the entry. Only the client
+//! stores the token, so nodes and routers keep no state for a session.
 //!
 //! | decision | made by |
 //! |---|---|

@@ -7,7 +7,8 @@ use crate::{Bytes, EntryId, LostRange, Reply, RequestBody};
 /// A read in progress. A read sends up to three requests, one after the other:
 ///
 /// 1. A linearizable read at the leader, if the read was made by [`Read::leader_first`].
-/// 2. A session read that carries the position in doubt, if the token has one. Its value is discarded.
+/// 2. A session read that carries the token's position *in doubt*, if there is one: an entry of an earlier
+///    epoch, which a failover may have truncated. This request only checks that the entry has survived.
 /// 3. A session read that carries the newest position.
 ///
 /// The caller sends [`Read::request`] to one replica after another until a reply is
@@ -16,7 +17,8 @@ use crate::{Bytes, EntryId, LostRange, Reply, RequestBody};
 pub struct Read {
     /// Whether the next request is the linearizable read.
     asks_leader: bool,
-    /// The position of the leader's answer, while the session reads are under way.
+    /// The position at which the leader answered the linearizable read. Set only if session reads must
+    /// follow.
     leader_at: Option<EntryId>,
 }
 
@@ -45,7 +47,8 @@ impl Read {
         }
     }
 
-    /// A read whose result also includes the committed writes of all other clients.
+    /// A read that asks the leader first. The result includes all that the session has seen, and also the
+    /// committed writes of all other clients.
     pub fn leader_first() -> Read {
         Read {
             asks_leader: true,
@@ -62,7 +65,8 @@ impl Read {
         RequestBody::Read { key, seen }
     }
 
-    /// Takes the final reply to [`Read::request`], or to a scan under [`Token::position`]. Advances the token.
+    /// Handles a final reply: advances the token, and returns what the caller does next. `reply` answers
+    /// [`Read::request`], or a scan request that carried [`Token::position`].
     pub fn receive(&mut self, token: &mut Token, reply: &Reply) -> Next {
         match reply {
             Reply::Value { at, .. } if self.asks_leader => self.leader_answered(token, *at),
@@ -72,9 +76,12 @@ impl Read {
         }
     }
 
-    /// The leader has answered from its state at `at`, without looking at the token.
+    /// Handles the reply to the linearizable read, which the leader served from its state at `at`. That
+    /// request carried no position, so the client itself must check that the state includes the session's
+    /// writes.
     fn leader_answered(&mut self, token: &mut Token, at: EntryId) -> Next {
-        // The common case needs no second request.
+        // Usually the leader has answered at or after the token's position, in the same epoch. The read is
+        // done.
         if token.is_included_in(at) {
             token.record_read(at);
             return Next::Return;
@@ -85,17 +92,20 @@ impl Read {
         Next::Request
     }
 
-    /// A replica has applied the position that the request carried, and has answered from its state at `at`.
+    /// Handles the reply to a session read. The replica has applied the position that the request carried,
+    /// and has answered from its state at `at`.
     fn replica_answered(&self, token: &mut Token, at: EntryId) -> Next {
         if !may_include(at, token.position()) {
             return Next::Invalid;
         }
-        // The position in doubt is committed. The value is of no use: it may predate the newest position.
+        // The request carried the position in doubt, so the reply proves that entry committed. The value may
+        // predate the token's newest position, so discard the value and read again.
         if token.in_doubt.is_some() {
             token.resolve_in_doubt();
             return Next::Request;
         }
-        // The leader's state and the replica's are both committed, so the later one includes the other.
+        // Return the newer of the leader's and the replica's answers. Both come from committed states, so the
+        // later state includes the earlier one.
         if let Some(leader_at) = self.leader_at.filter(|leader_at| *leader_at >= at) {
             token.record_read(leader_at);
             return Next::ReturnFirst;

@@ -1,4 +1,4 @@
-//! Whether a reply ends a request, or the request goes to the next replica.
+//! Decides whether a reply ends a request, or the client must send the request to the next replica.
 
 use crate::{EntryId, Fate, Reply, RequestBody};
 
@@ -8,7 +8,9 @@ pub fn is_final(body: &RequestBody, reply: &Reply) -> bool {
     let another_may_know_more = match reply {
         // This replica is behind or busy.
         Reply::Refused(_) => true,
-        // Another replica may know the fate of the write, or have the truncated write in quarantine.
+        // The client has asked for a write's fate: committed or truncated. Ask another replica if this one
+        // cannot tell, or cannot return the content of the truncated write (`lost`). Only replicas that had
+        // the entry keep its content after truncation.
         Reply::Fate { fate, lost, .. } => {
             *fate == Fate::Unknown || (*fate == Fate::Truncated && lost.is_none())
         }
@@ -17,7 +19,8 @@ pub fn is_final(body: &RequestBody, reply: &Reply) -> bool {
     answers(body, reply) && !another_may_know_more
 }
 
-/// Whether a correct replica can send `reply` for `body`. A broken node may send anything.
+/// Whether `reply` is a valid answer to the request `body`. Clients check, because a faulty node may send
+/// anything.
 pub fn answers(body: &RequestBody, reply: &Reply) -> bool {
     match (body, reply) {
         (_, Reply::Refused(_)) => true,
@@ -81,7 +84,8 @@ mod tests {
         assert!(answers(&asked, &lost(5)) && !answers(&asked, &lost(6)));
     }
 
-    /// The caller counts how many keys are left to read.
+    /// A caller may subtract each page's length from the number of keys that it still wants, so an oversized
+    /// page must be rejected.
     #[test]
     fn a_page_has_no_more_keys_than_were_asked_for() {
         let (prefix, at) = (Bytes::from("k"), EntryId::ZERO);

@@ -30,13 +30,13 @@ impl Token {
         Token { newest, in_doubt }
     }
 
-    /// The position that the next session read carries. A position in doubt is checked first.
+    /// The position that the next session read carries: the one in doubt if there is one, or else the newest.
     pub fn position(&self) -> EntryId {
         self.in_doubt.unwrap_or(self.newest)
     }
 
-    /// Whether the positions alone prove that the state at `at` includes all that the session has seen.
-    /// They can prove that only within one epoch.
+    /// Whether a replica's state at `at` is certain to include all that the session has seen. Comparing
+    /// positions can prove that only within one epoch.
     pub fn is_included_in(&self, at: EntryId) -> bool {
         let is_in_same_log = self.newest.epoch == at.epoch && self.newest <= at;
         self.in_doubt.is_none() && (self.newest == EntryId::ZERO || is_in_same_log)
@@ -52,7 +52,8 @@ impl Token {
     /// caller must resolve that position before it sends the write. Otherwise the token keeps the newer
     /// of two positions in doubt, and a loss of the older one goes unreported.
     pub fn record_write(&mut self, at: EntryId) {
-        // The write may be the lower position: a deposed leader still acknowledges at level `leader`.
+        // The new write may have the lower position. A deposed leader can still acknowledge writes in its old
+        // epoch at level `leader`, which waits for no follower.
         let lower = self.newest.min(at);
         let higher = self.newest.max(at);
         if lower != EntryId::ZERO && lower.epoch != higher.epoch {
@@ -61,7 +62,8 @@ impl Token {
         self.newest = higher;
     }
 
-    /// Records that the position in doubt is committed: a read under it was answered with a value.
+    /// Drops the position in doubt. Call this once a read that carried the position has returned a value,
+    /// which proves that the entry is committed.
     pub fn resolve_in_doubt(&mut self) {
         self.in_doubt = None;
     }
@@ -92,7 +94,8 @@ impl Token {
         if lost.contains(self.newest) {
             // Go back only to the epoch's last surviving entry: the session may have written that one, too.
             self.newest = match lost.first.previous() {
-                // No entry of that epoch has survived.
+                // A lost range starts right after the epoch's last surviving entry, or at index 1 if none
+                // survived. So index 0 means no survivor: go back to the earlier epoch's position, if any.
                 Index::ZERO => self.in_doubt.take().unwrap_or_default(),
                 survivor => EntryId::new(lost.epoch, survivor),
             };

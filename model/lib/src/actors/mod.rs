@@ -5,20 +5,22 @@
 //! and timers. [`Actors`] is a thin [`Model`] around it:
 //!
 //! - Stateright delivers messages and fires timers.
-//! - An `ActorModel` has no hook for all else: a sync, a crash that keeps some unsynced records, a lost
-//!   disk, a client's request, a clock. `Actors` adds these actions. Each reaches its actor as a random
-//!   choice ([`Actor::on_random`](stateright::actor::Actor::on_random)).
-//! - All properties and witnesses are evaluated, as everywhere. They look at a [`State`], so each state of
-//!   the actors carries a view of itself in this form.
+//! - An `ActorModel` has no hook for the other events: a disk sync, a crash that keeps some unsynced records,
+//!   a lost disk, a client's request, a clock tick. `Actors` adds these actions. Each reaches its actor as a
+//!   random choice ([`Actor::on_random`](stateright::actor::Actor::on_random)).
+//! - A search evaluates all properties (invariants) and all *witnesses*: situations that it must reach at
+//!   least once, such as "a leader serves". Both are functions of a [`State`], so each state of the actors
+//!   also carries a copy of itself as a `State`, its *view*.
 //!
 //! [`System`] is the same model with a network and timers of its own, and searches about twice as fast. Both
-//! call the same code for what a process does, which actions a scope allows, and what the ledger records.
-//! `model/check/tests/searches/actors.rs` checks that they reach the same set of states.
+//! call the same code for what a process does, which actions a scope allows, and what the *ledger* records:
+//! the history of a run, such as its acknowledged writes. `model/check/tests/searches/actors.rs` checks that
+//! both models reach the same set of states.
 //!
 //! | file | what it holds |
 //! |---|---|
 //! | `process` | the actors |
-//! | `network` | Stateright's network, and the same as a part of a `State` |
+//! | `network` | conversions between Stateright's network and the network in a `State` |
 
 mod network;
 mod process;
@@ -42,26 +44,27 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// The actor model, with the actions that it lacks.
+/// Wraps Stateright's `ActorModel`, and adds actions for disks, faults, clocks and client requests.
 pub struct Actors {
     inner: ActorModel<Process, (), Arc<Ledger>>,
     system: Arc<System>,
 }
 
-/// Stateright's state of the actors. Its history is the ledger.
+/// Stateright's state of all actors, timers and messages. Its `history` field holds the ledger: the record of
+/// the run that properties read.
 pub type ProcessStates = ActorModelState<Process, Arc<Ledger>>;
 
-/// A state of the actors.
+/// One global state of the model, in two representations.
 #[derive(Clone, PartialEq)]
 pub struct ActorsState {
     /// The state as Stateright keeps it.
     pub actors: ProcessStates,
-    /// The same state as properties and witnesses see it.
+    /// The same state converted to a `State`, the type that properties are evaluated on.
     pub view: State,
 }
 
 impl Actors {
-    /// The actors of a system.
+    /// Creates an actor for each replica, client and router in the scope of `system`.
     pub fn new(system: System) -> Actors {
         let system = Arc::new(system);
         let State {
@@ -82,8 +85,8 @@ impl Actors {
         Actors { inner, system }
     }
 
-    /// The transition by `action`: Stateright runs the actor, and what follows is the same as in
-    /// [`System::perform`].
+    /// Performs `action`, or returns `None` if it yields no next state. Stateright runs the actor's handler.
+    /// The bookkeeping afterwards, such as updating the ledger, is shared with [`System::perform`].
     fn perform(&self, state: &ActorsState, action: &Action) -> Option<(ProcessStates, Transition)> {
         let event = self.system.event(&state.view, action);
         let choose = |node: NodeId, random: Incident| ActorModelAction::SelectRandom {
@@ -122,8 +125,10 @@ impl Actors {
         let taken = action.place_in(&state.view.network);
         let transition = self.system.complete(&state.view, next, action, taken, step);
         let network = &transition.state.network;
-        // The reductions drop messages, and a restart makes messages late. A duplicating network remembers its last
-        // delivery, on which nothing depends.
+        // Copy the network back to Stateright if `complete` may have changed it: by dropping messages, or by
+        // marking messages as *late* (from or for a node that has since restarted). Always rebuild a
+        // duplicating network. Stateright stores the last delivery there, which would make equal states
+        // differ.
         let has_changed = network.envelopes().len() != actors.network.len() || network.has_late();
         if has_changed || network.kind() == NetworkKind::Duplicating {
             actors.network = network::to_stateright(&self.system, network);
@@ -132,8 +137,8 @@ impl Actors {
         Some((actors, transition))
     }
 
-    /// The client and its router take their step together, as if they ran on one machine: what one sends
-    /// reaches the other at once, and the router sends the client's request to `target`.
+    /// Delivers all messages between the client and its router at once, as if both ran on one machine. The
+    /// router forwards the client's request to the replica `target`.
     fn relay(&self, mut actors: ProcessStates, target: NodeId) -> ProcessStates {
         let is_local = |action: &ActorModelAction<_, _, _>| match action {
             ActorModelAction::Deliver { src, dst, .. } => node(*src) >= CLIENT && node(*dst) >= CLIENT,
@@ -158,6 +163,7 @@ impl Actors {
         node(self.system.address(SECOND_CLIENT))
     }
 
+    /// Converts Stateright's state to a `State`. The digests are not computed yet.
     fn view(&self, actors: &ProcessStates) -> State {
         let process = |node: NodeId| actors.actor_states.get(usize::from(node.0)).map(|state| &**state);
         let replica = |node| match process(node) {
@@ -193,8 +199,9 @@ impl Model for Actors {
     type State = ActorsState;
     type Action = Action;
 
-    /// The scope's prelude leads from empty disks to where it begins, and the prefix to where the search
-    /// does.
+    /// Builds the initial state from empty disks, by running two lists of actions. The *prelude* sets up the
+    /// scope's first state, for example by electing a leader. The *prefix* is an optional trace, as given
+    /// with `--from`, at whose end the search begins.
     fn init_states(&self) -> Vec<ActorsState> {
         let begin = |actors: ProcessStates| {
             let mut view = self.view(&actors);
@@ -227,7 +234,7 @@ impl Model for Actors {
             _ => None,
         }));
         self.system.enabled_besides_deliveries(&state.view, actions);
-        // The scope's budgets say whether a timer may fire, Stateright whether it is set.
+        // A timer fires only if the scope's budgets allow it (checked above) and the actor has set it.
         actions.retain(|action| match action {
             Action::Timeout { node, timer } => {
                 let set = &state.actors.timers_set[usize::from(node.0)];

@@ -1,28 +1,31 @@
-//! Stateright's network and that of a [`State`](crate::State): the same messages in either form.
+//! Converts the messages in flight between Stateright's network and that of a [`State`](crate::State).
 //!
-//! Stateright's `Network::iter_all` repeats messages (0.31), so its variants are read here.
-//!
-//! An earlier start of a node is another sender: its messages come from an address above those of the actors.
+//! A message can outlive an *incarnation* of a node: one run of its process, from start to crash. Our
+//! envelope records in `late` whether the message is from or for an earlier incarnation. Stateright's
+//! envelope has no such field, so the source address encodes it: `actor + ACTORS * late.code()`. The code is
+//! 0 for a message between current incarnations.
 
 use crate::system::System;
 use crate::world::late::Late;
 use crate::world::network::{Envelope, Msg, Network, NetworkKind};
 use stateright::actor::{self, Id};
 
-/// The actors have the addresses below this.
+/// The number of addresses that are reserved for actors. Higher source addresses mark late messages.
 const ACTORS: usize = 256;
 
-/// The address from which a message comes.
+/// The source address of `envelope` on Stateright's network, which encodes both the sender and `late`.
 pub(super) fn source(system: &System, envelope: &Envelope) -> Id {
     let actor = usize::from(system.address(envelope.from));
     Id::from(actor + ACTORS * usize::from(envelope.late.code()))
 }
 
-/// The actor that has sent a message from `source`.
+/// Decodes the sending actor from a source address.
 pub(super) fn sender(source: Id) -> Id {
     Id::from(usize::from(source) % ACTORS)
 }
 
+/// Converts Stateright's network to ours. Matches on the network's variants, because `Network::iter_all`
+/// yields some messages repeatedly in Stateright 0.31.
 pub(super) fn from_stateright(system: &System, network: &actor::Network<Msg>) -> Network {
     let mut own = Network::new(system.scope.network);
     let mut send = |src: Id, dst: Id, msg: &Msg| {
@@ -52,6 +55,7 @@ pub(super) fn from_stateright(system: &System, network: &actor::Network<Msg>) ->
     own
 }
 
+/// Converts our network to Stateright's.
 pub(super) fn to_stateright(system: &System, network: &Network) -> actor::Network<Msg> {
     let envelopes = network.envelopes().map(|envelope| actor::Envelope {
         src: source(system, envelope),

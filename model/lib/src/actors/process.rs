@@ -19,18 +19,19 @@ use stateright::actor::{Actor, Id, Out, model_timeout};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// The router's id. The initial members and the client come before it. A scope with moves has the newcomer there instead.
+/// The router's id, which follows those of the three initial replicas and the client. A scope with membership
+/// changes has no router, and gives this id to the first node that joins.
 pub(super) const ROUTER: NodeId = NodeId(CLIENT.0 + 1);
 
-/// An actor: a replica, a client or the router, by its id.
+/// An actor. Its id determines whether it is a replica, a client or the router.
 #[derive(Clone)]
 pub struct Process(pub(super) Arc<System>);
 
 /// The state of an actor.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub enum ProcessState {
-    /// A replica after its last step. Its disk is a part of it: Stateright's own storage is saved together
-    /// with the messages of the same step, and would hide a missing sync.
+    /// A replica after its last step, including its disk. Stateright's own `Storage` is not used: it is saved
+    /// atomically with the messages of the same step, which would hide a missing sync.
     Replica(Arc<ReplicaStep>),
     /// The client.
     Client(Client),
@@ -38,10 +39,10 @@ pub enum ProcessState {
     Router(Router),
 }
 
-/// What happens to an actor without a message or a timeout.
+/// An event at an actor that is neither a message nor a timeout. Stateright passes it to `on_random`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Incident {
-    /// To a replica: a sync, a fault, a client's operation.
+    /// An event at a replica, such as a disk sync, a fault, or a client's operation.
     Replica(Event),
     /// The client sends its next request, to this replica or through the router.
     Request(NodeId),
@@ -78,7 +79,8 @@ impl Actor for Process {
             (ProcessState::Replica(last), msg) => {
                 let input = msg.input(node(sender(src))).expect("replicas get no replies");
                 let step = self.0.step(&last.replica, &Event::Input(input));
-                // An untouched state and no output tell Stateright to leave this delivery out.
+                // To skip a delivery without effect, leave `state` and `out` untouched. Stateright then
+                // generates no transition.
                 if !(step.has_no_effect && self.0.skips_no_op_deliveries()) {
                     self.take_step(state, step, out);
                 }
@@ -152,7 +154,8 @@ impl Process {
         for envelope in &step.sent {
             out.send(self.0.address(envelope.to), envelope.msg.clone());
         }
-        // A timer that has fired is gone until it is set again.
+        // Stateright clears a timer when it fires, and the step may have changed the replica's role. So
+        // cancel both timers, and set the one that the replica needs now.
         for timer in [Timer::Election, Timer::Heartbeat] {
             out.cancel_timer(timer);
         }
@@ -162,8 +165,8 @@ impl Process {
 }
 
 impl System {
-    /// Where an actor is on Stateright's network. Replicas reach the client through the router, if there is
-    /// one. The second client is the last actor.
+    /// The address on Stateright's network to which messages for `node` go. Replicas reach the client through
+    /// the router, if there is one. The second client is the last actor.
     pub(super) fn address(&self, node: NodeId) -> Id {
         match node {
             CLIENT if self.scope.router.is_some() => id(ROUTER),
