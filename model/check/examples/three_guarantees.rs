@@ -237,7 +237,7 @@ fn model(has_bug: bool) -> ActorModel<Process> {
                 _ => true,
             }
         })
-        // These two show that the guarantees do not hold merely because nothing happens.
+        // The two `Sometimes` properties show that the guarantees do not hold merely because nothing happens.
         .property(
             Expectation::Sometimes,
             "the read returns the write",

@@ -31,8 +31,8 @@ pub fn run(scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + S
     run_watched(scope, None, &own::NONE, None, options, progress).expect("there is no trace to follow")
 }
 
-/// The same, perhaps under a mutant's rules, and with a user's own properties. The error is that of
-/// [`Own::watch`].
+/// Checks `scope` with the user's `own` properties, and under the rules of `mutant` if one is given. Fails if
+/// [`Own::watch`] does.
 pub(crate) fn run_watched(
     mut scope: Scope,
     mutant: Option<&Mutant>,
@@ -75,7 +75,8 @@ pub fn run_system(system: System, options: SearchOptions, progress: impl FnMut(S
     search_and_explain(system, afterwards, options, progress)
 }
 
-/// Searches `system`. Shortest counterexamples and stuck states are then looked for in `afterwards`.
+/// Searches `system`. The follow-up searches, for a shortest counterexample and for stuck states, use
+/// `afterwards`: the same system with the user's constraints, but without the user's properties.
 fn search_and_explain(
     mut system: System,
     mut afterwards: System,
@@ -116,8 +117,8 @@ fn search_and_explain(
     report
 }
 
-/// Leaves out the steps that a walk does not need for the built-in property that it violates, if there is
-/// one.
+/// If `walk` ends in the violation of a built-in property, removes the steps that the violation does not
+/// need.
 fn shrink_violation(system: &System, walk: &mut Trace) {
     let states = walk.replay(system).expect("the walk has taken these steps");
     let end = &states[walk.steps.len()];
@@ -126,7 +127,8 @@ fn shrink_violation(system: &System, walk: &mut Trace) {
     }
 }
 
-/// Searches all `of` states again, with every step between them. `None` after Ctrl-C, or without memory.
+/// Searches the state graph again, for states from which the cluster cannot recover. `of` is the total number
+/// of states, for progress reports. Returns `None` after Ctrl-C, or at the memory limit.
 pub(crate) fn find_stuck_states(
     system: &System,
     of: usize,

@@ -38,7 +38,7 @@ pub fn run(
     let may_be_stuck = scope.recoverability && !is_known_to_recover;
     let (mut scope, spent, mut found) = (own.fit(scope), Spent::default(), OwnReport::default());
     let system = move || System::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
-    // Takes the property out of `own` that is violated at the end of `trace`.
+    // Removes from `own`, and returns, the user's property that is violated at the end of `trace`.
     let take_violated = |own: &mut Own, trace: &Trace| {
         let violated = own.violated(&own.constraints().watch(system(), None)?, trace)?;
         Ok::<_, String>(violated.map(|place| own.always.remove(place)))
@@ -52,7 +52,8 @@ pub fn run(
             options,
             &mut progress,
         )?;
-        // A search of the actors, or with a constraint, leaves out recoverability.
+        // With `--actors` or a constraint, the main search does not look for stuck states, so look for them
+        // now.
         if may_be_stuck && report.exhausted && report.recovery.is_none() && report.counterexample.is_none() {
             let plain = own.constraints().watch(system(), None)?;
             report.recovery = check::find_stuck_states(&plain, report.unique, &mut progress);
@@ -123,7 +124,7 @@ pub fn run(
     Ok((report, found))
 }
 
-/// How the search for a property's violation has ended. A number is that of the unique states.
+/// How the search for a property's violation has ended. Each `usize` counts the unique states visited.
 #[derive(Clone)]
 enum End {
     Violated(Trace),

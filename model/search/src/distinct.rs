@@ -69,7 +69,7 @@ pub fn paths(system: &System, goal: Goal, count: usize, progress: impl FnMut(&Pr
     }
 }
 
-/// A digest that two paths share if one of `symmetries` gives them the same steps, in any order.
+/// Hashes a path, ignoring the order of its steps and the node renamings in `symmetries`.
 fn shape(steps: &[Action], symmetries: &[Renaming]) -> u64 {
     let renamed = symmetries.iter().map(|names| {
         let mut sentences = Vec::from_iter(steps.iter().map(|step| step.renamed(*names).to_string()));

@@ -3,9 +3,10 @@
 use katakv_model_lib::System;
 use std::sync::atomic::Ordering;
 
-/// A search has taken every step from every state that it has reached.
+/// Proof that a search has taken every step from every state that it has reached.
 ///
-/// The only constructor counts states. So a search that stops or prunes, for whatever reason, gets none.
+/// The only constructor compares the counts of reached and expanded states. So a search that stops early or
+/// prunes, for whatever reason, cannot obtain this value.
 #[derive(Clone, Copy)]
 pub(crate) struct Exhaustive {
     states: usize,

@@ -47,7 +47,8 @@ pub fn by_facts<E>(
     first(system, is_it, progress)
 }
 
-/// What a search looks for. Every search ends at a state that a user's own conditions flag.
+/// What a search looks for. Whatever the goal, a search also stops at a *flagged* state: one that a user's
+/// expression has marked as a match or a violation.
 #[derive(Clone, Copy)]
 pub enum Goal {
     /// Only such a state.
@@ -78,10 +79,11 @@ impl Goal {
         witness.map(Goal::Witness).or(property.map(Goal::ViolationOf))
     }
 
-    /// The goal of a user's question: a name, or else an expression, which will flag states.
+    /// Parses a user's query. The name of a witness or a safety property gives that goal. Any other text is
+    /// taken as an expression, and gives `Goal::Flagged`.
     ///
     /// # Errors
-    /// What to run instead, for a property that no single state violates.
+    /// If `text` names a liveness property or recoverability. The message says which command checks it.
     pub fn asked(text: &str) -> Result<Goal, String> {
         let command = if let Some(property) = BuiltIn::find(text.trim()) {
             format!("--eventually '{}'", property.name)
@@ -95,7 +97,8 @@ impl Goal {
         ))
     }
 
-    /// Whether the goal shows only in a system that checks each step against the proof.
+    /// Whether the goal can be detected only with the refinement check, which compares each step with the
+    /// proved protocol.
     pub fn needs_refinement(self) -> bool {
         matches!(self, Goal::ViolationOf(property) if property.name == steps_refine::PROPERTY.name)
     }
@@ -114,7 +117,8 @@ impl Goal {
         }
     }
 
-    /// As [`Goal::is_reached`], but a search evaluates each state only once.
+    /// As [`Goal::is_reached`], but does not evaluate properties again in a state that the search has seen
+    /// before.
     pub(crate) fn is_met(self, system: &System, met: &Visit<'_>) -> bool {
         match self {
             _ if met.state.is_flagged() => true,

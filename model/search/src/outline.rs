@@ -1,4 +1,4 @@
-//! Steps without their details, so that a step of one path can stand for a similar step of another.
+//! Reduces a step to its kind and its nodes, so that similar steps of different paths can be matched.
 
 use katakv_core::{Message, NodeId};
 use katakv_model_lib::world::digest::digest;

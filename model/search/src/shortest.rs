@@ -52,8 +52,9 @@ pub fn counterexample(system: &System, mutant: Option<&str>, progress: impl Fn(u
     Some(Trace::new(system.scope.name, mutant, steps))
 }
 
-/// As [`search`], and then shows up to `beyond` more states to `is_it`. This search asks what else a mutant
-/// violates, so it does not go on after a replica has failed an assertion, and is then not exhausted.
+/// As [`search`], but passes up to `beyond` more states to `is_it` after the first match, to find what else a
+/// mutant violates. States in which a replica has failed an assertion are not expanded. A search that skips
+/// such a state does not count as exhaustive.
 pub fn search_beyond(
     system: &System,
     unique_max: usize,
@@ -63,7 +64,8 @@ pub fn search_beyond(
     nearest(system, unique_max, beyond, has_failed, is_it)
 }
 
-/// Whether a replica has failed a check of its own. The model keeps such a replica as it was, and goes on.
+/// Whether a replica has failed an internal assertion. The model leaves such a replica unchanged, and
+/// continues.
 fn has_failed(state: &State) -> bool {
     state.all().any(|replica| replica.refused())
 }
@@ -149,7 +151,7 @@ pub(crate) struct Reached<'a> {
     /// How each state was first reached: the place of the state before it, and which of the actions enabled
     /// there was taken.
     steps: Vec<(usize, usize)>,
-    /// Set if these are all states of the scope.
+    /// Set if the search has reached every state of the scope.
     pub(crate) exhaustive: Option<Exhaustive>,
 }
 
@@ -247,7 +249,8 @@ fn pruning(
         system.enabled(&before, &mut actions);
         for (choice, action) in actions.iter().enumerate() {
             let follow = || system.follow(&before, action);
-            // A failed step may leave a replica and its disk at odds, so that the model has no next state.
+            // After a failed assertion, a replica may be inconsistent with its disk, so the next step may
+            // panic.
             let followed = if has_failed {
                 guard_panic(follow)
             } else {

@@ -33,9 +33,11 @@ pub(crate) fn towards(system: &System, path: &[Action], is_goal: impl Fn(&State)
     [prefix, &onward].concat()
 }
 
-/// Follows `steps` from the outset of `system` for as long as `goes_on` says, and returns those that were
-/// taken. Without an earlier step, later messages have other numbers in them. So a step that is not possible
-/// stands for one of its kind, or else for none.
+/// Replays `steps` from the state where searches of `system` begin, while `goes_on` returns true. Returns the
+/// steps taken and the final state.
+///
+/// Removing a step changes the epochs and indexes in later messages. So a step that is no longer possible is
+/// replaced by one of the same kind between the same nodes, or skipped if there is none.
 pub(crate) fn follow(
     system: &System,
     steps: &[Action],

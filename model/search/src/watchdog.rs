@@ -20,31 +20,33 @@ pub fn release_memory_with(release: fn()) {
     RELEASE_MEMORY.get_or_init(|| release);
 }
 
-/// Before a search: returns what an earlier one has left behind at the memory limit.
+/// Returns the allocator's free memory to the operating system, if an earlier search has hit the memory
+/// limit. Call this before a search, so that the freed memory does not count against its limit.
 pub(crate) fn release_memory() {
     if let Some(release) = RELEASE_MEMORY.get().filter(|_| has_lacked_memory()) {
         release();
     }
 }
 
-/// `usual`, or the user's time limit if that is shorter, but at least a second.
+/// Caps the duration `usual` at the user's time limit. A limit of zero counts as one second.
 pub(crate) fn shortened(usual: Duration) -> Duration {
     let limit = SEARCH_SECONDS_MAX.get().copied();
     limit.map_or(usual, |seconds| usual.min(Duration::from_secs(seconds.max(1))))
 }
 
-/// Sets the user's limit for searches that get no flags, such as those of the Explorer.
+/// Sets the memory limit for searches that have no command-line flags of their own, such as the Explorer's.
 pub fn limit_process(mib: u64) {
     PROCESS_MIB_MAX.get_or_init(|| mib);
 }
 
-/// Sets the user's time limit for each of those searches.
+/// Sets the time limit for each search that has no command-line flags of its own, such as the Explorer's.
 pub fn limit_searches(seconds: u64) {
     SEARCH_SECONDS_MAX.get_or_init(|| seconds);
 }
 
-/// `stop` with no more memory than [`limit_process`] allows, or else three quarters of what is free, and with
-/// the time of [`limit_searches`].
+/// Applies the process-wide limits to `stop`. Memory is capped at the value of [`limit_process`], or by
+/// default at three quarters of the free memory. The value of [`limit_searches`], if set, replaces the time
+/// limit.
 pub fn within_free_memory(stop: Stop) -> Stop {
     release_memory();
     let limit = PROCESS_MIB_MAX.get().copied();
@@ -56,7 +58,7 @@ pub fn within_free_memory(stop: Stop) -> Stop {
     }
 }
 
-/// The limits of time and memory, for work that asks whether it may go on.
+/// Time and memory limits for a long computation, which must call `check` regularly.
 pub struct Deadline {
     stop: Stop,
     started: Instant,
@@ -64,7 +66,7 @@ pub struct Deadline {
 }
 
 impl Deadline {
-    /// Begins now. The limits of the process apply, as in [`within_free_memory`].
+    /// Starts the clock. The process-wide limits apply to `stop`, as in [`within_free_memory`].
     pub fn new(stop: Stop) -> Deadline {
         let started = Instant::now();
         Deadline {
@@ -86,7 +88,8 @@ impl Deadline {
         Ok(())
     }
 
-    /// Measuring the memory is too slow for every check.
+    /// Returns true at most once per `POLL` interval, because measuring memory on every check would be too
+    /// slow.
     fn is_time_to_poll(&mut self, now: Instant) -> bool {
         let is_time = now >= self.next_poll;
         if is_time {

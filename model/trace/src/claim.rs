@@ -29,7 +29,7 @@ pub struct Claim {
     /// Expressions whose values are shown at every step.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub shown: Vec<String>,
-    /// The bounds that `--from` has raised in the scope, as they were before, such as `writes=1`. A search
+    /// The original values of the bounds that `--from` has raised in the scope, such as `writes=1`. A search
     /// from the end of this trace gets these budgets again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub budgets: Option<String>,

@@ -366,7 +366,8 @@ fn meant<'a>(sentence: &str, enabled: &'a [Action], state: &State, essence: Esse
             .any(|text| essence(text) == typed)
     };
     let mut meant = enabled.iter().filter(is_meant);
-    // A question about an entry is offered once for each acknowledgement of that entry.
+    // Several matches are fine if they are equal. `enabled` repeats a request about an entry once for each
+    // acknowledgement of that entry.
     meant.next().filter(|first| meant.all(|other| other == *first))
 }
 

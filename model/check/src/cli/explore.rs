@@ -91,7 +91,8 @@ impl Args {
         let Some(guarantee) = self.guarantee() else {
             return self.scope.as_deref();
         };
-        // A mutant may be caught in only one of the scopes.
+        // Prefer the guarantee's scope that is known to catch the mutant: the other scope may not show the
+        // bug.
         let mutant = self.mutant.as_deref().and_then(katakv_model::mutants::find);
         let catching = mutant.and_then(|mutant| mutant.scope.split(' ').next());
         catching

@@ -30,7 +30,8 @@ impl Prefix {
             ),
             other => error(USAGE, format_args!("--from: {other}")),
         })?;
-        // A mutant's counterexample to liveness has far more timeouts than the scope that was searched.
+        // If `--from` names a mutant, continue with the budgets of the mutant's scope. The scope stored in a
+        // liveness counterexample allows far more timeouts.
         let searched = from
             .and_then(mutants::find)
             .and_then(|mutant| scopes::find(mutant.scope));

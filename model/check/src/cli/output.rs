@@ -18,7 +18,8 @@ pub(super) struct Path {
 
 impl Path {
     fn drawn(&self) -> TraceSteps {
-        // A system of its own, so that a thousand paths do not each keep the caches that drawing fills.
+        // Draw with a temporary `System`. Drawing fills its caches, which each of a thousand paths would
+        // otherwise keep alive.
         let explained = self.explainer.system();
         let mut system = explained.alike(explained.scope, explained.rules);
         system.checks_refinement = explained.checks_refinement;

@@ -37,7 +37,7 @@ pub(super) struct Limits {
 }
 
 impl Limits {
-    /// Applies both limits to the searches of the Explorer, too.
+    /// Makes the memory and time limits process-wide, so that the Explorer's searches obey them too.
     pub(super) fn limit_process(&self) {
         self.memory_mib.into_iter().for_each(watchdog::limit_process);
         self.seconds.into_iter().for_each(watchdog::limit_searches);

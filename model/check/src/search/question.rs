@@ -1,5 +1,5 @@
-//! A user's own question: where is this true? The question is the name of a witness, the name of a property
-//! that is to be violated, or an expression in [CEL](https://cel.dev) over a state and its last step.
+//! A user's reachability query. The query names a witness (a predefined situation to reach), names a property
+//! to violate, or is a [CEL](https://cel.dev) expression over a state and its last step.
 
 use super::expression::{Cel, Expression};
 use katakv_model_lib::{DynRules, Scope, System};
@@ -79,7 +79,8 @@ impl Question {
         progress: impl FnMut(&Progress),
     ) -> Result<(Paths, Scope), QuestionError> {
         if let Asks::Expression { text, wanted } = &self.asks {
-            // The search ends where the property is false.
+            // A search stops where an invariant is false. So to find where the expression is true, check its
+            // negation as an invariant.
             let read = if *wanted { Cel::negation } else { Cel::condition };
             let scopes = [system.scope];
             own.always

@@ -79,7 +79,7 @@ fn a_guarantee_lists_its_properties_and_marks_the_violated_one() {
         let left = "document.querySelector('.main-flex-left').textContent.replace(/\\s+/g, ' ')";
         browser.wait_for(&format!("{left}.includes('{text}')"));
     };
-    // The start page's server searches by itself, and the other one with Stateright's checker.
+    // Test both servers: the start page's uses our own search, and `explorer` uses Stateright's checker.
     let start = Explorer::start(&[]);
     let (_, path) = explorer.address.split_once('#').expect("the address has a path");
     for address in [explorer.address.clone(), format!("{}#{path}", start.address)] {

@@ -1,4 +1,5 @@
-//! The sandbox, the lessons and "Run on to the harm", from the server and from the file.
+//! Browser tests of the sandbox, the lessons and "Run on to the harm", both served and as a standalone HTML
+//! file.
 
 use crate::SIDEWAYS;
 use crate::asking::Page;

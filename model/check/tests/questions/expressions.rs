@@ -220,7 +220,7 @@ fn every_search_has_ones_own_properties_and_gives_the_path_to_an_error() {
         ],
         1,
     );
-    // A built-in violation does not leave the verdict on the user's property open.
+    // The user's property gets a verdict even though a built-in property is violated.
     assert!(printed.contains("`true` in tiny: true in all") && read(printed).unwrap()[0].mutant.is_some());
 }
 

@@ -1,5 +1,5 @@
-//! A scope has one state graph, whatever is asked of it. `reference` tests that with random queries. These
-//! tests cover what it meets too seldom, and what the program says.
+//! Tests that a scope's state graph does not depend on the query. The module `reference` checks the same with
+//! random queries. The tests here cover cases that it rarely generates, and the program's output.
 
 use crate::{read, run};
 use katakv_core::Sound;

@@ -35,7 +35,8 @@ fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
     let searched = |args: &[&str]| {
         let json = run(
             &[&["check", "--json", "--with", "epochs=1,crashes=0"], args].concat(),
-            // A guarantee needs a failover, and one epoch has none.
+            // The expected exit code. A guarantee's check fails unless it sees a failover, which needs a
+            // second epoch.
             i32::from(args != ["failover"]),
         );
         let found: serde_json::Value = serde_json::from_str(&json).expect("it is JSON");

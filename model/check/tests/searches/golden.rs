@@ -39,7 +39,8 @@ fn no_file_is_missing_or_left_over() {
     );
 }
 
-/// `mutants.rs` searches for counterexamples of this length, so these are the shortest ones.
+/// This test need not check that the stored traces are the shortest: `mutants.rs` compares their lengths with
+/// what a search finds.
 #[test]
 fn every_mutants_trace_ends_with_the_first_violation() {
     for mutant in mutants::ALL {

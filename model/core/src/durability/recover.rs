@@ -47,7 +47,8 @@ impl<L: Log> Recovery<L> {
         self.staged.as_ref()
     }
 
-    /// The data in the record of that snapshot. The model turns it into a reference, as a server's record is.
+    /// The data of the snapshot that `staged` returns. The model replaces the inline data by a reference into
+    /// the store, to mimic a server's snapshot record.
     #[doc(hidden)]
     pub fn staged_data_mut(&mut self) -> Option<&mut SnapshotData> {
         self.staged.as_mut().map(|snapshot| &mut snapshot.state)
@@ -181,7 +182,8 @@ impl<L: Log> Recovery<L> {
         }
     }
 
-    /// The snapshot whose record was synced, if a store at `applied` had not installed it before the crash.
+    /// The snapshot that recovery must still install: its log record was synced, but the node crashed while
+    /// the store was only at `applied`.
     fn snapshot_to_install(&self, applied: EntryId) -> Option<&SnapshotData> {
         let snapshot = self.staged.as_ref()?;
         (applied.index < self.log.compacted().index).then_some(&snapshot.state)

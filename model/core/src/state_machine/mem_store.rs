@@ -135,7 +135,7 @@ impl Store for MemStore {
         self.state.clone_from(state);
     }
 
-    /// A store in memory gets its snapshots inline, so no reference leads to any data.
+    /// Always false: an in-memory store receives snapshot data inline, and keeps none under a name.
     fn has_snapshot(&self, _name: u64) -> bool {
         false
     }

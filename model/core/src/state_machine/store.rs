@@ -46,7 +46,7 @@ pub trait Store {
     fn install(&mut self, applied: EntryId, state: &SnapshotData);
 
     /// Whether the store holds all the data of the snapshot [`SnapshotData::Stored`]`(name)`. Recovery asks
-    /// before it installs such a snapshot. The default is for a store that cannot tell.
+    /// before it installs such a snapshot. The default, `true`, is for a store that cannot check.
     #[doc(hidden)]
     fn has_snapshot(&self, _name: u64) -> bool {
         true

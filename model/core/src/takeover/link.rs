@@ -6,12 +6,13 @@
 use super::Obstacle;
 use std::collections::VecDeque;
 
-/// An answer has stalled if it takes this much longer than the fastest recent one. Linux waits 200 ms before it
-/// sends a packet again.
+/// A round trip counts as a stall if it takes this much longer than the fastest recent one. The value is
+/// below Linux's 200 ms retransmission timeout, so a lost packet shows as a stall.
 const STALL_MS: u64 = 150;
 /// For how long an answer counts.
 const RECENT_MS: u64 = 10_000;
-/// A link is lossy if its recent stalls exceed twice those of the steadiest link by this number.
+/// A link counts as lossy if it has at least `2 * n + STALLS` recent stalls, where `n` is the number of
+/// stalls on the node's best link.
 const STALLS: usize = 3;
 /// A link is congested from this round trip on.
 const CONGESTED_MS: u64 = 1000;

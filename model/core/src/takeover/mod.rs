@@ -118,8 +118,8 @@ impl Follower<'_> {
 /// A node that a partition has to wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Awaited {
-    /// For an obstacle on a link: the peer at the other end, which has reported it. `None` if the obstacle is
-    /// the state of the replica itself, such as its lag.
+    /// The peer that has reported the obstacle, if the obstacle is a bad link to that peer. `None` if the
+    /// obstacle is the state of the replica itself, such as its lag.
     pub says: Option<NodeId>,
     /// What has to end.
     pub obstacle: Obstacle,
@@ -167,17 +167,17 @@ pub fn awaited(
 }
 
 /// Whether a follower's link to one of the `members` is worse than its leader's link to that member. If so,
-/// the partition would lose an up-to-date copy by a leadership transfer. A member that is down makes no
-/// difference, since neither of the two reaches it.
+/// transferring leadership to the follower would cost the partition an up-to-date copy. A member that is down
+/// makes no difference, since neither node reaches it.
 ///
-/// `of_follower` and `of_leader` give what each of the two nodes holds against a peer.
+/// `of_follower` and `of_leader` return the problem, if any, that the respective node sees with a peer.
 pub fn has_worse_link(
     members: Members,
     of_follower: impl Fn(NodeId) -> Option<Obstacle>,
     of_leader: impl Fn(NodeId) -> Option<Obstacle>,
 ) -> bool {
     let badness = |obstacle| match obstacle {
-        // A peer that says that it is sick has answered.
+        // A peer that reports itself as sick (degraded) is still answering, so the link to it is fine.
         None | Some(Obstacle::Sick(_)) => 0,
         Some(Obstacle::Congested | Obstacle::Lossy) => 1,
         Some(_) => 2,

@@ -1,5 +1,6 @@
-//! Judges the value that a session read returns. Unlike a property, this ignores all that the reader cannot
-//! notice, such as a lost write that a later one has overwritten.
+//! Checks the value that a session read returns. The model's properties inspect internal state, but this
+//! check reports only what a client can notice. For example, it ignores a lost write that was overwritten
+//! anyway.
 
 use super::oracle::Oracle;
 use super::queries::{MemNode, entries, has_applied, is_payload_of, write_text};
@@ -8,7 +9,8 @@ use crate::world::ledger::Ack;
 use crate::world::scope::Start;
 use katakv_core::{AckLevel, EntryId, NodeId, Store};
 
-/// What is wrong if the replica `id` answers a session that has seen `seen` from its store, as a sentence.
+/// Describes what would be wrong if replica `id` served a read from its current store, to a session whose
+/// token is at `seen`. Returns `None` if the value is correct.
 pub fn wrong_value(system: &System, state: &State, id: NodeId, seen: EntryId) -> Option<String> {
     let node = state.replica(id).node();
     let value = node.store().get(system.key()).map(|found| found.value);
@@ -17,8 +19,8 @@ pub fn wrong_value(system: &System, state: &State, id: NodeId, seen: EntryId) ->
         value.as_ref().map_or("no value".into(), ToString::to_string)
     );
 
-    // A write at level leader is promised only while the token names it: the client may have accepted its
-    // loss.
+    // The read must include the acknowledged writes up to `seen`. A write at level `leader` counts only if it
+    // is exactly at `seen`: the client may have accepted the loss of an earlier one.
     let is_promised = |ack: &&Ack| ack.at == seen || (ack.level != AckLevel::Leader && ack.at <= seen);
     let is_of_key = |ack: &&Ack| system.op(ack.write, 0).key() == system.key();
     let newest = state.ledger.acks.iter().filter(is_of_key).rfind(is_promised);
@@ -59,7 +61,8 @@ pub fn wrong_value(system: &System, state: &State, id: NodeId, seen: EntryId) ->
         .then(|| format!("A key is gone before its TTL is over: {returns}."))
 }
 
-/// Whether the store shows that it lacks an acknowledged write. The value of a later write shows nothing.
+/// Whether a read at `node` would reveal that the acknowledged write `ack` is missing. If the key has the
+/// value of a later write, the reader cannot tell.
 fn misses(system: &System, state: &State, node: &MemNode, ack: &Ack) -> bool {
     let found = node.store().get(system.key());
     let shown = found.as_ref().and_then(|found| system.write_of(&found.value));

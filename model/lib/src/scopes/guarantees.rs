@@ -69,10 +69,10 @@ pub static GUARANTEES: [Guarantee; 3] = [
 ];
 
 impl Guarantee {
-    /// The guarantee called `name`, in any case.
+    /// Looks up a guarantee by name, ignoring case.
     ///
     /// # Errors
-    /// A message that names the guarantees.
+    /// If the name is unknown. The message lists the guarantees.
     pub fn named(name: &str) -> Result<&'static Guarantee, String> {
         let found = GUARANTEES
             .iter()
@@ -83,21 +83,21 @@ impl Guarantee {
         })
     }
 
-    /// The guarantee that `name` means where a scope is expected. A scope or a file of that name comes first,
-    /// so `failover` is the scope.
+    /// Looks up a guarantee whose name the user gave in place of a scope. A scope or a file of the same name
+    /// takes precedence, so `failover` returns `None`.
     pub fn in_place_of_scope(name: &str) -> Option<&'static Guarantee> {
         let is_taken = super::among(&super::ALL, name.trim()).is_some() || Path::new(name).is_file();
         Guarantee::named(name).ok().filter(|_| !is_taken)
     }
 
-    /// The guarantee that `scope` belongs to, also if the scope has other bounds.
+    /// The guarantee that `scope` belongs to, even if the user has changed the scope's bounds.
     pub fn of(scope: &Scope) -> Option<&'static Guarantee> {
         let root = super::root(scope).name;
         GUARANTEES.iter().find(|it| it.scopes.contains(&root))
     }
 
-    /// Other bounds drop the witnesses of a scope. But without a failover a search says little about any
-    /// guarantee, so this requires that witness again.
+    /// Requires a search of `scope` to reach a failover, if `shows` requires nothing else. Changing a scope's
+    /// bounds clears `shows`, and a search without a failover says little about any guarantee.
     pub fn with_failover(scope: Scope) -> Scope {
         if !scope.shows.is_empty() {
             return scope;

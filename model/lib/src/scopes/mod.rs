@@ -120,7 +120,8 @@ pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
         );
         ScopeError(suggest::unknown("scope", root, &known, "`katakv-model scopes`"))
     };
-    // An answer for one of its scopes would pass for an answer about the whole guarantee.
+    // Reject a guarantee's name. If one of its scopes were picked silently, the user would take the result as
+    // valid for the whole guarantee.
     if let Some(Guarantee { name, scopes, .. }) = Guarantee::in_place_of_scope(root) {
         let scopes = scopes.join(", ");
         return Err(ScopeError(format!(
@@ -136,7 +137,7 @@ pub fn with(scope: Scope, bounds: &str) -> Result<Scope, ScopeError> {
         return Ok(scope);
     }
     let changed = bounds::set(scope, bounds::parse(bounds)?)?;
-    // The scope's witnesses are still required if no bound has really changed.
+    // If no bound has really changed, keep the scope's name and the situations that a search must reach.
     if changed.fields() == scope.fields() {
         return Ok(changed);
     }
@@ -161,7 +162,8 @@ fn root(scope: &Scope) -> Scope {
 pub fn chosen(name_or_file: &str, bounds: &str) -> Result<Scope, ScopeError> {
     let path = Path::new(name_or_file);
     let is_name = is_built_in(name_or_file) || Guarantee::in_place_of_scope(name_or_file).is_some();
-    // `base` and `sandbox` belong to no set, and are likely names of folders.
+    // `is_built_in` does not cover the scopes `base` and `sandbox`. A folder with such a name must not shadow
+    // them.
     let is_name = is_name || (path.is_dir() && find(name_or_file).is_some());
     let is_file = !is_name && (path.exists() || name_or_file.ends_with(".toml"));
     if !is_file {
@@ -171,7 +173,8 @@ pub fn chosen(name_or_file: &str, bounds: &str) -> Result<Scope, ScopeError> {
     with(bounds::renamed(scope, &root(&scope)), bounds)
 }
 
-/// The same for several, which may also be sets or guarantees. Those that are built in come first.
+/// Resolves several names of scopes, scope files, sets or guarantees, and applies `bounds` to each scope.
+/// Built-in scopes come first in the result.
 pub fn all_chosen(names: &[String], bounds: &str) -> Result<Vec<Scope>, ScopeError> {
     let (built_in, own): (Vec<String>, _) = without_guarantees(names).partition(|name| is_built_in(name));
     let built_in = named(&built_in).expect("they are built in").into_iter();
@@ -179,7 +182,7 @@ pub fn all_chosen(names: &[String], bounds: &str) -> Result<Vec<Scope>, ScopeErr
     built_in.map(|scope| with(scope, bounds)).chain(own).collect()
 }
 
-/// `names`, with the names of its scopes in place of each guarantee.
+/// Replaces each guarantee in `names` by the names of its scopes.
 pub fn without_guarantees(names: &[String]) -> impl Iterator<Item = String> {
     names.iter().flat_map(|name| {
         Guarantee::in_place_of_scope(name).map_or_else(|| vec![name.clone()], Guarantee::scope_names)

@@ -1,4 +1,5 @@
-//! The scope to play in. Like `base`, it belongs to no set, so no check searches it.
+//! The scope of the Explorer's interactive sandbox. Like `base`, it is in no set of scopes, so no check
+//! searches it.
 
 use super::{bounds, file};
 use crate::world::scope::{SANDBOX, Scope};
@@ -13,10 +14,11 @@ pub(super) static SCOPE: LazyLock<Scope> = LazyLock::new(|| {
     file::parse(text, |_| Ok(named)).expect("sandbox.toml is valid")
 });
 
-/// The budget of each further feature that a scope uses, such as compactions.
+/// The sandbox's minimum budget for each optional feature that a scope enables, such as compactions.
 const FEATURE_BUDGET: u8 = 8;
 
-/// The sandbox with the settings and features of `scope`. A path through `scope` can go on there.
+/// Combines the settings and features of `scope` with the sandbox's large budgets, so that a user can
+/// continue a path of `scope` in the sandbox.
 pub fn playable(scope: Scope) -> Scope {
     if scope.is_sandbox() && scope.no_ops {
         return scope;

@@ -50,7 +50,8 @@ pub struct System {
     /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know of no founders.
     /// A rollback also ends as early as in the model of that release.
     pub(crate) has_former_nodes: bool,
-    /// Whether the prelude may deliver messages that change nothing: see [`System::with_drained_start`].
+    /// Whether the setup steps before the initial state may deliver messages that change nothing. See
+    /// [`System::with_drained_start`].
     pub(crate) has_drained_start: bool,
     pub(crate) step_cache: StepCache,
     pub(crate) property_cache: PropertyCache,
@@ -99,8 +100,8 @@ impl System {
         }
     }
 
-    /// The same system, whose prelude also takes deliveries without effect, unless the scope skips them. The
-    /// released test vectors begin like that.
+    /// Makes the setup steps before the initial state also deliver messages that have no effect, unless the
+    /// scope skips such deliveries. The released test vectors start from the resulting state.
     #[doc(hidden)]
     pub fn with_drained_start(self) -> System {
         System {

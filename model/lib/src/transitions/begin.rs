@@ -82,15 +82,17 @@ impl System {
         self.begin().0
     }
 
-    /// The scope that chooses the steps of the prelude, if that is not the system's own.
+    /// The scope in which to compute the prelude: the setup steps from empty disks to the initial state.
+    /// `None` if the system's own scope will do.
     fn scope_of_prelude(&self) -> Option<Scope> {
         let mut scope = self.scope;
         if scope.network == NetworkKind::Duplicating && (scope.stage.is_some() || scope.moved > 0) {
             // Repeated messages would keep a move from ending. So each arrives once, and stays in flight.
             scope.network = NetworkKind::Unordered;
         } else if !scope.skip_no_op_deliveries && !self.has_drained_start {
-            // A reduction must not change the first state. A late vote stays in flight with or without this
-            // one: the vote changes nothing now, but it can after a disk loss.
+            // Always skip no-op deliveries during setup, so that the initial state does not depend on this
+            // reduction. A vote that the election did not need thus stays in flight: it can matter after a
+            // disk loss.
             scope.skip_no_op_deliveries = true;
         } else {
             return None;

@@ -22,7 +22,8 @@ pub fn request(body: RequestBody) -> Input {
     Input::Requests(vec![Request { id, body }])
 }
 
-/// What a read may put into a token, besides the acknowledged writes: any entry of a log, or none.
+/// The positions that a session token can hold after a read: the id of any entry in any log, or zero for a
+/// new session. Leaves out the acknowledged writes, which the caller handles separately.
 fn read_positions(state: &State) -> BTreeSet<EntryId> {
     let mut positions = BTreeSet::from([EntryId::ZERO]);
     for log in state.all().map(|replica| replica.node().log()) {

@@ -187,8 +187,8 @@ impl Action {
     }
 }
 
-/// A client that falls back gives up its connection to the silent replica, and with it the request or the
-/// reply in flight. Neither could have an effect: a session read changes no replica.
+/// Drops the in-flight request or reply of a read that the client has given up to try another replica, as
+/// closing the connection would. No behaviour is lost, because a session read changes no replica.
 fn drop_abandoned_reads(before: &State, next: &mut State) {
     let abandoned = (before.clients().zip(next.clients()))
         .find_map(|(old, new)| old.awaited.filter(|_| new.awaited != old.awaited));
@@ -214,7 +214,7 @@ fn drop_dead_messages(rules: &DynRules, next: &mut State) {
         Msg::Peer(Message::Append { .. }) if answers_appends[usize::from(envelope.to.0)] => false,
         Msg::Peer(message) => {
             let epoch = durable[usize::from(envelope.to.0)];
-            // A mutant may act on a stale message.
+            // A message of an old epoch can be dropped only if the rules ignore it. A mutant may act on it.
             message.is_stale(epoch) && rules.rules().ignores_stale_epoch(message, epoch)
         }
         Msg::Request(_) | Msg::Reply(..) => false,

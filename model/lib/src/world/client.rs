@@ -28,10 +28,11 @@ use serde::{Deserialize, Serialize};
 /// The client's name on the network. The replicas come before it.
 pub const CLIENT: NodeId = NodeId(REPLICAS as u8);
 
-/// The second client's name, which comes after all replicas.
+/// The second client's id, which is above the ids of all replicas.
 pub const SECOND_CLIENT: NodeId = NodeId(IDS as u8);
 
-/// Session reads are numbered from here, linearizable reads from [`READERS`], and writes from zero.
+/// The base of the request ids of session reads. Linearizable reads count from [`READERS`], and writes from
+/// zero.
 pub(crate) const FIRST_READ: u64 = 1_000;
 
 /// The second client's reads are numbered from here.
@@ -47,8 +48,8 @@ pub struct Script {
     /// The levels of its writes. The first one writes the key that it reads, the others another key.
     #[serde(deserialize_with = "super::scope::leaked")]
     pub writes: &'static [AckLevel],
-    /// How many session read requests both clients send in all. A fallback counts as one, and so does the
-    /// check of a position in doubt.
+    /// How many session read requests both clients send in all. A retry at another replica counts as one, and
+    /// so does a request that checks whether an entry of an earlier epoch has survived.
     pub reads: u8,
 }
 
@@ -71,7 +72,7 @@ pub(crate) enum RequestKind {
     SessionRead,
 }
 
-/// The client's state: its session, the operation in progress, and the oracle's findings.
+/// The client's state: its session, the operation in progress, and any violations that it has observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Client {
     /// The newest position of its session token.
@@ -86,7 +87,7 @@ pub struct Client {
     pub stale: bool,
     /// A reply was older than one before.
     pub non_monotonic: bool,
-    /// The client has read the value that is written.
+    /// Whether a read has returned the value that was written to the key.
     pub has_read: bool,
     /// How many reads have returned a value.
     pub answered: u8,
@@ -94,7 +95,7 @@ pub struct Client {
     #[doc(hidden)]
     pub sent_reads: u8,
     pub(crate) sent_linearizable_reads: u8,
-    /// How often the client has sent its token.
+    /// How often the client has sent its session token to the second client.
     #[doc(hidden)]
     pub handovers: u8,
     /// The request whose reply the client waits for.
@@ -156,7 +157,8 @@ impl Client {
         }
         let has_writes_left = self.sent_writes() < workload.script.writes.len();
         let may_ask_leader = self.sent_linearizable_reads < workload.linearizable_reads;
-        // A position in doubt is resolved before the next write.
+        // If a failover may have truncated an entry in the token (`in_doubt`), a read must check that entry
+        // before the next write.
         Some(
             if has_writes_left && self.next_token(workload.rules).in_doubt.is_none() {
                 RequestKind::Write
@@ -224,8 +226,8 @@ impl Client {
         }
     }
 
-    /// Takes the reply to the request `id`. If the reply ends an operation, returns the result that the
-    /// application gets. `write` is the only write of the key, for the oracle.
+    /// Handles the reply to the request `id`. If the reply ends an operation, returns the result that the
+    /// application gets. `write` is the only write to the key, and reads are checked against it.
     pub(crate) fn receive(
         &mut self,
         workload: &Workload<'_>,
@@ -267,10 +269,10 @@ impl Client {
         let request = reading.request.as_deref().expect("a request is awaited");
         let is_from_leader = request.needs_leader();
         if !session::is_final(request, reply) {
-            // The client discards a value that is older than its request. Only a wrong replica sends one, and
-            // the client's caution must not hide that bug from the oracle.
+            // The client discards a value that is older than the position in its request. Only a buggy
+            // replica sends such a value, so show it to the oracle anyway.
             self.observe_read(reply, write);
-            // Only a session read falls back. The model does not search for the leader.
+            // Only a session read is retried at another replica. A refused linearizable read just fails.
             if is_from_leader {
                 return Some(reply.clone());
             }
@@ -303,7 +305,7 @@ impl Client {
         Some(result)
     }
 
-    /// Stores `token`. A mutant drops its position in doubt.
+    /// Stores `token`. The correct rules keep its `in_doubt` position, but a mutant may drop it.
     fn keep_doubt(&mut self, rules: &DynRules, mut token: Token) {
         token.in_doubt = token
             .in_doubt
@@ -316,8 +318,8 @@ impl Client {
         self.seen != EntryId::ZERO && self.in_doubt.is_none()
     }
 
-    /// The token, as a message to the second client. The kind of the message tells the receiver's oracle
-    /// whether the key is written.
+    /// Encodes the session token as a message to the second client. `Reply::Written` tells the receiver's
+    /// oracle that reads must return the key's value, and `Reply::Value` that they need not.
     pub(crate) fn hand_over(&mut self) -> Msg {
         self.handovers += 1;
         let at = self.seen;

@@ -106,12 +106,12 @@ pub trait Protocol: Send + Sync {
         request
     }
 
-    /// As [`Read::receive`].
+    /// Handles the reply to a client's read. Calls [`Read::receive`], unless a mutant overrides it.
     fn receive(&self, read: &mut Read, token: &mut Token, reply: &Reply) -> Next {
         read.receive(token, reply)
     }
 
-    /// As [`Token::forget`].
+    /// Drops lost entries from a session token. Calls [`Token::forget`], unless a mutant overrides it.
     fn forget(&self, token: &mut Token, lost: &LostRange) {
         token.forget(lost);
     }
@@ -127,8 +127,8 @@ pub trait Protocol: Send + Sync {
     }
 }
 
-/// The core answers a question soundly. This replaces its `reply` by the one that properties get from
-/// `protocol`.
+/// Replaces the core's `reply` to a read-only request by the answer of `protocol`. The core always answers
+/// correctly, so without this a mutant's wrong answer would reach the properties, but no client.
 fn answer_as(protocol: &(impl Protocol + ?Sized), node: &MemNode, question: &RequestBody, reply: &mut Reply) {
     let applied = node.applied();
     match (question, reply) {

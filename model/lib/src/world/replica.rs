@@ -137,7 +137,7 @@ impl Replica {
         self.refusal.as_deref()
     }
 
-    /// Whether its recovery has refused its disk. A real node stays down then.
+    /// Whether recovery has rejected the replica's disk. A real node would stay down.
     #[doc(hidden)]
     pub fn cannot_restart(&self) -> bool {
         self.refusal().is_some_and(|why| why.starts_with(CANNOT_RESTART))
@@ -337,9 +337,11 @@ impl Replica {
         self.restart(rules, found, self.flushed.clone(), effects);
     }
 
-    /// If the log begins with a snapshot, the damage hits the snapshot's data. A server keeps that data in its
-    /// store, and the record only refers to it, so every record is still intact. Returns the records if
-    /// recovery accepts them beside the emptied store. Sound recovery refuses, and the replica is rebuilt.
+    /// Simulates recovery after the store has lost the data of the snapshot at the start of the log. As on a
+    /// server, the log record only refers to that data, so the log itself is intact.
+    ///
+    /// Returns the recovered state if recovery accepts the empty store, which only a mutant does. Returns
+    /// `None` if recovery refuses, or if there is no such snapshot.
     fn recover_without_snapshot_data(&mut self, rules: &DynRules) -> Option<Recovery<MemLog>> {
         let mut found = self.disk.crash(0);
         *found.staged_data_mut()? = SnapshotData::Stored(1);

@@ -9,7 +9,8 @@ use katakv_core::{AckLevel, Limits, NodeId};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-/// The scope that the Explorer plays in. It is known by its name, because `Scope` can get no further field.
+/// The name of the scope of the Explorer's sandbox. Code recognizes the sandbox by this name, because a new
+/// field in `Scope` would break the public API.
 pub(crate) const SANDBOX: &str = "sandbox";
 
 /// The bounds of one search. Within them a search leaves out only what the reductions argue away
@@ -59,7 +60,8 @@ pub struct Scope {
     /// The levels at which writes come.
     #[serde(deserialize_with = "leaked")]
     pub levels: &'static [AckLevel],
-    /// Linearizable reads. If the client actor writes, it also sends these, before its session reads.
+    /// The budget of linearizable reads. If the client actor writes, it also sends these reads, before its
+    /// session reads.
     pub reads: u8,
     /// Crashes, each with its restart.
     pub crashes: u8,
@@ -301,7 +303,8 @@ impl Scope {
         self.name.split(' ').next() == Some(SANDBOX)
     }
 
-    /// Increments and idempotent writes take a bit each, and the linearizability tester tries every order.
+    /// The most writes that the scope may allow. Only a sandbox with plain writes can exceed 8: increments
+    /// and idempotent writes are tracked with one bit each, and the linearizability tester tries every order.
     pub(crate) fn writes_max(&self) -> u8 {
         let are_plain = !self.increments && self.start != Start::Registered && self.reads == 0;
         if self.is_sandbox() && are_plain { 200 } else { 8 }

@@ -44,7 +44,8 @@ impl Explainer {
             }
             Test::Violates(property) => {
                 let name = property.name;
-                // Every reader reports the violated properties, except refinement under a mutant.
+                // Avoid reporting the violation twice. Callers already list the violated properties, except
+                // for the refinement check under a mutant.
                 let is_reported = self.mutant.is_none() || !Goal::ViolationOf(property).needs_refinement();
                 match (property.why)(self.system(), &explained.states[end]) {
                     None => explained.remarks.push(format!("“{name}” holds here.")),

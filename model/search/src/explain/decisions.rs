@@ -60,7 +60,8 @@ pub(super) fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T
     // Two wrong answers may each be enough, so they are corrected one more at a time.
     let count = (1..=wrong.len()).find(|count| watched(wrong[..*count].to_vec()).0 != result)?;
     let mut decision = wrong[count - 1].clone();
-    // One method decides about all limits. The branch that only one of the two runs takes tells them apart.
+    // One method of `Rules` checks all limits, so its question only says "a count". To name the counter, find
+    // the branch that only one of the corrected and uncorrected runs takes.
     let corrected = limits_reached();
     if let Some(place) = (0..COUNTERS.len()).find(|place| uncorrected[*place] != corrected[*place]) {
         decision.question = decision.question.replace("a count", COUNTERS[place].1);
@@ -68,7 +69,7 @@ pub(super) fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T
     Some(decision)
 }
 
-/// The branch that is taken at a limit, and what is counted there.
+/// For each limit: the branch that the core takes on reaching it, and a description of the counter.
 const COUNTERS: [(Branch, &str); 4] = [
     (Branch::TooManyWrites, "the number of waiting writes"),
     (Branch::TooManyReads, "the number of waiting reads"),

@@ -36,7 +36,7 @@ impl Explainer {
     /// The steps of the trace, as nearly as the sound protocol can take them.
     pub(crate) fn sound_steps(&self) -> Vec<Action> {
         let steps = &self.claimed.trace.steps;
-        // Taking the steps again looks at neither the states nor the harm.
+        // This `Trial` only replays the steps, so its `states` and `harm` are unused placeholders.
         let trial = Trial {
             mutant: &self.runs,
             sound: &self.sound,

@@ -74,8 +74,8 @@ impl Explainer {
             return;
         }
         let mut needed = trial.needed();
-        // The sound protocol may answer the user's question, too. A violation on the same path still has a
-        // cause.
+        // The correct protocol may also reach what the user asked for, so that no wrong decision is to blame.
+        // If the path violates a built-in property as well, explain that violation instead.
         if needed.is_empty()
             && let Some(property) = self.violated(explained)
         {

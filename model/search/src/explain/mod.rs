@@ -239,7 +239,7 @@ fn what_catches(mutant: &Mutant) -> Option<(Question, Test)> {
 }
 
 impl Explained {
-    /// A path and its states, about which nothing is said yet.
+    /// Wraps a path and its states, with no failures or remarks yet.
     pub fn new(claimed: Claimed, states: Vec<State>) -> Explained {
         Explained {
             claimed,

@@ -123,7 +123,7 @@ impl Point {
         matches!(self.part, Part::Fair { .. })
     }
 
-    /// The node that stays away for good.
+    /// The node that stays unreachable after all other faults have ended, if there is one.
     pub fn away(&self) -> Option<NodeId> {
         match self.part {
             Part::Fair { away, .. } => away,
@@ -132,7 +132,7 @@ impl Point {
     }
 }
 
-/// The steps of both parts of a run.
+/// Generates the steps of a run for liveness checking: first a phase with faults, then a fair phase without.
 pub struct Runs {
     /// The system until the faults end.
     pub(crate) faulty: System,
@@ -145,7 +145,8 @@ pub struct Runs {
 }
 
 impl Runs {
-    /// The runs of `faulty`. Points keep what `conditions` can see of their last step.
+    /// Creates the runs of the system `faulty`. Each point of a run remembers only as much of its last step
+    /// as `conditions` read.
     pub fn new(faulty: System, one_stays_away: bool, conditions: Vec<Arc<dyn Condition>>) -> Runs {
         let scope = Scope {
             unsteady: &[],
@@ -248,7 +249,8 @@ impl Runs {
             ..point.clone()
         };
         if self.keeps_before {
-            // The first state is its own `before`, which keeps the messages that are lost now.
+            // In the initial state, `before` defaults to the state itself. Save a copy now, so that `before`
+            // still has the messages that are dropped below.
             calm.before.get_or_insert_with(|| Box::new(point.state.clone()));
         }
         calm.state.network.keep_once(is_repeated);

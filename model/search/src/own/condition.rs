@@ -84,8 +84,9 @@ pub trait Condition: Send + Sync {
     /// Switches off the reductions that would hide something from it.
     fn fit(&self, _scope: &mut Scope) {}
 
-    /// As [`Condition::fit`], for an invariant or a constraint. A step after which the condition is sure to
-    /// be true may stay hidden.
+    /// As [`Condition::fit`], for a condition that is used as an invariant or a constraint. Only steps that
+    /// make such a condition false matter, so a reduction may stay on if the condition holds after every step
+    /// that the reduction skips.
     fn fit_as_invariant(&self, scope: &mut Scope) {
         self.fit(scope);
     }

@@ -22,11 +22,12 @@ pub fn original_scope(Claimed { trace, claim }: &Claimed) -> Result<Scope, Strin
     scopes::with(scope, budgets).map_err(|error| format!("the `budgets` of the trace: {error}"))
 }
 
-/// The budgets of `scope` that [`scope_after`] has raised in `larger`, as a claim carries them.
+/// The original values in `scope` of the budgets that [`scope_after`] has raised in `larger`. The result is
+/// text such as `writes=1`, for `Claim::budgets`.
 pub fn budgets(scope: &Scope, larger: &Scope) -> Option<String> {
     let raised = larger.fields();
     let fields = scope.fields().into_iter();
-    // The steps of a trace may need the other differences, which are no budgets.
+    // Leave out settings that are not budgets. Restoring those could make the trace's steps impossible.
     let budgets = fields
         .filter(|(key, value)| !value.is_boolean() && !["network", "unsteady"].contains(&key.as_str()))
         .filter(|(key, value)| raised[key] != *value);
@@ -34,7 +35,8 @@ pub fn budgets(scope: &Scope, larger: &Scope) -> Option<String> {
     (!json.is_empty()).then(|| json.replace('"', "").replace(':', "="))
 }
 
-/// Notes in `path`, a result of a search of `scope`, the budgets that the path's own scope has raised.
+/// Records in `path` the original budgets of the searched `scope`, wherever the path's own scope has larger
+/// ones.
 pub fn keep_budgets(path: &mut Claimed, scope: &Scope) {
     let larger = scopes::by_name(&path.trace.scope).ok();
     path.claim.budgets = larger.and_then(|larger| budgets(scope, &larger));
@@ -53,7 +55,8 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
         // The writes of a client actor are in its script.
         let is_scripted = key == "writes" && scope.client.is_some_and(|script| !script.writes.is_empty());
         if at_end > at_first && !is_scripted && bound != UNBOUNDED {
-            // The steps before the first state count too, and may already have spent more than the bound.
+            // Raise the bound by what the trace has spent. The setup steps before the initial state also
+            // count, and may already have exceeded the bound.
             raised.push(format!(
                 "{key}={}",
                 u16::from(bound.max(at_first)) + u16::from(at_end - at_first)
@@ -71,7 +74,8 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     let larger = scopes::with(scope, &raised.join(",")).map_err(|error| {
         format!("with what the trace has spent, the budgets are too large: {error}. Lower them with --with")
     })?;
-    // An election timeout needs a further epoch even if its pre-vote fails, and so spends none.
+    // Allow one more epoch if the trace needs it. An election timeout is enabled only while an epoch is left
+    // in the budget, but a failed pre-vote spends none, so the count above misses it.
     let one_more = scopes::with(larger, &format!("epochs={}", larger.epochs + 1));
     let allows_trace = |scope: &Scope| taken(&System::new(*scope, rules), &trace.steps).is_ok();
     let larger = [larger]

@@ -1,4 +1,5 @@
-//! The client of a game: one session, its latest requests, and the harm that their answers show.
+//! The client of a sandbox game. It keeps one session and its latest requests, and checks each answer for
+//! *harm*: a failure that an application would notice.
 
 use katakv_core::session::{Next, Read, Token};
 use katakv_core::{AckLevel, Effect, EntryId, Fate, Input, Log, NodeId, Reply, RequestBody, RequestId};
@@ -6,7 +7,7 @@ use katakv_model_lib::{Action, State, System, Transition, properties};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What a client suffers, as a sentence.
+/// A failure that a client can notice. Each variant holds a sentence that describes the failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Harm {
     /// An answer breaks a guarantee.
@@ -67,21 +68,22 @@ impl fmt::Display for Exchange {
     }
 }
 
-/// The client. It also takes the requests of the path before the game for its own.
+/// The game's client. If the game continues a trace, the client treats the trace's requests as its own.
 #[derive(Clone, Default)]
 pub struct Client {
     /// The session token.
     pub token: Token,
     /// The requests, in the order of their latest change.
     pub exchanges: Vec<Exchange>,
-    /// The first harm.
+    /// The first failure that the client has noticed.
     pub harm: Option<Harm>,
-    /// What the answers so far have said about entries.
+    /// Which entries the replies so far have reported as committed or as truncated.
     fates: BTreeMap<EntryId, Fate>,
-    /// A position in doubt that has left the token before any replica was asked about it.
+    /// An entry of an earlier epoch that the session token has dropped without checking that it survived the
+    /// failover.
     unchecked: Option<EntryId>,
-    /// Acknowledged entries that a crash has removed from their leader's log. Level leader allows the loss of
-    /// a write in a failover, but not in that way.
+    /// Acknowledged entries that a crash has removed from their leader's log. A write at level `leader` may
+    /// be lost in a failover, but must be on the leader's disk before it is acknowledged.
     unsynced: Vec<EntryId>,
 }
 
@@ -139,7 +141,8 @@ impl Client {
         Read::session().request(&self.token, system.key().clone())
     }
 
-    /// Takes the answer to a session read, with the code of the real client. The application accepts a loss.
+    /// Handles the reply to a session read, with the code of the real client. After LOST, the session
+    /// continues without the lost entries.
     fn finish_read(&mut self, system: &System, state: &State, node: NodeId, reply: &Reply) {
         let seen = self.token.position();
         match system.rules.receive(&mut Read::session(), &mut self.token, reply) {
@@ -233,7 +236,8 @@ impl Client {
         }
     }
 
-    /// Records that `node` reports the entry `at` as committed or as truncated. Each of the two is final.
+    /// Records that `node` reports the entry `at` as committed or as truncated. Both outcomes are final, so a
+    /// report that contradicts an earlier one counts as harm.
     fn learn(&mut self, state: &State, node: NodeId, at: EntryId, fate: Fate) {
         if self.fates.insert(at, fate).is_none_or(|earlier| earlier == fate) {
             return;
@@ -256,7 +260,8 @@ impl Client {
     }
 }
 
-/// The entries that `id` has acknowledged in its current epoch, and lacks although its disk is whole.
+/// The entries that node `id` has acknowledged in its current epoch but no longer has, unless it has lost its
+/// disk.
 fn forgotten_by(state: &State, id: NodeId) -> impl Iterator<Item = EntryId> {
     let node = state.replica(id).node();
     let own = state
@@ -268,7 +273,8 @@ fn forgotten_by(state: &State, id: NodeId) -> impl Iterator<Item = EntryId> {
         .filter(|at| at.epoch == node.epoch() && *at > node.log().last())
 }
 
-/// The model itself judges linearizable reads, and those of its client actors.
+/// Describes a stale read that the model's own properties have detected, if any. Those properties cover
+/// linearizable reads, and the reads of the model's client actors.
 fn stale_read(system: &System, state: &State) -> Option<String> {
     let name = if state.clients().any(|client| client.stale) {
         "client reads its writes"

@@ -1,4 +1,4 @@
-//! A state of the model, with the faults that last.
+//! A state of the model, plus the ongoing faults: killed nodes, isolated nodes and stalled disks.
 //!
 //! The model has no such faults, and needs none: each one only delays steps. A stalled disk does not sync,
 //! and the messages to and from an isolated node wait. A killed node takes the model's crash step, which
@@ -10,7 +10,7 @@ use katakv_core::{EntryId, Index, Log, Message, NodeId, Regroup, Role};
 use katakv_model_lib::{Action, Expects, MemNode, Msg, State, System};
 use std::collections::BTreeSet;
 
-/// All that the next command depends on.
+/// The complete state of a game between two commands: the model's state, the client, and the ongoing faults.
 #[derive(Clone)]
 pub struct Cluster {
     /// The state of the model.
@@ -22,7 +22,8 @@ pub struct Cluster {
     /// The nodes whose disks do not sync.
     pub stalled: BTreeSet<NodeId>,
     pub(super) killed: BTreeSet<NodeId>,
-    /// Whether the timers have fired until they could improve nothing, and only gets have come since.
+    /// Whether the cluster has had time to recover: a `wait` command has fired timers until nothing was left
+    /// to do, and only `get` commands have run since.
     pub(super) has_waited: bool,
 }
 
@@ -87,7 +88,7 @@ impl Cluster {
         }
         let mut envelopes = Vec::from_iter(self.state.network.deliverable());
         envelopes.retain(|envelope| self.connects(envelope.from, envelope.to));
-        // Each append that overtakes another would make the leader send its window again.
+        // Deliver appends in log order. An append that overtook another would make the leader retransmit.
         envelopes.sort_by_key(|envelope| match &envelope.msg {
             Msg::Peer(Message::Append { prev, .. }) => prev.index,
             _ => Index::ZERO,
@@ -135,7 +136,7 @@ impl Cluster {
         })
     }
 
-    /// What the further features of the scope allow at `node` now, such as a compaction.
+    /// The optional commands, such as a compaction, that the scope allows at `node` now.
     pub fn further_verbs(&self, system: &System, node: NodeId) -> Vec<Verb> {
         let mut enabled = Vec::new();
         system.enabled(&self.state, &mut enabled);
@@ -146,7 +147,8 @@ impl Cluster {
         verbs
     }
 
-    /// Whether the sandbox has a step for a read under this position. Only a wrong protocol gives out others.
+    /// Whether the model has a step for a session read that carries `seen`. The entry must be in some log, or
+    /// have been acknowledged. Only a mutant puts other positions into a token.
     pub(super) fn can_read_under(&self, seen: EntryId) -> bool {
         let mut logs = self.state.all().map(|replica| replica.node().log());
         logs.any(|log| log.epoch_at(seen.index) == Some(seen.epoch))
@@ -183,8 +185,8 @@ impl Cluster {
         matches!(leaders[..], [leader] if self.is_done(leader))
     }
 
-    /// Whether the cluster owes the client answers: it has had time, and at most one node has a fault. A node
-    /// that has lost its disk may be a learner still, which counts as a fault.
+    /// Whether the cluster must be available: it has had time to recover, and at most one node has a fault. A
+    /// lost disk counts as a fault, because its node may still be a learner.
     pub(super) fn owes_answers(&self) -> bool {
         let faults = self.killed.union(&self.isolated).count() + usize::from(self.state.ledger.losses);
         self.has_waited && faults <= 1

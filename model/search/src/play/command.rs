@@ -1,11 +1,12 @@
-//! The commands, and their text in an address: `put-quorum_kill-n0_wait_get-n1`.
+//! The sandbox's commands, and their encoding in a URL: `put-quorum_kill-n0_wait_get-n1`.
 
 use katakv_core::{AckLevel, NodeId};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::world::nodes::NODES;
 use std::fmt;
 
-/// Every request plays all commands of its address again.
+/// The most commands in a game. The limit bounds the cost of a request, which replays all commands in its
+/// URL.
 const COMMANDS_MAX: usize = 1_000;
 
 /// What a command does. `VERBS` has a sentence for each.
@@ -25,7 +26,7 @@ pub enum Verb {
     Wait,
     Fate,
     Await,
-    // Only some scopes have the remaining ones.
+    // The verbs below are available only in some scopes.
     Drop,
     Read,
     Retry,
@@ -37,7 +38,7 @@ pub enum Verb {
     Move,
 }
 
-/// Each verb, its word in an address, and its sentence. `@` stands for the node.
+/// Each verb, its keyword in a URL, and its description for the user. `@` stands for the node.
 const VERBS: [(Verb, &str, &str); 24] = [
     (Verb::Put(AckLevel::Leader), "put-leader", "Put (leader) at @"),
     (Verb::Put(AckLevel::Quorum), "put-quorum", "Put (quorum) at @"),
@@ -66,7 +67,7 @@ const VERBS: [(Verb, &str, &str); 24] = [
 ];
 
 impl Verb {
-    /// The command that does this at `node`.
+    /// The command that applies this verb to `node`.
     pub fn at(self, node: NodeId) -> Command {
         Command {
             node: Some(node),
@@ -74,7 +75,7 @@ impl Verb {
         }
     }
 
-    /// The verb's word in an address.
+    /// The verb's keyword in a URL.
     pub fn word(self) -> &'static str {
         self.row().1
     }
@@ -85,14 +86,16 @@ impl Verb {
     }
 }
 
-/// A high-level action: at most a few steps of its own, and then the deliveries and syncs that follow.
+/// A high-level action. A command takes at most a few model steps itself. Then come its *follow-up steps*:
+/// the deliveries and syncs that are due, and for `wait` the timeouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Command {
     /// What happens.
     pub verb: Verb,
-    /// Where it happens. `None` stands for the leader.
+    /// The node that the command acts on. `None` stands for the leader.
     pub node: Option<NodeId>,
-    /// The cluster pauses after this many following steps, written as in `put-all.2`.
+    /// Pauses the cluster after this many follow-up steps, such as deliveries and syncs. `put-all.2` has
+    /// limit 2.
     pub limit: Option<u16>,
 }
 
@@ -107,7 +110,7 @@ impl From<Verb> for Command {
 }
 
 impl Command {
-    /// Sets after how many following steps the command pauses the cluster.
+    /// Sets the number of follow-up steps, such as deliveries and syncs, after which the cluster pauses.
     pub fn limited(self, limit: Option<u16>) -> Command {
         Command { limit, ..self }
     }

@@ -1,4 +1,4 @@
-//! A path of the model, and the commands that follow it.
+//! A game: an initial path through the model, continued by high-level commands such as "put" and "kill n0".
 
 use super::client::Exchange;
 use super::cluster::Cluster;
@@ -12,18 +12,20 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// A game keeps its latest frames, for an animation.
+/// How many of its latest animation frames a game keeps.
 const FRAMES_MAX: usize = 100;
 
-/// How many answers an ending has at most.
+/// The most answers that `Game::ending` returns.
 const ENDING_MAX: usize = 4;
 
-/// The system in which a game goes on after `path`.
+/// Builds the system for a game that continues `path`: the path's rules and features, with the sandbox's
+/// budgets.
 pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
     let start = Trace::new(&path.scope, path.mutant.as_deref(), Vec::new());
     let original = start.system().map_err(|error| error.to_string())?;
     let mut scope = original.scope;
-    // A scripted client would be the only writer, so it stays only if the path needs it.
+    // A scope's scripted client excludes all other writers, including the player. Remove that client unless
+    // the path uses it.
     let needs_script = |step: &Action| step.node() == CLIENT || matches!(step, Action::ClientRequest { .. });
     if scope.has_writing_client() && !path.steps.iter().any(needs_script) {
         scope = scopes::with(scope, "client=none,router=none,handovers=0").map_err(|it| it.to_string())?;
@@ -36,13 +38,13 @@ pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
 pub struct Turn {
     /// The command.
     pub command: Command,
-    /// The numbers of its steps, counted from 1.
+    /// The numbers of the command's steps in the game's trace, counted from 1.
     pub steps: Range<usize>,
     /// The requests that were sent or answered.
     pub exchanges: Vec<Exchange>,
-    /// Why the command itself has done nothing.
+    /// The reason, if the command could not be carried out.
     pub refusal: Option<&'static str>,
-    /// After how many following steps the cluster was paused, if more were due.
+    /// If the command's limit has paused the cluster: how many follow-up steps, such as deliveries, had run.
     pub paused_at: Option<u16>,
 }
 
@@ -59,20 +61,21 @@ impl Turn {
     }
 }
 
-/// A moment within a command.
+/// One frame of the animation: a snapshot of the cluster while a command runs.
 #[derive(Clone)]
 pub struct Frame {
     /// The cluster at that moment.
     pub cluster: Cluster,
-    /// The number of the step that has just been taken. Without one, a fault has begun or ended.
+    /// The number of the step that has just been taken. `None` if the frame shows a fault beginning or
+    /// ending.
     pub step: Option<usize>,
-    /// The place of the command.
+    /// The index in `Game::turns` of the running command.
     pub turn: usize,
-    /// The limit with which that command pauses here.
+    /// The value of `Command::limit` that would pause the command at this frame.
     pub limit: u16,
 }
 
-/// A game so far.
+/// A game in progress: an initial path, the commands played after it, and the resulting states.
 #[derive(Clone)]
 pub struct Game {
     /// The system of `trace`.
@@ -83,7 +86,7 @@ pub struct Game {
     pub states: Vec<State>,
     /// The commands.
     pub turns: Vec<Turn>,
-    /// The latest moments.
+    /// The latest animation frames.
     pub frames: VecDeque<Frame>,
     /// The cluster now.
     pub cluster: Cluster,
@@ -102,7 +105,7 @@ impl Game {
             cluster.take(&system, step);
             states.push(cluster.state.clone());
         }
-        // A network that repeats its messages would never become quiet.
+        // Deliver each message only once from here on. A duplicating network would never become quiet.
         cluster.state.network.keep_once(|_| true);
         let mut game = Game {
             trace: Trace::new(system.scope.name, path.mutant.as_deref(), steps),
@@ -117,7 +120,7 @@ impl Game {
         Ok(game)
     }
 
-    /// The game after `commands`. The error says which limit it has reached.
+    /// Plays `commands`, and returns the resulting game. Fails with a message if a limit is reached.
     pub fn after(mut self, commands: &[Command], deadline: &mut Deadline) -> Result<Game, String> {
         for command in commands {
             let first = self.states.len();
@@ -190,8 +193,9 @@ impl Game {
         properties::reasons(&self.system, state, properties::violated(&self.system, state))
     }
 
-    /// The client's last answer, after the latest ones that it does not get in the `other` game. Harm is
-    /// often a contradiction between two answers, of which only the earlier one is wrong.
+    /// Summarizes how the game ends for the client: its latest answers that do not occur in the `other` game,
+    /// and then its last answer. The last answer alone is not enough, because it is often a correct answer
+    /// that contradicts an earlier, wrong one.
     pub fn ending(&self, other: &Game) -> Vec<String> {
         let answers =
             |game: &Game| Vec::from_iter(game.cluster.client.exchanges.iter().map(Exchange::to_string));

@@ -18,13 +18,13 @@ use katakv_model_trace::Trace;
 /// A user's search gives up after this many walks.
 pub const WALKS_MAX: u64 = 8_000;
 
-/// Once an answer is wrong, the search looks for a better case only up to this many walks.
+/// Once the search has found a wrong answer, it looks for a better example only up to this total of walks.
 const WALKS_TO_IMPROVE: u64 = 3_000;
 
 /// The search shrinks this many findings of each kind, and keeps the shortest.
 const CANDIDATES: usize = 6;
 
-/// What commands can lead to, the most telling first.
+/// The kinds of failure that a walk can find. The search prefers earlier variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Finding {
     WrongAnswer,
@@ -36,7 +36,7 @@ enum Finding {
 
 /// One game played twice: under a mutant's rules, and under the sound ones.
 pub struct Futures {
-    /// Under the rules of the path.
+    /// The game under the rules that the initial path was found with, usually a mutant's.
     pub wrong: Game,
     /// The sound protocol takes the steps of the path as nearly as it can, and then gets the same commands.
     pub sound: Game,
@@ -60,15 +60,17 @@ impl Futures {
         })
     }
 
-    /// Searches for commands that harm the client, or else for such as lead to the game's first violation.
-    /// `goes_on` gets the number of walks so far, and may end the search with an error.
+    /// Searches for commands that harm the client. Failing that, returns commands that cause the game's first
+    /// violation of a property. `goes_on` gets the number of walks so far, and may end the search with an
+    /// error.
     pub fn search(
         &self,
         walks: u64,
         goes_on: &mut dyn FnMut(u64) -> Result<(), String>,
     ) -> Result<Option<Vec<Command>>, String> {
         if self.wrong.cluster.client.harm.is_some() {
-            // The sound protocol may not have answered yet.
+            // The client is already harmed. Only deliver what is in flight, so that the correct protocol's
+            // game also has an answer to compare.
             return Ok(Some(vec![Verb::Settle.into()]));
         }
         let mut found: Vec<(Finding, Vec<Command>)> = Vec::new();
@@ -106,7 +108,8 @@ impl Futures {
         }
     }
 
-    /// A mutant is not blamed for harm that the sound protocol does, too.
+    /// Whether the harm of `commands` is the mutant's fault: the correct protocol runs them without harm.
+    /// Always true if there is no mutant.
     fn needs_the_bug(&self, commands: &[Command]) -> bool {
         self.wrong.trace.mutant.is_none() || end_of(&self.sound, commands).client.harm.is_none()
     }

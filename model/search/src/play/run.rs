@@ -1,4 +1,4 @@
-//! The steps of each command.
+//! Runs a sandbox command by expanding it into steps of the model.
 
 use super::client::{Answer, Harm};
 use super::cluster::{Cluster, leads};
@@ -9,24 +9,25 @@ use katakv_model_lib::process::text::joined;
 use katakv_model_lib::transitions::no_op_request;
 use katakv_model_lib::{Action, MemNode, NetworkKind, System, words};
 
-/// Under a wrong protocol, messages may go in circles.
+/// The most follow-up steps of one command. Without a limit, a mutant could exchange messages for ever.
 const FOLLOWING_STEPS_MAX: u16 = 600;
 
-/// Enough for a leader to miss eight heartbeats and step down, and for an election after that.
+/// The most rounds of timeouts in one `wait`: enough for a leader to step down after eight unanswered
+/// heartbeats, and for an election after that.
 const ROUNDS_MAX: usize = 12;
 
 const NO_LEADER: &str = "No leader serves, so the request is not sent.";
 const IMPOSSIBLE: &str = "The scope does not allow this here, or its budget is spent.";
 
-/// Sees the cluster after each step, with the number of following steps so far. Without a step, a fault has
-/// begun or ended.
+/// A callback that gets each step, the cluster after it, and the command's number of follow-up steps so far.
+/// The step is `None` when a fault begins or ends.
 pub(super) type Observer<'a> = &'a mut dyn FnMut(Option<&Action>, &Cluster, u16);
 
 /// How a command has ended.
 pub(super) struct Ended {
-    /// Why the command itself has done nothing.
+    /// The reason, if the command could not be carried out.
     pub(super) refusal: Option<&'static str>,
-    /// After how many following steps the limit has paused the cluster, if it has.
+    /// If the command's limit has paused the cluster: how many follow-up steps, such as deliveries, had run.
     pub(super) paused_at: Option<u16>,
 }
 
@@ -110,7 +111,8 @@ impl Run<'_> {
                 (self.observer)(None, cluster, 0);
             }
             Verb::Drop if cluster.state.network.kind() == NetworkKind::Ordered => return Err(IMPOSSIBLE),
-            // In the trace these messages stay in flight for ever, which is how the model loses one.
+            // Dropping messages adds no step to the trace: in the model, a lost message is one that is never
+            // delivered.
             Verb::Drop => cluster.state.network.keep_once(|_| false),
             _ if cluster.is_down(target?) => return Err("That node is down."),
             _ => {
@@ -130,7 +132,7 @@ impl Run<'_> {
         }
     }
 
-    /// Takes a step that counts towards the limit, unless that is reached.
+    /// Takes a follow-up step, or pauses the cluster if the command has reached its limit of such steps.
     fn follow(&mut self, step: &Action) {
         self.is_paused = self.followed == self.limit;
         if !self.is_paused {
@@ -172,7 +174,8 @@ impl Run<'_> {
             }
             if self.cluster.is_calm() || before.all().eq(self.cluster.state.all()) {
                 heartbeats.and(elections)?;
-                // A stalled disk excuses any delay.
+                // From now on the client may expect answers, unless a disk is stalled, which can delay them
+                // indefinitely.
                 self.cluster.has_waited = self.cluster.stalled.is_empty();
                 self.check_awaited_writes();
                 break;
@@ -200,7 +203,8 @@ impl Run<'_> {
         result
     }
 
-    /// With check-quorum, a leader either commits a write, or steps down and says so.
+    /// Reports harm if a quorum write is still unanswered although the cluster should be available. With
+    /// check-quorum, a leader must either commit the write, or step down and tell the client.
     fn check_awaited_writes(&mut self) {
         let awaited = self.cluster.client.exchanges.iter().find(|exchange| {
             matches!(exchange.answer, Answer::Awaited(_))
@@ -218,7 +222,8 @@ impl Run<'_> {
         }
     }
 
-    /// Writes at `node` if that serves, and otherwise at the leader, as a client does that is redirected.
+    /// Writes at `node` if it is a serving leader. Otherwise writes at the current leader, like a redirected
+    /// client.
     fn put(&mut self, verb: Verb, node: Option<NodeId>) -> Result<(), &'static str> {
         if self.system.scope.has_writing_client() {
             return Err("On this path only the scope's scripted client writes. “Start over” to put.");
@@ -245,7 +250,8 @@ impl Run<'_> {
             .cluster
             .step_for(self.system, verb, leader)
             .ok_or(IMPOSSIBLE)?;
-        // The token has room for one position in doubt, so a client resolves that before it writes.
+        // The session token can track only one unconfirmed entry of an earlier epoch. Check that entry with a
+        // read before the write can add another.
         if self.cluster.client.token.in_doubt.is_some() {
             self.get(leader)?;
         }
@@ -253,7 +259,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// A session read. If the token has a position in doubt, a first request resolves that.
+    /// Runs a session read, starting at the replica `first`. If the token has an unconfirmed entry of an
+    /// earlier epoch, an extra request first checks that the entry has survived.
     fn get(&mut self, first: NodeId) -> Result<(), &'static str> {
         let token = self.cluster.client.token;
         if !self.cluster.can_read_under(token.position()) {
@@ -267,8 +274,9 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Asks one replica after another, until one answers. As in the model's client, a value counts even if it
-    /// is older than the request: the real client's check for that must not hide the bug of a replica.
+    /// Asks one replica after another, until one answers. Accepts even a value that is older than the
+    /// request's position. The real client would discard such a value, which here would hide the replica's
+    /// bug.
     fn ask_in_turn(&mut self, first: NodeId, mut request: RequestBody) -> Option<Reply> {
         let mut ids = self.cluster.ids();
         ids.sort_by_key(|id| *id < first);

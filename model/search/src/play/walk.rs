@@ -1,5 +1,5 @@
-//! Random walks over commands, and their shrinking. This only steers the search: `harm.rs` plays each finding
-//! again.
+//! Generates and shrinks random sequences of commands. A bug here cannot cause a false report, because
+//! `harm.rs` replays each finding.
 
 use super::cluster::Cluster;
 use super::command::{Command, Verb};
@@ -29,7 +29,8 @@ pub(super) fn walk(game: &Game, seed: u64) -> (Vec<Command>, Cluster) {
             run(&mut cluster, command);
             commands.push(command);
         }
-        // Harm shows only if the client asks, so a copy of the client tries each replica.
+        // A wrong state shows only in replies. So probe with a read at each replica, and with a write if the
+        // cluster has had time to recover. Each probe runs on a copy of the cluster.
         let gets = cluster.ids().into_iter().map(|id| Verb::Get.at(id));
         for probe in cluster.has_waited.then_some(PUT.into()).into_iter().chain(gets) {
             let probe = Command::limited(probe, Some(0));
@@ -44,7 +45,7 @@ pub(super) fn walk(game: &Game, seed: u64) -> (Vec<Command>, Cluster) {
     (commands, cluster)
 }
 
-/// A command, or a few that belong together.
+/// Generates a random command of the given `kind`, or a few commands that belong together.
 fn draw(kind: usize, system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec<Command> {
     let ids = cluster.ids();
     let node = dice.one_of(&ids);
@@ -52,7 +53,7 @@ fn draw(kind: usize, system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec
     let limit = (dice.below(4) == 0).then(|| dice.below(8) as u16);
     let single = |verb: Verb| vec![verb.at(node).limited(limit)];
     match kind {
-        // Another partition of the network.
+        // Partition the network in a new way.
         0 => {
             let count = dice.one_of(&[0, 1, 1, ids.len() - 2, ids.len() - 2]);
             let mut commands = Vec::from_iter((dice.below(2) == 0).then_some(Verb::Drop.into()));
@@ -85,7 +86,7 @@ fn draw(kind: usize, system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec
     }
 }
 
-/// `commands` without all that `shows` does not need, and in the plainest words.
+/// Removes and simplifies commands for as long as `shows` confirms that they still reproduce the finding.
 pub(super) fn shrunk(mut commands: Vec<Command>, shows: impl Fn(&[Command]) -> bool) -> Vec<Command> {
     while let Some(simpler) = simpler(&commands).into_iter().find(|simpler| shows(simpler)) {
         commands = simpler;
@@ -97,7 +98,8 @@ fn simpler(commands: &[Command]) -> Vec<Vec<Command>> {
     let replaced = |place, by: &[Command]| [&commands[..place], by, &commands[place + 1..]].concat();
     let mut all = Vec::from_iter((0..commands.len()).rev().map(|place| replaced(place, &[])));
     for (place, command) in commands.iter().enumerate() {
-        // A fault can often go only together with its repair.
+        // Also try removing two commands at one node: a fault can often be removed only together with its
+        // repair.
         for earlier in (0..place).filter(|earlier| commands[*earlier].node == command.node) {
             let mut without_both = replaced(place, &[]);
             without_both.remove(earlier);

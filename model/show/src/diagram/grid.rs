@@ -10,7 +10,7 @@ pub(crate) const STYLE: &str = include_str!("grid.css");
 /// In a longer log a cell has only its epoch.
 const WITH_CONTENT_MAX: u64 = 6;
 
-/// How many indexes the sandbox shows.
+/// How many entries at the end of the logs the sandbox shows.
 const LOG_END: u64 = 6;
 
 pub(crate) const LEGEND: &str = "<p class=\"legend\">A colour per epoch. \
@@ -44,7 +44,8 @@ impl Grid<'_> {
         )
     }
 
-    /// One replica's cells at the last indexes of the longest log.
+    /// Renders the tail of a replica's log as HTML. All replicas show the same indexes: the last of the
+    /// longest log.
     pub(crate) fn log_end(&self, replica: &Replica) -> String {
         let hidden = self.length().saturating_sub(LOG_END);
         let cells = (hidden + 1..=self.length()).map(|index| self.cell(replica, Index(index), true));
@@ -77,7 +78,7 @@ impl Grid<'_> {
             .max_by_key(|node| node.epoch())
     }
 
-    /// What that leader knows of a follower.
+    /// The replication progress of follower `id`, as tracked by the leader of the latest epoch.
     pub(crate) fn window(&self, id: NodeId) -> Option<&Progress> {
         Some(self.leader()?.followers().find(|(peer, _)| *peer == id)?.1)
     }

@@ -224,7 +224,9 @@ impl SentMessages {
                 }
                 Effect::Reply { request, reply } => {
                     let actor = system.sender_of(*request);
-                    // Under its own id, the reply to a request without effect would read as a token.
+                    // Use id 0 if no actor sent the request. The original id may be `NO_REQUESTER`, which
+                    // equals `TOKEN`, so the reply would be labelled as a session token passed between
+                    // clients.
                     let reply = Msg::Reply(actor.map_or(RequestId(0), |_| *request), reply.clone());
                     self.send(
                         number,

@@ -15,7 +15,7 @@ use katakv_model_trace::{Claim, Claimed, FairRun, Question, Trace};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// Every request reads each expression of its address again, and evaluates it at every step.
+/// The most expressions in a URL. Every request parses each of them again, and evaluates it at every step.
 const EXPRESSIONS_MAX: usize = 64;
 
 /// All of an address but its path. `scope` and `mutant` stand there as text, and the other fields as JSON.
@@ -67,7 +67,7 @@ impl Setting {
         }
     }
 
-    /// The address of a game that begins in the first state.
+    /// The URL of a sandbox game that plays `commands` from the initial state.
     pub(super) fn game(&self, commands: &str) -> String {
         self.address(&[0]).replacen("steps", "play", 1) + "&do=" + commands
     }
@@ -141,7 +141,8 @@ impl World<'_> {
                 "the Explorer takes at most {EXPRESSIONS_MAX} expressions: remove some"
             ));
         }
-        // A trace would only say that its scope is unknown, and not which bound is wrong.
+        // Validate the scope first, for an error that names the wrong bound. Loading the trace would only
+        // report an unknown scope.
         scopes::by_name(&setting.scope).map_err(|error| error.to_string())?;
         let conditions =
             |texts: &[String]| Result::from_iter(texts.iter().map(|it| language.condition(it, &[])));

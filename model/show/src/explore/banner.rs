@@ -43,7 +43,7 @@ pub(super) fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a st
         .collect()
 }
 
-/// The paragraphs of these mistakes, without the names of the methods that decide.
+/// Renders each of a mutant's wrong decisions as a paragraph, without the name of its `Rules` method.
 pub(super) fn told(mistakes: &[Mistake]) -> String {
     String::from_iter(mistakes.iter().map(|Mistake { text, .. }| {
         let around = text.split_once(" (`").zip(text.split_once("`)"));

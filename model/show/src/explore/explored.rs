@@ -18,7 +18,8 @@ pub(super) struct Explored<M> {
     /// The properties that Stateright lists by name.
     named: Vec<&'static str>,
     banner: Option<Banner>,
-    /// The search's limits of time and memory. They count from its first state, so from the user's click.
+    /// The search's limits of time and memory. The clock starts at the first state visited, which is when the
+    /// user starts the search.
     deadline: Mutex<Option<Deadline>>,
     is_cut_off: AtomicBool,
 }
@@ -50,8 +51,8 @@ impl<M: SystemModel> Explored<M> {
         !self.is_cut_off.load(Ordering::Relaxed)
     }
 
-    /// Stateright reports a search as done however it has ended. So this property fails wherever the search is
-    /// incomplete: the model has panicked, a state was dropped, or a limit is reached.
+    /// A property that fails if the search is incomplete: the model has panicked, a state was dropped, or a
+    /// limit is reached. Without it, Stateright would report such a search as done.
     fn can_go_on(&self, state: &M::State) -> bool {
         let system = self.model.system();
         let goes_on = guard_panic(|| {

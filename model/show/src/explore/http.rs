@@ -6,10 +6,11 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
-/// Enough for the address of the longest trace.
+/// The size limit of the request line and headers: enough for the URL of the longest trace.
 const HEAD_BYTES_MAX: u64 = 256 << 10;
 const BODY_BYTES_MAX: u64 = 16 << 20;
-/// Parsing takes over a hundred bytes for each JSON value, so the size of a body does not bound its memory.
+/// The most JSON values in a body. Parsing takes over a hundred bytes for each value, so the size limit alone
+/// would allow too much memory.
 const JSON_VALUES_MAX: usize = 100_000;
 
 /// How long a client may stay silent before its connection is closed.
@@ -97,7 +98,7 @@ fn nested_values(json: &str) -> usize {
     count
 }
 
-/// `status` is a code and its reason, as in `200 OK`.
+/// Writes an HTTP response. `status` is a code and its reason, as in `200 OK`.
 pub(super) fn respond(mut stream: &TcpStream, status: &str, body: &str) -> io::Result<()> {
     let length = body.len();
     let response =

@@ -4,12 +4,12 @@ use katakv_model_lib::properties::{self, witnesses};
 use katakv_model_lib::scopes::Guarantee;
 use katakv_model_lib::{State, System};
 
-/// For each possible action and each property, Stateright replays the paths of everything that its search has
-/// found. So a list of all properties would be slow.
+/// The most properties that the Explorer lists by name. Listing all would be slow: for each possible action
+/// and each property, Stateright replays every path that its search has discovered.
 pub(super) const NAMED_MAX: usize = 6;
 
-/// The properties of the scope's guarantee, those that the `last` state of the opened path violates, and those
-/// whose witnesses the scope shows.
+/// Chooses the properties to list by name: first those of the scope's guarantee, then those violated in
+/// `last`, the final state of the opened path, then those that the scope is meant to exercise.
 pub(super) fn properties_of(system: &System, last: &State) -> Vec<&'static str> {
     let mut names = Guarantee::of(&system.scope).map_or(Vec::new(), |it| it.properties.to_vec());
     let violated = properties::names(properties::violated(system, last));

@@ -83,7 +83,7 @@ enum Ask {
     Read { name: String, text: String },
     /// The steps that can follow the path, as Stateright's page takes them.
     Next,
-    /// The sentence of each step of the path.
+    /// A description of each step of the path.
     Taken,
     /// The markup of a state, for so many pixels.
     View { now: usize, width: u16 },
@@ -91,13 +91,13 @@ enum Ask {
     Futures { now: usize },
     /// A search from the end of the path.
     Find(search::Wanted),
-    /// Something about a game that follows the path.
+    /// A request about a sandbox game that continues the path.
     Play(sandbox::Play),
-    /// The board of a lesson's scene.
+    /// The sandbox's markup for one scene of a lesson.
     Lesson { lesson: usize, scene: usize },
 }
 
-/// An error without its advice for the command line, which the reader of a link does not have.
+/// Rewrites an error for the browser, where advice about command-line usage would not help.
 fn for_the_page(error: &str) -> String {
     error
         .replace(

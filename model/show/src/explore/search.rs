@@ -53,7 +53,8 @@ impl Wanted {
             claimed.claim.shown.retain(|shown| shown != text);
             claimed.claim.shown.push(text.to_owned());
         } else if goal.needs_refinement() {
-            // Without this claim, the page of a mutant would not show the violation.
+            // Record the query in the trace. Under a mutant, the page shows a violation of refinement only if
+            // asked to.
             claimed.claim.question = Some(Question::Find(text.to_owned()));
             claimed.claim.run = None;
         }

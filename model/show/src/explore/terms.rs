@@ -1,4 +1,4 @@
-//! The words in an explanation that a reader who knows Raft has yet to learn.
+//! A glossary of this project's terms, which the Explorer adds to explanations that use them.
 
 /// The stem of each word, and its meaning.
 const TERMS: [(&str, &str); 8] = [
@@ -35,7 +35,7 @@ const TERMS: [(&str, &str); 8] = [
     ),
 ];
 
-/// The meanings of the words in `text`, if it has any.
+/// The definitions of the glossary terms that occur in `text`, or `None` if none occurs.
 pub(super) fn explained(text: &str) -> Option<String> {
     let used = TERMS.iter().filter(|(stem, _)| text.contains(stem));
     let meanings = Vec::from_iter(used.map(|(_, meaning)| *meaning));

@@ -4,7 +4,8 @@ use katakv_model_lib::process::text_file;
 use katakv_model_trace::{Claimed, file::ReadError};
 use serde::de::IgnoredAny;
 
-/// Enough for the longest trace. Each value takes far more memory than its text.
+/// The most JSON values in an uploaded trace: enough for the longest one. A parsed value takes far more
+/// memory than its text.
 const JSON_VALUES_MAX: usize = 400_000;
 
 pub(super) fn first_trace(name: &str, text: &str) -> Result<Claimed, String> {
@@ -18,7 +19,8 @@ pub(super) fn first_trace(name: &str, text: &str) -> Result<Claimed, String> {
     Ok(traces.into_iter().next().ok_or("the file holds no trace")?)
 }
 
-/// Malformed JSON is returned whole, so that the parser can say what is wrong.
+/// Cuts `text` after its first JSON value. Malformed JSON is returned whole, so that the parser can say what
+/// is wrong.
 fn first_json_value(text: &str) -> Result<&str, String> {
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
     let first = match values.next() {
@@ -31,7 +33,8 @@ fn first_json_value(text: &str) -> Result<&str, String> {
     }
 }
 
-/// The second `scope:` line is kept, because it tells the parser that the words before it are a title.
+/// Cuts `text` after its second `scope:` line, where the second trace begins. That line is kept, because it
+/// tells the parser that the words before it are a title.
 fn up_to_second_scope(text: &str) -> &str {
     let mut scopes = 0;
     let kept = text.split_inclusive('\n').take_while(|line| {

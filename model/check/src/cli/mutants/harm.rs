@@ -1,4 +1,4 @@
-//! `mutants --harm`.
+//! `mutants --harm`: continues each mutant's counterexample until a client notices the bug.
 
 use super::title;
 use crate::cli::{NOT_EXHAUSTED, error, interrupt};
@@ -38,7 +38,7 @@ pub(super) fn run(mutants: &[&'static Mutant], with_steps: bool) -> Result<ExitC
     Ok(ExitCode::SUCCESS)
 }
 
-/// The shortest counterexample, or else the start of the mutant's scope.
+/// The mutant's shortest counterexample. If there is none, an empty trace in the mutant's scope.
 fn counterexample(mutant: &'static Mutant) -> Trace {
     let golden = trace_source::golden_counterexample(mutant).filter(|trace| trace.scope == mutant.scope);
     golden
@@ -46,7 +46,8 @@ fn counterexample(mutant: &'static Mutant) -> Trace {
         .unwrap_or_else(|| Trace::new(mutant.scope, Some(mutant.name), Vec::new()))
 }
 
-/// What a client suffers after `path`: in one line, or `with_steps` as a trace. `None` if no harm is found.
+/// Searches on from `path` for a failure that a client notices. Describes the failure in one line, or as a
+/// whole trace if `with_steps` is set. Returns `None` if the search finds none.
 fn after(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
     let mut deadline = Deadline::new(Scope::BASE.stop);
     let start = Futures::new(path, &mut deadline)?;

@@ -40,9 +40,9 @@ const LOOPS: [&str; 4] = [".all", ".exists", ".map", ".filter"];
 /// How many results are remembered.
 const SLOTS: usize = 1 << 19;
 
-/// Digests of what evaluations have seen, with the result in the lowest bit. Most states differ from an
-/// earlier one only in what an expression does not see. All expressions share this cache, so its size is
-/// fixed.
+/// A cache of evaluation results. Each slot holds a hash of an evaluation's inputs, with the result in the
+/// lowest bit. Hits are common, because most states differ only in fields that an expression does not read.
+/// All expressions share the cache, so its size is fixed.
 static RESULTS: [AtomicU64; SLOTS] = [const { AtomicU64::new(0) }; SLOTS];
 
 static NEXT_ID: AtomicU64 = AtomicU64::new(0);
@@ -86,7 +86,7 @@ pub struct Expression {
     is_negated: bool,
     /// The text of each part that can be skipped, and whether an evaluation has reached it.
     probes: Vec<(String, AtomicBool)>,
-    /// Tells the [`RESULTS`] of this expression from those of all others.
+    /// A unique id, which is hashed into this expression's keys in the shared [`RESULTS`] cache.
     id: u64,
 }
 
@@ -157,24 +157,30 @@ impl Expression {
         self.variables.iter().any(|name| name == variable)
     }
 
-    /// Whether `last.kind == "deliver"` alone makes the expression true. All other values are missing in this
-    /// evaluation, and CEL passes over a missing value only where it cannot change the result.
+    /// Whether the expression is certain to be true after every message delivery. Evaluates it with only
+    /// `last.kind == "deliver"` defined: CEL ignores an undefined value only if it cannot change the result.
     fn holds_after_any_delivery(&self) -> bool {
         let mut context = Context::with_env(Arc::clone(&FUNCTIONS));
         context.add_variable_from_value("last", value(serde_json::json!({"kind": "deliver"})));
-        // `has(last.node)` would notice the missing field, and nested loops over literals could take long.
+        // Do not try expressions with `has`, which would observe the undefined fields, or with many loops,
+        // which could take long.
         let is_plain = !self.text.contains("has") && loops(&self.text) <= 2;
         is_plain
             && on_large_stack(|| context.resolve(&self.parsed).ok()).flatten()
                 == Some(Value::Bool(!self.is_negated))
     }
 
-    /// Switches off reductions. With `before`, two states must have the same names. With `before` or
-    /// `sees_deliveries`, a delivery that changes nothing is a step like any other.
+    /// Switches off the state-space reductions that could change the expression's result:
+    ///
+    /// - Symmetry, if the expression tells nodes apart or reads `before`. A node must have the same name in
+    ///   the states before and after a step.
+    /// - The pruning of messages and deliveries without effect, if the expression reads `before` or
+    ///   `messages`, or if `sees_deliveries` is set.
     fn switch_off(&self, scope: &mut Scope, sees_deliveries: bool) {
         scope.symmetry &= !self.sight.tells_apart && !self.sees_before();
         if sees_deliveries || self.sees_before() || self.sees("messages") {
-            // The name changes with these, since a trace needs them. The scope must show the same witnesses.
+            // `scopes::with` adds both settings to the scope's name, so a trace replays with them. It also
+            // clears `shows`, the situations that a search must reach, so restore that list.
             let bounds = "drop_dead_messages=false,skip_no_op_deliveries=false";
             *scope = Scope {
                 shows: scope.shows,
@@ -207,7 +213,8 @@ impl Expression {
             (state.property_digest(), state.ledger.spent(), in_flight)
         };
         digest(&(
-            // The `answers` of a write depend on the rules.
+            // The rules are part of the key, because a mutant can give other `answers` about a write in the
+            // same state.
             (
                 system.scope.name,
                 std::ptr::from_ref(system.rules),

@@ -3,7 +3,8 @@
 use katakv_model_lib::process::suggest;
 use std::fmt;
 
-/// Says that `name` is no `what`, and lists the `known` ones. The Explorer has no `--help` to refer to.
+/// The error for an unknown `name` of the kind `what`. The message lists all `known` names, because a user of
+/// the Explorer has no `--help`.
 pub(super) fn unknown(what: &str, name: &str, known: &[&str]) -> String {
     suggest::unknown_with(what, name, known, &format!("there are: {}", known.join(", ")))
 }

@@ -1,4 +1,4 @@
-//! The trace of each lesson contains its event, and its wrong design ends in harm.
+//! Tests that each lesson shows the event that it teaches, and that its buggy variant harms the client.
 
 use super::game;
 use crate::reference::explorer;

@@ -53,7 +53,8 @@ fn every_scope_has_a_playable_one_that_its_name_describes() {
     }
 }
 
-/// Otherwise the client would cry wolf, and every harm of a mutant would be in doubt.
+/// Guards against false alarms. If the client reported harm under the correct protocol, its reports about
+/// mutants would mean nothing.
 #[test]
 fn the_sound_protocol_harms_no_client() {
     for scope in [
@@ -134,7 +135,8 @@ fn the_search_goes_on_from_the_game_and_falls_back_to_a_violation() {
     assert_eq!(search(&found), None);
 }
 
-/// An action every three seconds, and a failover or a partition twice a minute.
+/// The sandbox's budgets must last for ten minutes of play, with an action every three seconds, and a
+/// failover or a network partition twice a minute.
 #[test]
 fn ten_minutes_of_play_spend_no_budget() {
     let round = |number: usize| {
@@ -147,7 +149,7 @@ fn ten_minutes_of_play_spend_no_budget() {
     assert!(game.turns[199].answers()[0].contains("v19"));
 }
 
-/// The conformance suite replays that file on real nodes.
+/// Keeps `played-in-the-sandbox.trace` up to date, because the conformance suite replays it on real nodes.
 #[test]
 fn the_saved_game_is_what_the_sandbox_plays() {
     let saved = include_str!("../../../../../specs/traces/saved/played-in-the-sandbox.trace");

@@ -1,6 +1,6 @@
-//! Every kind of query against a naive search. A seed decides a scope, a mutant, a trace to begin with, and
-//! some queries. `SEEDS=100..2000` runs other seeds, and `--nocapture` prints how the verdicts are
-//! distributed.
+//! Compares every kind of query with a naive reference search. A seed decides a scope, a mutant, a trace to
+//! begin with, and some queries. `SEEDS=100..2000` runs other seeds, and `--nocapture` prints how the
+//! verdicts are distributed.
 
 mod naive;
 mod predicates;
@@ -35,11 +35,12 @@ const TINY: [&str; 10] = [
     "start=leading,crashes=1,recall_attempts=1",
 ];
 
-/// A tiny scope, the end of a walk through any scope, or the last steps of a mutant's counterexample.
+/// Picks a random trace for the queries to start from: in a tiny scope, a random walk through any scope, or a
+/// mutant's counterexample without up to three of its last steps.
 fn draw_start(dice: &mut Dice) -> Option<Trace> {
     let mut mutants = Vec::from_iter(mutants::ALL);
     if dice.below(4) == 0 {
-        // Under these few, a replica fails an assertion.
+        // Favour the few mutants that make a replica fail an assertion.
         mutants.retain(|mutant| mutant.killed_by.name() == "no valid message is refused");
     }
     let mutant = dice.one_of(&mutants);

@@ -42,9 +42,10 @@ impl Graph {
         })
     }
 
-    /// The moment in the first state, and the one after each step. `None` if a step is not possible.
+    /// Replays `steps`, and returns the initial state and the state after each step. `None` if a step is not
+    /// possible.
     pub fn follow(&mut self, steps: &[Action]) -> Option<Vec<At>> {
-        // The scope begins where it does without any query.
+        // Compute the initial state with the default reduction, which a query may have switched off.
         let plain = Scope {
             skip_no_op_deliveries: true,
             ..self.scope
@@ -58,8 +59,8 @@ impl Graph {
         Some(path)
     }
 
-    /// The moments that can follow `start`, with their distance, the nearest first; and whether these are
-    /// all.
+    /// Searches breadth-first from `start`, along steps that satisfy `only`. Returns each point reached with
+    /// its distance, nearest first, and whether the search was exhaustive.
     pub fn search(&mut self, start: &At, only: &Predicate) -> (Vec<(usize, At)>, bool) {
         let mut moments = vec![(0, start.clone())];
         let mut expanded = HashSet::new();
@@ -77,7 +78,8 @@ impl Graph {
         (moments, true)
     }
 
-    /// Whether a fair run that begins with `prefix` owes the goal for ever. `None` if the search gives up.
+    /// Whether some fair run that begins with `prefix` violates `property`: the goal is due, but is never
+    /// reached. `None` if the search gives up.
     pub fn violates(&mut self, prefix: &[At], only: &Predicate, property: &LeadsTo) -> Option<bool> {
         let runs = Runs::new(System::new(self.scope, self.rules), false, Vec::new());
         let is_owed = (prefix.iter()).fold(property.whenever.is_none(), |was, at| property.is_owed(was, at));
@@ -125,7 +127,8 @@ impl LeadsTo {
         is_due && !self.goal.holds(at)
     }
 
-    /// Whether fair steps from `open` reach a cycle on which a timer fires and the goal stays owed.
+    /// Whether fair steps from the points in `open` reach a cycle in which a timer fires, and the goal is due
+    /// but never reached. Such a cycle violates liveness.
     fn has_owing_cycle(&self, runs: &Runs, mut open: Vec<(Point, bool)>) -> Option<bool> {
         let mut numbers = HashMap::new();
         let mut number = |point: &Point, is_owed: bool| {

@@ -7,7 +7,7 @@ use katakv_model_search::mix::dice::Dice;
 use std::fmt;
 use std::rc::Rc;
 
-/// A moment of a run.
+/// A point in a run: a state, with the step and the state before it.
 #[derive(Clone)]
 pub struct At {
     pub before: Rc<State>,
@@ -38,7 +38,7 @@ impl At {
 
 type Table<F> = &'static [(&'static str, F)];
 
-/// Numbers of the node `$`.
+/// The numeric fields of a node, each in CEL and in Rust. `$` is a placeholder for the node.
 const OF_NODE: Table<fn(&Replica) -> u64> = &[
     ("$.epoch", |it| it.node().epoch().0),
     ("$.last", |it| it.node().log().last().index.0),
@@ -64,7 +64,7 @@ const OF_NODE: Table<fn(&Replica) -> u64> = &[
     }),
 ];
 
-/// Numbers of a state. `@` stands for `before.`, or for nothing.
+/// The numeric fields of a state, each in CEL and in Rust. `@` is a placeholder for an optional `before.`.
 const OF_STATE: Table<fn(&State) -> usize> = &[
     ("@writes", |it| it.ledger.levels.len()),
     ("@crashes", |it| it.ledger.crashes.into()),
@@ -119,7 +119,7 @@ const COMPARISONS: Table<fn(&u64, &u64) -> bool> =
 
 type Number = Box<dyn Fn(&State) -> u64>;
 
-/// A number of a state, with a text as in [`OF_STATE`].
+/// Picks a random numeric term. Returns its CEL text, with `@` as in [`OF_STATE`], and its Rust function.
 fn number(dice: &mut Dice) -> (String, Number) {
     let (field, of_node) = dice.one_of(OF_NODE);
     let small = dice.below(3);

@@ -1,5 +1,5 @@
-//! Each kind of query: drawn, asked of the real search, and compared with the reference. A query returns
-//! whether its answer is a path, or `None` if the scope is too large for the reference.
+//! Generates a random query of each kind, runs the real search, and compares the result with the reference.
+//! Each query returns whether a path was found, or `None` if the scope is too large for the reference.
 
 use super::naive::{Graph, LeadsTo};
 use super::predicates::{At, Predicate};
@@ -18,7 +18,7 @@ use katakv_model_trace::Claimed;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// True properties, which switch off different reductions.
+/// Invariants that always hold. Each makes the search switch off different state-space reductions.
 const TRUE: [&str; 3] = ["losses >= before.losses", "messages.size() >= 0", "n1.epoch >= 0"];
 
 pub struct Case<'a> {
@@ -54,7 +54,7 @@ impl Case<'_> {
         format!("{query:?}, only {:?}, from {:?}", self.only, self.from)
     }
 
-    /// Mostly a predicate that is false at the start.
+    /// Generates a random predicate, with a bias towards those that are false in the start state.
     fn predicate(&self, dice: &mut Dice) -> Predicate {
         loop {
             let sample = &self.moments[dice.below(self.moments.len())].1;
@@ -65,7 +65,8 @@ impl Case<'_> {
         }
     }
 
-    /// The violation of the built-in property `name`, or of any if the name is empty.
+    /// A predicate that is true where the built-in property `name` is violated. An empty name matches any
+    /// property.
     fn violation(&self, name: &'static str) -> Predicate {
         let system = self.system();
         Predicate::new(name, move |at| {
@@ -94,7 +95,8 @@ impl Case<'_> {
         let Some(found) = found else { return false };
         let searched = self.replays(goal, found);
         if searched.network == NetworkKind::Ordered && searched.drop_dead_messages {
-            // The path has no steps that only take a dead message out of the way.
+            // The real search drops messages that can have no effect, and so saves the steps that clear them
+            // from an ordered channel. Compute the expected length with the same reduction.
             let mut graph = Graph::new(searched, self.rules);
             let prefix = graph.follow(&self.from.steps).expect(&about);
             expected = nearest(&graph.search(&prefix[prefix.len() - 1], self.only).0, goal);
@@ -155,7 +157,8 @@ impl Case<'_> {
             assert!(seen.insert(steps), "repeated: {about}");
         }
         if traces.len() < count && nearest(&self.moments, &goal) == Some(1) {
-            // No renaming turns one kind of step into another, or a leader into a follower.
+            // `--count` merges paths that differ only in node names. Paths that differ in the kind of step,
+            // or in whether a leader takes it, must all be reported.
             let class = |step: &Action| {
                 let replica = self.moments[0].1.state.find(step.node());
                 (
@@ -239,14 +242,15 @@ impl Case<'_> {
         Some(is_violated)
     }
 
-    /// "Find from here", or with an empty text "Run to completion".
+    /// Tests the Explorer's "Find from here", or its "Run to completion" if the goal's text is empty.
     pub fn explore(&self, dice: &mut Dice) -> Option<bool> {
         let goal = if self.is_whole && dice.below(4) == 0 {
             self.violation("")
         } else {
             self.goal(dice)?
         };
-        // The Explorer applies a constraint from the first state on.
+        // Skip cases with both a prefix and a constraint: the Explorer would apply the constraint to the
+        // prefix, too.
         (self.from.steps.is_empty() || self.only.text == "true").then_some(())?;
         let opened = explorer(json!({"ask": "read", "name": "", "text": json!(self.from).to_string()}));
         let setting = json!({
@@ -296,7 +300,7 @@ pub fn explorer(request: Value) -> Value {
     last
 }
 
-/// The scope and the path of an address.
+/// Parses an Explorer URL into its scope and its path.
 pub fn address(address: &Value) -> (String, Vec<usize>) {
     let (path, query) = address
         .as_str()

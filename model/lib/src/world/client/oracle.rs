@@ -18,7 +18,8 @@ pub(super) struct Told {
 }
 
 impl Told {
-    /// Reads may miss the writes that were reported as `lost`. A state that was read is never excused.
+    /// Stops expecting the writes that were reported as `lost`. `newest_read` stays, because reads must be
+    /// monotonic even after a loss.
     pub(super) fn excuse(&mut self, lost: &LostRange) {
         self.key_write.take_if(|at| lost.contains(*at));
         self.newest_write.take_if(|at| lost.contains(*at));

@@ -11,14 +11,14 @@ use katakv_model_lib::CLIENT;
 use katakv_model_lib::words::records::without_ids;
 use std::ops::Range;
 
-/// The least room for the text of a step.
+/// The minimum width of a step's text, in pixels.
 const TEXT_MIN: i32 = 220;
 /// Room for the numbers of the steps, and from one lane to the next.
 const NUMBERS: i32 = 44;
 const LANE: i32 = 42;
 /// The width of a letter in wide fonts.
 const LETTER: i32 = 7;
-/// The least room for the link to a message in flight.
+/// The minimum width of the link to a message in flight, in characters.
 const LINK_LETTERS: usize = 26;
 const HEADS: i32 = 18;
 

@@ -1,4 +1,5 @@
-//! The sandbox around its stage: the controls, the verdict and the history.
+//! Renders the parts of the sandbox around the picture of the cluster: the controls, the verdict and the
+//! history.
 
 use super::stage;
 use crate::diagram::{LEGEND, escape};
@@ -21,7 +22,8 @@ pub(super) struct Extent {
     pub(super) steps: usize,
 }
 
-/// What `page/sandbox.js` shows. `lesson` is markup that stands above the controls.
+/// Builds the JSON for `page/sandbox.js`: the game's markup, and the animation frames after those already
+/// `shown`. `lesson` is markup to put above the controls.
 pub(super) fn answer(game: &Game, shown: Option<Extent>, lesson: &str) -> Value {
     let commands = game.commands();
     let is_new = |frame: &&Frame| {
@@ -134,7 +136,8 @@ fn buttons(game: &Game, id: NodeId) -> String {
     if game.system.scope.disks == Disks::Immediate {
         all.retain(|(verb, _)| *verb != Verb::Stall);
     }
-    // The client's own buttons reach only the latest leader.
+    // Give a deposed leader that still serves its own put button. The client's buttons reach only the latest
+    // leader.
     if replica.node().serving() && cluster.leader().map(MemNode::id) != Some(id) {
         all.push((Verb::Put(AckLevel::Quorum), "put here"));
     }
@@ -152,7 +155,8 @@ fn buttons(game: &Game, id: NodeId) -> String {
     }))
 }
 
-/// The harm and the first violation, or else that there is none.
+/// Renders the verdict: any failure that the client has noticed, and the first violated property or a note
+/// that all hold.
 pub(super) fn findings(game: &Game) -> String {
     let harm = game.cluster.client.harm.as_ref().map(ToString::to_string);
     let properties = match (game.violated_at, game.violations().first()) {
@@ -175,7 +179,7 @@ fn verdict(game: &Game) -> String {
     findings(game) + &paragraphs("remark", remark) + compare.unwrap_or_default()
 }
 
-/// Each command with its answers. Its steps are folded.
+/// Renders each command with its answers, and with its model steps in a collapsed list.
 fn history(game: &Game) -> String {
     let entry = |title: &str, steps: Range<usize>, answers: &[String]| {
         let class = if game.violated_at.is_some_and(|step| steps.contains(&step)) {
@@ -227,7 +231,7 @@ fn needs_more(scope: Scope) -> bool {
     budgets != [0; 7] || switches.contains(&true)
 }
 
-/// The value of each option is the address of a new game.
+/// Renders the menu of mutants. The value of each option is the URL of a new game with that mutant.
 fn bug_menu(chosen: Option<&Mutant>) -> String {
     static MENU: LazyLock<String> = LazyLock::new(|| {
         let option = |scope, name: Option<&str>| {

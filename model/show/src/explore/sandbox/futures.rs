@@ -1,4 +1,5 @@
-//! A game beside the same game without its bug: a row for each command, and the client's two answers.
+//! Renders two *futures* side by side: a game under a mutant, and the same game under the correct protocol.
+//! Each command gets a row with the client's answers on both sides.
 
 use super::{board, stage};
 use crate::diagram::{self, Sight, TraceSteps, escape};
@@ -10,13 +11,15 @@ use katakv_model_search::play::harm::Futures;
 use katakv_model_trace::Trace;
 use std::ops::Range;
 
-/// Drawing evaluates every property in every state of both games.
+/// The most steps of a game that is drawn side by side. Drawing evaluates every property in every state of
+/// both games.
 const STEPS_MAX: usize = 1_000;
 
-/// Each departure from the sound protocol costs a replay, so only an early violation is explained.
+/// A violation is explained only if it occurs within this many steps, because each of the mutant's wrong
+/// decisions costs a replay.
 const EXPLAINED_STEPS_MAX: usize = 200;
 
-/// The mistakes that the first violation needs.
+/// The mutant's wrong decisions that cause the game's first violation of a property.
 fn mistakes(game: &Game) -> Option<Vec<Mistake>> {
     let Trace { scope, mutant, steps } = &game.trace;
     let end = game.violated_at.filter(|step| *step <= EXPLAINED_STEPS_MAX)?;
@@ -30,7 +33,7 @@ fn drawn(game: &Game, mistakes: &[Mistake]) -> TraceSteps {
     TraceSteps::drawn(&game.system, &explained, false)
 }
 
-/// The number of the first step that is different, or has different effects.
+/// The number of the first step at which the two games differ, in the action or in its effects.
 fn first_difference(Futures { wrong, sound }: &Futures) -> usize {
     let outcome = |game: &Game, place: usize| {
         let step = game.trace.steps.get(place)?;
@@ -43,7 +46,7 @@ fn first_difference(Futures { wrong, sound }: &Futures) -> usize {
         .count()
 }
 
-/// `width` is that of one side.
+/// Renders the mutant's game and the correct game side by side, each `width` pixels wide.
 pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
     let Futures { wrong, sound } = futures;
     let mutant = wrong.trace.mutant.as_deref().and_then(mutants::find);
@@ -87,7 +90,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
             alike.push(title);
             continue;
         }
-        // The diagram in which the futures part is unfolded.
+        // Expand only the first section, in which the two games diverge.
         let open = if sections.is_empty() { " open" } else { "" };
         sections += &format!(
             "<details{open}><summary>{title}</summary>{}</details>{}",
@@ -117,7 +120,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
     ))
 }
 
-/// Two columns: 0 is the wrong side, and 1 the sound one.
+/// Renders two columns: `markup(0)` for the mutant, and `markup(1)` for the correct protocol.
 fn sides(markup: impl Fn(usize) -> String) -> String {
     format!(
         "<div class=\"sides\"><div>{}</div><div>{}</div></div>",

@@ -1,5 +1,5 @@
-//! Seven games with captions. Each plays the correct protocol, and then the obvious wrong design up to its
-//! harm.
+//! The Explorer's seven lessons: scripted sandbox games with captions. Each shows the correct protocol, and
+//! then a tempting but wrong design, until the client notices a failure.
 
 use super::board::{self, Extent};
 use crate::diagram::escape;
@@ -19,11 +19,11 @@ struct Lesson {
     /// What happens, in a sentence.
     event: String,
     scope: String,
-    /// The wrong design.
+    /// The name of the mutant that implements the wrong design.
     mutant: String,
-    /// Each scene goes on from the one before.
+    /// The scenes under the correct protocol. Each continues from the one before.
     correct: Vec<Scene>,
-    /// This scene begins with a new cluster.
+    /// The scene under the mutant, which begins with a new cluster.
     wrong: Scene,
 }
 
@@ -69,7 +69,8 @@ pub(in crate::explore) fn rows() -> String {
     )
 }
 
-/// The board of a scene, with the address of its game. Lessons are counted from 1.
+/// Renders scene `place` of lesson `number`, with the URL of its game. Lessons count from 1, and scenes from
+/// 0.
 pub(in crate::explore) fn answer(number: usize, place: usize) -> Result<Value, String> {
     let lesson = LESSONS
         .get(number.wrapping_sub(1))

@@ -1,7 +1,7 @@
-//! The sandbox, at addresses such as `#/play/0?scope=sandbox&do=put-quorum_kill-n0_wait`.
+//! The interactive sandbox, at URLs such as `#/play/0?scope=sandbox&do=put-quorum_kill-n0_wait`.
 //!
-//! Path and setting are those of any address, so a game can begin in any state. `do` has the commands of
-//! [`katakv_model_search::play`] that follow the path.
+//! The URL names a path and a scope like any other Explorer URL, so a game can begin in any state. `do` lists
+//! the commands of [`katakv_model_search::play`] to run after that path.
 //!
 //! | file | what it holds |
 //! |---|---|
@@ -43,20 +43,20 @@ pub(super) struct Play {
 #[derive(Deserialize)]
 #[serde(tag = "want", rename_all = "snake_case")]
 enum Want {
-    /// The markup of the game, and the frames that lead there from what the page has `shown`.
+    /// The markup of the game, and the animation frames after those that the page has already `shown`.
     Board { shown: Option<board::Extent> },
-    /// The markup of both futures, each this many pixels wide.
+    /// The markup of the game with and without its bug, side by side, each `width` pixels wide.
     Futures { width: u16 },
     /// The commands of a longer game, in which the client is harmed.
     Harm,
     /// The text of the game's trace.
     Trace,
-    /// The address of that trace among Stateright's steps.
+    /// The URL that opens the game's trace in Stateright's step-by-step view.
     Steps,
 }
 
-/// The system of the latest game, and the name of its mutant. Each request plays its whole game again, and
-/// the caches of this system know all but the newest steps. Answers do not depend on it.
+/// The system of the latest game and the name of its mutant, kept only for speed. Each request replays its
+/// whole game, and finds all but the newest steps in this system's caches.
 static LATEST: Mutex<Option<(Arc<System>, Option<String>)>> = Mutex::new(None);
 
 fn played(path: &Trace, commands: &[Command], deadline: &mut Deadline) -> Result<Game, String> {
@@ -66,7 +66,7 @@ fn played(path: &Trace, commands: &[Command], deadline: &mut Deadline) -> Result
         .take()
         .filter(|(system, mutant)| (system.scope.name, mutant) == (fresh.scope.name, &path.mutant));
     let system = known.map_or(fresh, |(system, _)| system);
-    // A game that reaches a limit frees the caches.
+    // If the game reaches a limit, `?` returns before the system is put back, which frees its caches.
     let game = Game::new(system, path, deadline)?.after(commands, deadline)?;
     *latest() = Some((Arc::clone(&game.system), path.mutant.clone()));
     Ok(game)

@@ -27,7 +27,7 @@ pub(super) fn parts(game: &Game, cluster: &Cluster, step: Option<usize>, caption
     parts
 }
 
-/// `1 step`, `2 steps`.
+/// Formats a count with its noun, as in `1 step` or `2 steps`.
 pub(super) fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
@@ -36,7 +36,8 @@ pub(super) fn counted(count: usize, noun: &str) -> String {
 pub(super) fn step_text(game: &Game, number: usize) -> String {
     let text = match game.trace.steps[..number].last() {
         None => return String::new(),
-        // In the model's sentence the node also restarts, which a killed node has yet to do.
+        // The model's text for a crash says that the node restarts, but a node killed in the sandbox stays
+        // down.
         Some(Action::Crash { node, of, .. }) if !game.path_steps().contains(&number) => {
             format!(
                 "{node} crashes, and loses {}",
@@ -48,7 +49,7 @@ pub(super) fn step_text(game: &Game, number: usize) -> String {
     format!("{number}. {text}")
 }
 
-/// The class of a node: its role, or that it is down, and the colour of its epoch.
+/// The CSS classes of a node: one for its role or for being down, and one for the colour of its epoch.
 fn class(cluster: &Cluster, id: NodeId) -> String {
     let node = cluster.state.replica(id).node();
     let role = match node.role() {
@@ -84,7 +85,7 @@ fn ring(cluster: &Cluster) -> String {
     markup
 }
 
-/// A mark for each connection that has messages, and one for what arrives in `step`.
+/// Renders a packet on each connection with messages in flight, and one for the message delivered in `step`.
 fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
     let mark = |class: &str, from, to, label: &str| {
         format!(
