@@ -6,15 +6,23 @@
 //! 2. The whole state of every node, and its answers to session reads and other queries.
 //! 3. The steps that are possible next.
 //!
-//! If the trace has a client, the real client and router then take its part: see `client/mod.rs`.
+//! If the trace has a client, the real client and router then replay that client's steps: see
+//! `client/mod.rs`.
+//!
+//! A real node cannot take a step back, so every trace runs in an unused partition. A scope may begin in a
+//! later state, for example with an elected leader. The setup steps that lead there from empty disks are the
+//! *prelude*, and both sides take them before the trace's own steps.
 //!
 //! # Shared prefixes
 //!
-//! A real node cannot take a step back, so every trace starts from an empty partition. Traces that cover a graph
-//! are sorted, and each one mostly repeats the previous trace before it reaches a new transition. The nodes
-//! execute those steps again, and their effects are compared again. Comparisons 2 and 3 were already made
-//! after exactly this sequence of steps, so they resume at the last shared step. Traces also share their
-//! restarts: see `real/cluster/fork.rs`.
+//! The traces that cover a state graph are sorted, so each one mostly repeats the previous trace before it
+//! reaches a new transition. The harness saves time on this shared prefix in two ways:
+//!
+//! - The nodes execute the prefix again, but only its effects are compared. Comparisons 2 and 3 were already
+//!   made after exactly these steps, so they resume at the last shared step.
+//! - Restarting a node is slow. If consecutive traces are equal up to their last crash (*siblings*), they
+//!   take those steps side by side, each in its own partition of the same nodes. One restart then serves all
+//!   of them: see `real/cluster/fork.rs`.
 
 use crate::replay::client;
 use crate::replay::model_run::ModelRun;
@@ -30,21 +38,23 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::ScopedJoinHandle;
 use std::time::{Duration, Instant};
 
-/// What was replayed.
+/// What a replay has covered: its traces, their steps, and the edges of the model's state graph.
 #[derive(Default)]
 pub struct Coverage {
     pub traces: usize,
     pub steps: usize,
     /// How many requests of the real client were compared with the model's.
     pub(crate) client_requests: usize,
-    /// The steps of each trace, and how long it took.
+    /// For each trace, its number of steps and the time that its replay took.
     times: Vec<(usize, Duration)>,
-    /// The edges that were taken: scope, digest of the state before, and action with canonical names.
+    /// The distinct edges of the state graph that were replayed, each with its class. The key is the scope's
+    /// name, the digest of the source state, and the action. Node ids in the action are canonical, so edges
+    /// that differ only by a permutation of the nodes count once.
     taken: HashMap<(String, u64, String), EdgeClass>,
 }
 
 impl Coverage {
-    /// The number of edges that were taken, by class.
+    /// Returns the number of distinct edges that were replayed, for each class of action.
     pub fn edges(&self) -> BTreeMap<EdgeClass, usize> {
         let mut edges = BTreeMap::new();
         for class in self.taken.values() {
@@ -53,12 +63,13 @@ impl Coverage {
         edges
     }
 
-    /// The number of edges of one scope that were taken.
+    /// Returns the number of distinct edges of `scope` that were replayed.
     pub fn edges_of(&self, scope: &str) -> usize {
         self.taken.keys().filter(|(name, _, _)| name == scope).count()
     }
 
-    /// Milliseconds for a trace of about forty steps: the median and the 99th percentile.
+    /// Returns the median and the 99th percentile of the replay time in milliseconds, over the traces of
+    /// about forty steps. Returns `None` if there was no such trace.
     pub fn forty_steps_ms(&self) -> Option<[f64; 2]> {
         let about_forty = self.times.iter().filter(|(steps, _)| (36..=44).contains(steps));
         let mut times: Vec<Duration> = about_forty.map(|(_, took)| *took).collect();
@@ -67,7 +78,8 @@ impl Coverage {
         Some([last / 2, last * 99 / 100].map(|position| times[position].as_secs_f64() * 1e3))
     }
 
-    /// Counts the edges of the model's path, from the step at `first` on. The prelude has no edges.
+    /// Records the edges of the model's path, starting at the step with index `first`. Skips the setup steps
+    /// (the prelude), which come before the initial state and so are not in the state graph.
     fn add_edges(&mut self, scope: &str, model: &ModelRun, first: usize) {
         for (taken, step) in model.path.iter().enumerate().skip(first.max(model.prelude.len())) {
             let before = model.state_after(taken);
@@ -94,11 +106,11 @@ impl Coverage {
 /// The first difference between the model and real nodes.
 #[derive(Debug)]
 pub struct Divergence {
-    /// Which trace, counted from 0.
+    /// The index of the trace that diverges, counted from 0.
     pub trace: usize,
-    /// After how many steps.
+    /// The number of the step that diverges, counted from 1, or 0 if the nodes diverge during setup.
     pub step: usize,
-    /// The step as a sentence.
+    /// The action of that step, in words.
     pub action: String,
     pub mismatch: Mismatch,
 }
@@ -117,18 +129,20 @@ impl Display for Divergence {
     }
 }
 
-/// How many traces in a row one worker replays. They are mostly of one scope, so it can keep its nodes.
-const TRACES_IN_A_ROW: usize = 100;
+/// How many consecutive traces a worker takes as one batch. Consecutive traces usually have the same scope,
+/// so the worker can reuse its nodes.
+const TRACES_PER_BATCH: usize = 100;
 
-/// The real client takes part in about this many traces of a replay, spread evenly. Traces differ mostly in
-/// what the nodes do, so more would only repeat the same requests and replies.
+/// The most traces of a replay that also run on the real client. They are spread evenly. Traces differ mostly
+/// in what the nodes do, so more would only repeat the same requests and replies.
 const CLIENT_TRACES_MAX: usize = 2_000;
 
-/// Replays `traces` on `workers` clusters of three real nodes below `data_dir`, a share on each. A share ends
-/// at its first divergence. Calls `progress` with the number of traces done.
+/// Replays `traces` on `workers` threads. Each worker runs its own cluster of real nodes below `data_dir`,
+/// and stops at its first divergence. Calls `progress` after each trace, with the number of traces done.
 ///
-/// The model follows the trace's mutant, if it has one. Real nodes are always sound, so such a trace
-/// diverges.
+/// If a trace names a mutant (a deliberately wrong protocol), only the model runs the mutant. The nodes run
+/// the correct protocol, so the trace is expected to diverge. To run the mutant on both sides, use
+/// `Harness::with_mistakes`.
 pub fn replay(
     traces: &[Trace],
     data_dir: &Path,
@@ -138,7 +152,7 @@ pub fn replay(
     replay_on(None, traces, data_dir, workers, progress)
 }
 
-/// As [`replay`]. With a `binary`, each node is a process of that program.
+/// Like [`replay`], but if `binary` is given, each node runs as a separate process of that program.
 pub fn replay_on(
     binary: Option<&Path>,
     traces: &[Trace],
@@ -148,13 +162,13 @@ pub fn replay_on(
 ) -> Result<Coverage, Box<Divergence>> {
     let traces_per_client = traces.len().div_ceil(CLIENT_TRACES_MAX);
     let done = AtomicUsize::new(0);
-    let share = |worker: usize| -> Result<Coverage, Box<Divergence>> {
+    let run_worker = |worker: usize| -> Result<Coverage, Box<Divergence>> {
         let mut harness = Harness::new(data_dir.join(format!("worker-{worker}")));
         harness.binary = binary.map(Path::to_owned);
-        let rows = traces.chunks(TRACES_IN_A_ROW).enumerate();
-        for (row, traces) in rows.skip(worker).step_by(workers) {
+        let batches = traces.chunks(TRACES_PER_BATCH).enumerate();
+        for (batch, traces) in batches.skip(worker).step_by(workers) {
             for (place, trace) in traces.iter().enumerate() {
-                let number = row * TRACES_IN_A_ROW + place;
+                let number = batch * TRACES_PER_BATCH + place;
                 harness.runs_client = number.is_multiple_of(traces_per_client);
                 harness.replay_before(&traces[place + 1..], number, trace)?;
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1);
@@ -163,25 +177,25 @@ pub fn replay_on(
         Ok(harness.coverage)
     };
     std::thread::scope(|threads| {
-        let share = &share;
-        let start = |worker| threads.spawn(move || share(worker));
+        let run_worker = &run_worker;
+        let start = |worker| threads.spawn(move || run_worker(worker));
         let started: Vec<_> = (0..workers).map(start).collect();
         let join = |thread: ScopedJoinHandle<'_, _>| thread.join().expect("a replay does not panic");
-        let shares: Vec<_> = started.into_iter().map(join).collect();
-        let merge = |sum: Coverage, share: Result<_, _>| Ok(sum.merge(share?));
-        shares.into_iter().try_fold(Coverage::default(), merge)
+        let results: Vec<_> = started.into_iter().map(join).collect();
+        let merge = |sum: Coverage, result: Result<_, _>| Ok(sum.merge(result?));
+        results.into_iter().try_fold(Coverage::default(), merge)
     })
 }
 
-/// A model and three real nodes. They serve several traces, since starting nodes takes longer than most
-/// traces.
+/// Replays traces on a model and a cluster of real nodes. Reuses both from one trace to the next, since
+/// starting nodes takes longer than replaying most traces.
 pub struct Harness {
     data_dir: PathBuf,
     binary: Option<PathBuf>,
     model: Option<ModelRun>,
     cluster: Option<RealCluster>,
     coverage: Coverage,
-    /// Whether the nodes make the mistake of the trace's mutant, too.
+    /// Whether the real nodes also run the trace's mutant. If false, only the model runs it.
     has_mistakes: bool,
     /// Whether the real client takes part, if the trace has a client.
     runs_client: bool,
@@ -200,7 +214,8 @@ impl Harness {
         }
     }
 
-    /// A harness whose nodes make the mistake of each trace's mutant.
+    /// Creates a harness in which the real nodes run each trace's mutant, as the model does. Such a replay
+    /// shows that the mutant's counterexample also happens on real nodes.
     pub fn with_mistakes(data_dir: PathBuf) -> Harness {
         Harness {
             has_mistakes: true,
@@ -208,12 +223,13 @@ impl Harness {
         }
     }
 
-    /// Replays one trace. A divergence reports `number` as the trace's.
+    /// Replays one trace. `number` only identifies the trace in the returned `Divergence`.
     pub fn replay(&mut self, number: usize, trace: &Trace) -> Result<(), Box<Divergence>> {
         self.replay_before(&[], number, trace)
     }
 
-    /// Replays `trace`. The caller must replay the `later` traces next, and in their order.
+    /// Replays `trace`, and may take the first steps of some `later` traces along with it, to save restarts.
+    /// So the caller must replay the `later` traces next, in order.
     fn replay_before(
         &mut self,
         later: &[Trace],
@@ -221,7 +237,7 @@ impl Harness {
         trace: &Trace,
     ) -> Result<(), Box<Divergence>> {
         self.try_replay(trace, later).map_err(|(taken, mismatch)| {
-            // Nodes and model differ now, so the next trace gets new ones.
+            // The nodes no longer match the model. Dropping the model makes the next trace recreate both.
             let prelude = self.model.take().map(|model| model.prelude).unwrap_or_default();
             let action = prelude.iter().chain(&trace.steps).take(taken).last();
             Box::new(Divergence {
@@ -233,7 +249,8 @@ impl Harness {
         })
     }
 
-    /// An error has the number of the step that diverges, counted from the first step of the prelude.
+    /// Runs `trace` on the model, then on the real nodes, and then on the real client. On a mismatch, returns
+    /// the number of the failing step. That number includes the setup steps (the prelude).
     fn try_replay(&mut self, trace: &Trace, later: &[Trace]) -> Result<(), (usize, Mismatch)> {
         let started = Instant::now();
         let shared = self.prepare_model(trace).map_err(|mismatch| (0, mismatch))?;
@@ -243,11 +260,12 @@ impl Harness {
         let (Some(model), Some(cluster)) = (&self.model, &mut self.cluster) else {
             unreachable!("both were just prepared");
         };
-        let is_wrong = self.has_mistakes && trace.mutant.is_some();
-        match step_nodes(cluster, model, resumed, shared, is_wrong) {
-            // The mutant's mistake makes the model's replica fail in this step, too.
+        let runs_mutant = self.has_mistakes && trace.mutant.is_some();
+        match step_nodes(cluster, model, resumed, shared, runs_mutant) {
+            // The mutant has made a real node fail, and a replica of the model has failed too. The two sides
+            // agree, but cannot be reused for the next trace.
             Err((taken, Mismatch::Assertion | Mismatch::Node(_)))
-                if is_wrong && model.state_after(taken).all().any(|replica| replica.refused()) =>
+                if runs_mutant && model.state_after(taken).all().any(|replica| replica.refused()) =>
             {
                 self.model = None;
                 return Ok(());
@@ -258,8 +276,8 @@ impl Harness {
         if model.impossible_step(trace).is_some() {
             return Err((steps + 1, Mismatch::NotEnabled));
         }
-        // No mistake can be built into the real client.
-        if self.runs_client && !is_wrong {
+        // The real client cannot run a mutant, so skip it if the nodes run one.
+        if self.runs_client && !runs_mutant {
             self.coverage.client_requests += client::replay(model)?;
         }
         self.coverage.add_edges(&trace.scope, model, shared);
@@ -269,14 +287,16 @@ impl Harness {
         Ok(())
     }
 
-    /// Lets the model follow `trace`. Returns how many steps the trace shares with the previous one.
+    /// Runs `trace` on the model, reusing the previous trace's model if possible. Returns the length of the
+    /// prefix that the two traces share.
     fn prepare_model(&mut self, trace: &Trace) -> Result<usize, Mismatch> {
         let mut shared = 0;
         self.model.take_if(|model| !model.has_scope_and_mutant_of(trace));
         if let Some(model) = &mut self.model {
             shared = model.follow(trace);
         }
-        // Traces of one scope may be from several releases, whose models start replicas differently.
+        // If the reused model rejects a step, try a new one. The trace may be from another release, whose
+        // model starts replicas differently even in the same scope.
         self.model.take_if(|model| model.impossible_step(trace).is_some());
         if self.model.is_none() {
             self.cluster = None;
@@ -285,26 +305,30 @@ impl Harness {
         Ok(shared)
     }
 
-    /// Provides nodes with a partition for `trace`. Returns how many of its steps the partition has taken.
+    /// Selects the partition in which the real nodes will replay `trace`, and starts new nodes if necessary.
+    /// Returns how many steps that partition has already taken: 0, unless it has gone through a restart
+    /// together with an earlier trace.
     fn prepare_nodes(&mut self, trace: &Trace, later: &[Trace]) -> Result<usize, Mismatch> {
         if let Some(resumed) = self.cluster.as_mut().and_then(RealCluster::resume) {
             return Ok(resumed);
         }
-        let followers = fork::followers(trace, later);
+        // Reuse the running nodes, unless later traces will share a restart with this one: that needs new
+        // nodes, whose partitions are all unused.
+        let siblings = fork::siblings(trace, later);
         if let Some(cluster) = &mut self.cluster
-            && followers == 0
+            && siblings == 0
             && cluster.next_partition()?
         {
             return Ok(0);
         }
         let model = self.model.as_ref().expect("the model is prepared first");
-        // The old nodes close before their directory is removed.
+        // Close the old nodes first, since the new cluster removes their directory.
         self.cluster = None;
         let mut cluster = RealCluster::of(
             self.binary.as_deref(),
             &self.data_dir.join("nodes"),
             &model.system,
-            followers,
+            siblings,
         )?;
         if self.has_mistakes {
             cluster.build_in(model.system.rules);
@@ -314,19 +338,21 @@ impl Harness {
     }
 }
 
-/// Takes the model's path on real nodes, which have already taken its first `resumed` steps. The first
-/// `shared` steps were compared in the previous trace.
-/// `is_wrong` says that both sides make a mutant's mistake.
+/// Executes the model's path on the real nodes, and compares the two sides after each step.
+///
+/// The nodes have already taken the first `resumed` steps. The first `shared` steps were fully compared in
+/// the previous trace. `runs_mutant` is true if both the nodes and the model run a mutant.
 fn step_nodes(
     cluster: &mut RealCluster,
     model: &ModelRun,
     resumed: usize,
     shared: usize,
-    is_wrong: bool,
+    runs_mutant: bool,
 ) -> Result<(), (usize, Mismatch)> {
     let compare_enabled = |cluster: &mut RealCluster, enabled| match cluster.compare_enabled(enabled) {
-        // Once a mistake has done its harm, real nodes refuse messages that the model would still deliver.
-        Err(_) if is_wrong => Ok(()),
+        // Ignore a difference in the possible steps under a mutant. Once its bug has corrupted the state,
+        // real nodes refuse messages that the model would still deliver.
+        Err(_) if runs_mutant => Ok(()),
         result => result,
     };
     let start = model.state_after(resumed);
@@ -343,7 +369,8 @@ fn step_nodes(
         .iter()
         .rposition(|step| !is_at_client(&step.action));
     for (taken, step) in model.path.iter().enumerate().skip(resumed) {
-        // A restart is never a mere repetition: recovery also reads what earlier traces have left on the disk.
+        // Within the shared prefix, compare only the effects. But always compare a restart in full, since
+        // recovery also reads what earlier traces have left on the disk.
         let is_restart = fork::is_restart(&step.action);
         let result = guard_panic(|| {
             if Some(taken) < last_shared && !is_restart {

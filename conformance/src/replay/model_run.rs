@@ -3,7 +3,7 @@
 use katakv_model_lib::{Action, State, System, Transition};
 use katakv_model_trace::{ReplayError, Trace};
 
-/// A model, and the path that it has taken last.
+/// The model of one scope, and its path through the most recent trace.
 pub(super) struct ModelRun {
     pub system: System,
     scope: String,
@@ -62,7 +62,8 @@ impl ModelRun {
         shared
     }
 
-    /// The step of `trace` at which [`ModelRun::follow`] has stopped. A trace may come from anywhere.
+    /// The first step of `trace` that the model does not allow, if [`ModelRun::follow`] has stopped early. A
+    /// trace from a user's file may have such a step.
     pub fn impossible_step<'a>(&'a self, trace: &'a Trace) -> Option<&'a Action> {
         self.prelude.iter().chain(&trace.steps).nth(self.path.len())
     }
@@ -76,7 +77,8 @@ impl ModelRun {
 
     /// The transition by `action` from the end of the path, if the model allows it.
     fn attempt(&self, action: &Action) -> Option<Transition> {
-        // The prelude may exceed the scope's budgets. Syncs and deliveries have no budget.
+        // The setup steps (the prelude) may exceed the scope's bounds, such as its number of writes. Syncs
+        // and deliveries are not bounded, so they must be enabled even during setup.
         let has_budget = !matches!(action, Action::Sync { .. } | Action::Deliver { .. });
         let is_exempt = has_budget && self.path.len() < self.prelude.len();
         let enabled = self.path.last().map_or(&self.empty.1, |step| &step.enabled);

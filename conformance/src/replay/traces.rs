@@ -54,7 +54,8 @@ impl Suite {
 const STATES_MAX: usize = 3_000_000;
 
 fn ensure_fits(mut scope: Scope) -> anyhow::Result<()> {
-    // The small built-in scopes are known to fit. Other bounds change a scope's name.
+    // The small built-in scopes are known to have few enough states. Comparing names is safe, since a scope
+    // with changed bounds gets another name.
     if scopes::of(ScopeSet::Standard)
         .iter()
         .any(|small| small.name == scope.name)

@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 enum Activity {
     /// The router sends a request to a node.
     Sends(Attempt),
-    /// The operation ends. A result is written as the reply that stands for it.
+    /// The operation returns. Its result is converted to a `Reply`, for comparison with the model's.
     Returns(Result<Reply, Error>),
 }
 
@@ -26,14 +26,15 @@ pub(super) struct Application {
     client: Client,
     /// The session, as of the end of the last operation.
     session: Session,
-    /// The loss that the last operation has reported.
+    /// The session's writes that the last operation has reported as lost, if any.
     lost: Option<LostRange>,
     /// The operation in progress, which hands back the session when it ends.
     operation: Option<JoinHandle<(Session, Result<Reply, Error>)>>,
     attempts: UnboundedReceiver<Attempt>,
-    /// The request that the model's client has sent, too, and that waits for its reply.
+    /// The real request that matches the last request of the model's client, and still waits for its reply.
     in_flight: Option<Attempt>,
-    /// The request that follows a reply at once. The model's client sends it in a later step.
+    /// A request that the real client has sent ahead of the model. The real client continues right after a
+    /// reply, while the model's client does so in a later step.
     ahead: Option<Attempt>,
 }
 
@@ -68,7 +69,8 @@ impl Application {
         match &step.event {
             Event::Sends(request) => {
                 if self.operation.is_none() {
-                    // Scripts write first. So a read before a write is that write's check of a doubt.
+                    // The model's clients do their writes before their reads. So a read with a write still to
+                    // come is part of that write: it checks whether an earlier write has survived a failover.
                     let write = requests(remaining).find(|request| request.write_level().is_some());
                     self.begin(self.in_one_partition(write.unwrap_or(request)));
                 }
@@ -90,7 +92,8 @@ impl Application {
         self.compare_token(step.token)
     }
 
-    /// Begins the operation for `request`, after accepting the last operation's loss.
+    /// Starts the real client's operation for `request`. If the last operation has reported lost writes, the
+    /// session first forgets them.
     fn begin(&mut self, request: RequestBody) {
         if let Some(lost) = self.lost.take() {
             self.session.forget(self.partition(), &lost);
@@ -106,7 +109,8 @@ impl Application {
         }));
     }
 
-    /// Runs client and router until they send a request or return. The operation's deadline bounds that.
+    /// Runs the client and the router until they send a request or the operation returns. The operation's
+    /// deadline bounds the wait.
     async fn next_activity(&mut self) -> Activity {
         if let Some(attempt) = self.ahead.take() {
             return Activity::Sends(attempt);
@@ -139,14 +143,15 @@ impl Application {
         }
     }
 
-    /// Returns the request in flight once it has reached `node`. The router chooses its replica, and the trace
-    /// may have chosen another. So every other node refuses, and the router must send the same request on.
+    /// Steers the request in flight to `node`, which answers it in the trace, and returns the request. If the
+    /// router has chosen another node, that node refuses, and the router must retry the same request
+    /// elsewhere.
     async fn redirect_to(&mut self, node: NodeId) -> Result<Attempt, Mismatch> {
         let mut attempt = self
             .in_flight
             .take()
             .expect("the model's client waits for a reply");
-        // The router knows only the initial members. Any of them stands in for a newcomer.
+        // The router knows only the initial members. If `node` has joined later, any member answers for it.
         while attempt.node != node && MEMBERS.contains(&node) {
             let refusal = if attempt.body.needs_leader() {
                 Refusal::NotLeader { leader: Some(node) }
@@ -192,7 +197,8 @@ impl Application {
         }
     }
 
-    /// Compares the tokens between two operations. During an operation, its requests show the token.
+    /// Compares the real session token with the model's. Skipped during an operation, when the token is
+    /// compared as part of each request.
     fn compare_token(&self, model: Token) -> Result<(), Mismatch> {
         let real = self.session.token(self.partition());
         if self.operation.is_some() || real == model {
@@ -231,7 +237,8 @@ impl Application {
         Partition::of_key(&self.key)
     }
 
-    /// The model has one partition. A hash tag puts the other keys into that of the key that is read.
+    /// Rewrites the key of a write with a hash tag, so that it falls into the same partition as `self.key`.
+    /// The model has only one partition.
     fn in_one_partition(&self, request: &RequestBody) -> RequestBody {
         let mut request = request.clone();
         if let RequestBody::Write { op, .. } = &mut request
@@ -248,7 +255,8 @@ impl Application {
     }
 }
 
-/// Calls the client's method for `request`. Returns the result as the reply that stands for it.
+/// Calls the client's method for `request`. Converts the result to a `Reply`, for comparison with the
+/// model's.
 async fn call(client: &Client, session: &mut Session, request: RequestBody) -> Result<Reply, Error> {
     let read = match request {
         RequestBody::Read { key, .. } => client.get(session, key).await?,

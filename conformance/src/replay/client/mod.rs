@@ -40,7 +40,7 @@ struct ClientStep {
     /// The step's number on the model's path, counted from 1.
     number: usize,
     event: Event,
-    /// The model's token after the step.
+    /// The session token of the model's client after the step.
     token: Token,
 }
 

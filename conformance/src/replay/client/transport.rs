@@ -22,7 +22,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 const CLUSTER: ClusterId = ClusterId(1);
 
-/// On the simulated clock. Long enough for every replica to be silent several times.
+/// The deadline of a client operation, in simulated time. It is long enough for several attempts at every
+/// replica to time out.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A request that the router has sent to a node. The node stays silent unless the harness answers.
@@ -50,7 +51,8 @@ impl Attempt {
     }
 
     fn send(&self, reply: ClientReply) {
-        // If the router has closed the connection, the comparison shows what it does instead.
+        // Sending fails if the router has closed the connection. Ignore that error: the router's next action
+        // is compared with the model's anyway.
         let _ = self.connection.send(ServerFrame { id: self.id, reply });
     }
 }
@@ -139,8 +141,9 @@ async fn serve(node: NodeId, stream: Box<dyn TcpStream>, to_harness: UnboundedSe
     }
 }
 
-/// The real client registers, and numbers its writes so that it can retry them. The model's client actor does
-/// neither: retries have scopes of their own. So only the operation and the level of a write are compared.
+/// Strips the write id from a request, so that only a write's operation and level are compared. The real
+/// client numbers its writes to retry them safely. The model's client actor does not: separate scopes check
+/// retries.
 fn without_write_id(body: RequestBody) -> RequestBody {
     if let Some(transaction) = body.transaction()
         && let Some(level) = body.write_level()

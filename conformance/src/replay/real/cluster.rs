@@ -33,8 +33,8 @@ pub struct RealCluster {
     enabled_steps: EnabledSteps,
     /// A node has lost its disk, and with it all partitions.
     has_lost_disk: bool,
-    /// How many traces share the first trace's steps up to its last crash.
-    followers: u8,
+    /// How many later traces share the first trace's steps up to its last crash: see `cluster/fork.rs`.
+    siblings: u8,
     fork: Option<fork::Fork>,
 }
 
@@ -44,12 +44,12 @@ impl RealCluster {
         RealCluster::of(None, data_dir, &System::new(scope, &Sound), 0)
     }
 
-    /// New nodes for the model `system`. With a `binary`, each node is a process of it.
+    /// Starts new nodes for the model `system`. With a `binary`, each node is a process of that program.
     pub(crate) fn of(
         binary: Option<&Path>,
         data_dir: &Path,
         system: &System,
-        followers: u8,
+        siblings: u8,
     ) -> Result<RealCluster, NodeError> {
         let scope = system.scope;
         if data_dir.exists() {
@@ -64,13 +64,10 @@ impl RealCluster {
             network: SimulatedNetwork::new(scope.network),
             enabled_steps: EnabledSteps::new(scope),
             has_lost_disk: false,
-            followers,
+            siblings,
             fork: None,
         };
-        cluster
-            .nodes
-            .iter_mut()
-            .for_each(|node| node.followers = followers);
+        cluster.nodes.iter_mut().for_each(|node| node.siblings = siblings);
         cluster.begin()?;
         Ok(cluster)
     }
@@ -99,7 +96,7 @@ impl RealCluster {
         self.enabled_steps.reset();
         self.partition.0 += 1;
         let is_unused =
-            !self.has_lost_disk && self.followers == 0 && self.partition.0 < katakv_core::PARTITIONS;
+            !self.has_lost_disk && self.siblings == 0 && self.partition.0 < katakv_core::PARTITIONS;
         if is_unused {
             self.begin()?;
         }
@@ -130,8 +127,8 @@ impl RealCluster {
         self.query_all_replicas(system, state)
     }
 
-    /// Takes a step that [`RealCluster::perform`] has already taken after the same steps, in an earlier trace.
-    /// Compares only its effects.
+    /// Takes a step and compares only its effects. In an earlier trace with the same prefix,
+    /// [`RealCluster::perform`] has already compared the state after this step.
     pub(crate) fn repeat(
         &mut self,
         system: &System,

@@ -45,7 +45,8 @@ impl SimulatedNetwork {
         }
     }
 
-    /// Makes the messages in flight those of `partition`, whose replicas have had the same inputs.
+    /// Readdresses all messages in flight to `partition`. Its replicas have had the same inputs as the
+    /// senders, so they would have sent the same messages.
     pub fn readdress(&mut self, partition: Partition) {
         self.envelopes
             .iter_mut()

@@ -38,8 +38,9 @@ pub struct RealNode {
     open: Option<Program>,
     /// The mutant whose mistake it makes, as far as that is in a step of the protocol.
     pub mistake: Option<&'static DynRules>,
-    /// The partitions 1 to this number get each input of partition 0, too: see `cluster/fork.rs`.
-    pub followers: u8,
+    /// How many further partitions get a copy of each input of partition 0, so that their traces can share a
+    /// restart: see `cluster/fork.rs`.
+    pub siblings: u8,
     /// The records of the current partition.
     pub records: Records,
     /// The replica as it was last read.
@@ -78,7 +79,7 @@ impl RealNode {
             binary: binary.map(Path::to_owned),
             open: None,
             mistake: None,
-            followers: 0,
+            siblings: 0,
             records: Records::default(),
             replica: None,
             segments: BTreeMap::new(),
@@ -112,15 +113,16 @@ impl RealNode {
                 self.flushed.insert(partition, flushed);
             }
             Input::Timeout(fired) => {
-                for number in partition.0..=partition.0 + self.followers {
+                for number in partition.0..=partition.0 + self.siblings {
                     self.timers[usize::from(number)].take_if(|armed| armed == fired);
                 }
             }
             _ => {}
         }
-        // The followers come first, so that the log ends with a record that `records` knows.
-        for follower in (1..=self.followers).map(Partition) {
-            let mut done = self.program().handle(follower, input.clone())?;
+        // Give the input to the sibling traces' partitions first. The log must end with a record of the
+        // current partition, since `records` tracks only those.
+        for sibling in (1..=self.siblings).map(Partition) {
+            let mut done = self.program().handle(sibling, input.clone())?;
             done.retain(|done| matches!(done, Done::Armed { .. }));
             self.note(&done);
         }
@@ -341,8 +343,8 @@ impl RealNode {
         Ok(self.replica.insert(node))
     }
 
-    /// Stands in for [`RealNode::read`] where an earlier trace has found the replica equal to `known`. Only the
-    /// harness's bookkeeping uses this copy: every comparison reads the node again.
+    /// Caches `known` as the replica's state, which saves a [`RealNode::read`] if an earlier trace has found
+    /// the two equal. Only the harness's bookkeeping uses this copy: every comparison reads the node again.
     pub fn assume(&mut self, known: &MemNode) {
         self.replica = Some(known.clone());
     }

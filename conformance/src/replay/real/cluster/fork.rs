@@ -1,8 +1,10 @@
-//! Several traces share one restart of a node, which takes longer than all other steps of a trace together.
+//! Lets several traces share one restart of a node, since a restart takes longer than all other steps of a
+//! trace together.
 //!
-//! A node has ten partitions, and each trace uses one. If the next traces begin with the same steps up to
-//! their last crash, their partitions get the first trace's inputs, too, and go through that crash with it.
-//! Each of those traces later resumes in its own partition, once its replicas are found equal to the model's.
+//! A node has ten partitions, and each trace uses one. The *siblings* of a trace are the traces right after
+//! it that have the same steps up to their last crash. Their partitions get the first trace's inputs, too,
+//! and go through that crash with it. Each sibling later resumes in its own partition, once its replicas are
+//! found equal to the model's.
 
 use super::RealCluster;
 use crate::replay::real::enabled_steps::EnabledSteps;
@@ -12,21 +14,23 @@ use katakv_core::PARTITIONS;
 use katakv_model_lib::Action;
 use katakv_model_trace::Trace;
 
-/// Sharing needs new nodes. Starting three of them is worth it only if it saves as many restarts.
-const FOLLOWERS_MIN: u8 = 3;
+/// The fewest siblings for which a restart is shared. Sharing needs three new nodes, so it pays only if it
+/// saves at least three restarts.
+const SIBLINGS_MIN: u8 = 3;
 
 /// The harness's own bookkeeping after the shared crash. The replicas themselves wait in their partitions.
 pub(super) struct Fork {
-    /// How many steps were taken, the prelude included.
+    /// How many steps were taken, including those that set up the scope's initial state.
     steps: usize,
     network: SimulatedNetwork,
     enabled_steps: EnabledSteps,
     records: Vec<Records>,
 }
 
-/// How many of the `later` traces can share the last crash of `trace`. They follow it without a gap.
-pub fn followers(trace: &Trace, later: &[Trace]) -> u8 {
-    // Records are lost and snapshots are named one partition at a time, so those steps cannot be shared.
+/// How many traces at the start of `later` can share the last crash of `trace`. Returns 0 if too few can.
+pub fn siblings(trace: &Trace, later: &[Trace]) -> u8 {
+    // The harness discards records and names snapshots in only one partition at a time. So traces cannot
+    // share a crash that loses records, a lost disk, or a compaction.
     let is_shareable = |action: &Action| match action {
         Action::Crash { keep, of, .. } => keep == of,
         Action::Lose { .. } | Action::Compact { .. } => false,
@@ -44,7 +48,7 @@ pub fn followers(trace: &Trace, later: &[Trace]) -> u8 {
         .take(usize::from(PARTITIONS - 1))
         .take_while(follows)
         .count() as u8;
-    if count < FOLLOWERS_MIN { 0 } else { count }
+    if count < SIBLINGS_MIN { 0 } else { count }
 }
 
 /// Whether a node restarts in `action`.
@@ -58,10 +62,11 @@ fn up_to_last_restart(trace: &Trace) -> &[Action] {
 }
 
 impl RealCluster {
-    /// The current trace has taken its last restart, after `steps`. From now on its followers wait.
+    /// Saves the point from which the sibling traces will resume, and stops copying inputs to their
+    /// partitions. Called after the current trace's last restart, when it has taken `steps` steps.
     pub(crate) fn fork(&mut self, steps: usize) {
-        if self.followers > 0 {
-            self.nodes.iter_mut().for_each(|node| node.followers = 0);
+        if self.siblings > 0 {
+            self.nodes.iter_mut().for_each(|node| node.siblings = 0);
             self.fork = Some(Fork {
                 steps,
                 network: self.network.clone(),
@@ -71,9 +76,10 @@ impl RealCluster {
         }
     }
 
-    /// Continues with the next follower's partition, if one waits. Returns how many steps it has taken.
+    /// Switches to the partition of the next sibling trace, if one is waiting. Returns how many steps that
+    /// partition has already taken.
     pub(crate) fn resume(&mut self) -> Option<usize> {
-        let fork = self.fork.as_ref().filter(|_| self.partition.0 < self.followers)?;
+        let fork = self.fork.as_ref().filter(|_| self.partition.0 < self.siblings)?;
         self.partition.0 += 1;
         self.network = fork.network.clone();
         self.network.readdress(self.partition);
@@ -96,9 +102,9 @@ mod tests {
         let suite = Suite::named("tiny with start=Leading,levels=[Leader]").unwrap();
         let counts = (1..)
             .zip(&suite.traces)
-            .map(|(next, trace)| followers(trace, &suite.traces[next..]));
+            .map(|(next, trace)| siblings(trace, &suite.traces[next..]));
         let least = counts.filter(|count| *count > 0).min();
-        assert_eq!(least, Some(FOLLOWERS_MIN));
+        assert_eq!(least, Some(SIBLINGS_MIN));
         let data_dir = crate::temporary_in_memory().unwrap();
         let coverage = replay(&suite.traces, data_dir.path(), 1, |_| {}).unwrap();
         assert_eq!(coverage.edges(), suite.edges);
